@@ -159,7 +159,7 @@ func (c *campaign) nextGroup() (*results.Group, scenarios.Replay) {
 
 func (c *campaign) runJob(ctx context.Context, w *worker, j job) error {
 	run := j.run
-	o, err := w.ask(request{Run: run, Report: true, Guards: c.guide != nil})
+	o, err := w.send(request{Run: run, Report: true, Guards: c.guide != nil})
 	if err != nil || o.Kind == "crash" && ctx.Err() != nil {
 		return err // the signal may have ended the worker, so the run stays pending
 	}

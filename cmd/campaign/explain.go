@@ -17,7 +17,7 @@ import (
 
 func replayCommand(args []string) error {
 	return withSelection(flag.NewFlagSet("replay", flag.ExitOnError), args, func(_ context.Context, s *selection) error {
-		o, err := s.worker.ask(request{Run: s.run, Report: true})
+		o, err := s.worker.send(request{Run: s.run, Report: true})
 		if err != nil {
 			return err
 		}
@@ -47,7 +47,7 @@ func writePage(path string, w *worker, run scenarios.Replay, zoom runpage.Zoom) 
 	if scenarios.IsModel(run.Scenario) {
 		return fmt.Errorf("%s is a model, which has no nodes to draw; `campaign replay` prints the steps before a failure", run.Scenario)
 	}
-	o, err := w.ask(request{Run: run, Report: true, Timeline: true})
+	o, err := w.send(request{Run: run, Report: true, Timeline: true})
 	if err != nil {
 		return err
 	}

@@ -71,11 +71,11 @@ func (b *build) checkSameTrace(run scenarios.Replay) error {
 	plain, counting := workerOf(b.self), b.worker("")
 	defer plain.close()
 	defer counting.close()
-	want, err := plain.ask(request{Run: run})
+	want, err := plain.send(request{Run: run})
 	if err != nil {
 		return err
 	}
-	got, err := counting.ask(request{Run: run, Guards: true})
+	got, err := counting.send(request{Run: run, Guards: true})
 	if err == nil && got.Trace != want.Trace {
 		err = fmt.Errorf("seed %d of %s has a different trace when compiled from the source tree; rebuild this command", run.Seed, run.Scenario)
 	}
@@ -86,7 +86,7 @@ func (b *build) checkSameTrace(run scenarios.Replay) error {
 func (b *build) sites(mutantName string) ([]guard.Site, error) {
 	w := b.worker(mutantName)
 	defer w.close()
-	o, err := w.ask(request{Sites: true})
+	o, err := w.send(request{Sites: true})
 	if err != nil {
 		return nil, err
 	}

@@ -66,8 +66,8 @@ const (
 	unmodified score.Verdict = "found without the patch"
 )
 
-// share is one scenario's share of a hunt's CPU time.
-type share struct {
+// scenarioShare is one scenario's share of a hunt's CPU time.
+type scenarioShare struct {
 	scenario string
 	weight   float64
 	seeds    uint64
@@ -85,7 +85,7 @@ func (g *hunter) hunt(h *hunt) error {
 	defer workers[""].close()
 	defer workers[h.m.Name].close()
 	judge := &score.Judge{Expect: h.m.Expect, Execute: func(run scenarios.Replay) (score.Result, error) {
-		o, err := workers[run.Mutant].ask(request{Run: run})
+		o, err := workers[run.Mutant].send(request{Run: run})
 		if err != nil {
 			return score.Result{}, err
 		}
@@ -174,23 +174,23 @@ func (g *hunter) shrink(h *hunt) (err error) {
 type search struct {
 	mutant  string
 	scripts []scenarios.Replay
-	shares  []*share
+	shares  []*scenarioShare
 	corpus  *corpus.Corpus // nil unless the search is guided
 }
 
 // sharesOf divides a hunt among scenarios. A random-only hunt takes no hint from the patch.
-func (g *hunter) sharesOf(m *mutant.Mutant) (shares []*share) {
+func (g *hunter) sharesOf(m *mutant.Mutant) (shares []*scenarioShare) {
 	names := []string{cmp.Or(m.Swarm, scenarios.Swarm)}
 	if g.scenarios != nil {
 		names = g.scenarios
 	} else if g.randomOnly {
 		names = []string{mix.Name}
 	}
-	byName := make(map[string]*share)
+	byName := make(map[string]*scenarioShare)
 	for _, name := range names {
 		for _, p := range mix.Expand(name) {
 			if byName[p.Scenario] == nil {
-				byName[p.Scenario] = &share{scenario: p.Scenario}
+				byName[p.Scenario] = &scenarioShare{scenario: p.Scenario}
 				shares = append(shares, byName[p.Scenario])
 			}
 			byName[p.Scenario].weight += p.Share
@@ -221,7 +221,9 @@ func (s *search) next() (run scenarios.Replay) {
 		run, s.scripts = s.scripts[0], s.scripts[1:]
 		return run
 	}
-	behind := slices.MinFunc(s.shares, func(a, b *share) int { return cmp.Compare(a.spent.Seconds()/a.weight, b.spent.Seconds()/b.weight) })
+	behind := slices.MinFunc(s.shares, func(a, b *scenarioShare) int {
+		return cmp.Compare(a.spent.Seconds()/a.weight, b.spent.Seconds()/b.weight)
+	})
 	if s.corpus != nil {
 		if run, ok := s.corpus.Next(0, func(kept scenarios.Replay) bool { return kept.Scenario == behind.scenario }); ok {
 			return run
@@ -232,7 +234,7 @@ func (s *search) next() (run scenarios.Replay) {
 }
 
 func (s *search) add(run scenarios.Replay, o *outcome) {
-	i := slices.IndexFunc(s.shares, func(sh *share) bool { return sh.scenario == run.Scenario })
+	i := slices.IndexFunc(s.shares, func(sh *scenarioShare) bool { return sh.scenario == run.Scenario })
 	if i < 0 {
 		return
 	}

@@ -7,7 +7,7 @@
 //	campaign explain -seed N                                    draw a run
 //	campaign replay  -seed N                                    print the report of a run
 //	campaign verify  -seeds A-B                                 run twice, and compare hashes
-//	campaign mutants [-only NAMES]                              put bugs back, and see them caught
+//	campaign mutants [-only NAMES]                              check that injected bugs are caught
 //	campaign coverage -seeds A-B                                list guards and lines that random runs miss
 //	campaign build   -o FILE                                    compile branch counters and mutants in
 //	campaign real    -seed N -duration D [-nodes N]             the same against real processes

@@ -165,12 +165,12 @@ func (g *hunter) resume(m *mutant.Mutant) (*hunt, error) {
 	}
 	defer g.build.exclude(m)
 	if h.Runs == 0 {
-		if err := g.keep(h, g.hunt(h)); err != nil {
+		if err := g.saveHunt(h, g.hunt(h)); err != nil {
 			return h, err
 		}
 	}
 	if g.needsShrinking(h) {
-		return h, g.keep(h, g.shrink(h))
+		return h, g.saveHunt(h, g.shrink(h))
 	}
 	return h, nil
 }
@@ -183,9 +183,9 @@ func (g *hunter) statePath(m *mutant.Mutant) string {
 	return filepath.Join(g.state, name)
 }
 
-// keep stores a hunt unless its last step failed or was interrupted. An unfinished hunt must not
+// saveHunt stores a hunt unless its last step failed or was interrupted. An unfinished hunt must not
 // count as a survivor.
-func (g *hunter) keep(h *hunt, stepErr error) error {
+func (g *hunter) saveHunt(h *hunt, stepErr error) error {
 	if err := cmp.Or(stepErr, g.ctx.Err()); err != nil || g.state == "" {
 		return err
 	}

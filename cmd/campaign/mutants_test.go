@@ -14,7 +14,7 @@ func TestAResultOfOtherCodeIsRefused(t *testing.T) {
 	g, m := &hunter{ctx: t.Context(), state: t.TempDir(), codes: [2]string{"a"}}, &mutant.Mutant{Name: "m", ID: "m@1"}
 	h := must(g.load(m))
 	h.Runs = 5
-	if err := g.keep(h, nil); err != nil || must(g.load(m)).Runs != 5 {
+	if err := g.saveHunt(h, nil); err != nil || must(g.load(m)).Runs != 5 {
 		t.Fatalf("the result was not kept: %v", err)
 	}
 	if _, err := g.load(&mutant.Mutant{Name: "m", ID: "m@2"}); err == nil {

@@ -88,7 +88,7 @@ func (w *worker) run(seed uint64, traceFile string) (*outcome, error) {
 }
 
 // send is like run, but takes a request.
-func (w *worker) ask(r request) (*outcome, error) {
+func (w *worker) send(r request) (*outcome, error) {
 	line, err := json.Marshal(r)
 	if err != nil {
 		return nil, err
@@ -160,7 +160,7 @@ func drive(n int, start func() *worker, next func() (request, bool), handle func
 					return
 				}
 				mu.Unlock()
-				o, err := w.ask(req)
+				o, err := w.send(req)
 				if mu.Lock(); err == nil {
 					err = handle(req.Run, o)
 				}
@@ -174,7 +174,7 @@ func drive(n int, start func() *worker, next func() (request, bool), handle func
 
 // seedRange sends the seeds from lo to hi. SIGINT or SIGTERM closes the channel early, so that an interrupted
 // campaign still prints its results.
-func count(lo, hi uint64) <-chan uint64 {
+func seedRange(lo, hi uint64) <-chan uint64 {
 	c := make(chan uint64)
 	signals := make(chan os.Signal, 1)
 	signal.Notify(signals, os.Interrupt, syscall.SIGTERM)

@@ -77,7 +77,7 @@ func withSelection(f *flag.FlagSet, args []string, fn func(context.Context, *sel
 func (s *selection) findSeed(ctx context.Context, budget time.Duration) error {
 	for budget > 0 && ctx.Err() == nil {
 		s.run.Seed++
-		o, err := s.worker.ask(request{Run: s.run})
+		o, err := s.worker.send(request{Run: s.run})
 		if err != nil {
 			return err
 		}
@@ -99,6 +99,6 @@ func (s *selection) findSeed(ctx context.Context, budget time.Duration) error {
 func (b *build) passesWithoutMutant(run scenarios.Replay) (bool, error) {
 	w := b.worker("")
 	defer w.close()
-	o, err := w.ask(request{Run: run})
+	o, err := w.send(request{Run: run})
 	return err == nil && o.OK, err
 }

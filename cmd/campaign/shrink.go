@@ -81,7 +81,7 @@ func (b *build) shrinkRun(ctx context.Context, w *worker, run scenarios.Replay, 
 	if !scenarios.IsRandom(run.Scenario) {
 		return nil, fmt.Errorf("%s is a scripted scenario; only random ones can be shrunk", run.Scenario)
 	}
-	first, err := w.ask(request{Run: run})
+	first, err := w.send(request{Run: run})
 	if err != nil {
 		return nil, err
 	}
@@ -98,7 +98,7 @@ func (b *build) shrinkRun(ctx context.Context, w *worker, run scenarios.Replay, 
 	var others []scenarios.Replay
 	try := func(candidate scenarios.Replay) (shrink.Run, bool) {
 		var o *outcome
-		if o, err = w.ask(request{Run: candidate}); err != nil {
+		if o, err = w.send(request{Run: candidate}); err != nil {
 			return shrink.Run{}, false
 		}
 		spent, runs = spent+o.CPU, runs+1
@@ -121,7 +121,7 @@ func (b *build) shrinkRun(ctx context.Context, w *worker, run scenarios.Replay, 
 	}
 	fmt.Fprintf(os.Stderr, "seed %d: tried %d runs in %.1f core-seconds\n", run.Seed, runs, spent.Seconds())
 	run = best.Replay
-	last, err := w.ask(request{Run: run, Report: true})
+	last, err := w.send(request{Run: run, Report: true})
 	if err != nil {
 		return nil, err
 	}

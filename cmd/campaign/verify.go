@@ -47,7 +47,7 @@ func verifyCommand(args []string) error {
 	defer sides[0].worker.close()
 	defer sides[1].worker.close()
 	bad, done := 0, 0
-	for block := range blocks(count(lo, hi)) {
+	for block := range blocks(seedRange(lo, hi)) {
 		if err := compare(&sides, block); err != nil {
 			return err
 		}

@@ -7,16 +7,16 @@ import (
 	"testing"
 )
 
-// from makes the search start at port p for the duration of the test.
-func from(t *testing.T, p int) {
+// startSearchAt makes the search start at port p for the duration of the test.
+func startSearchAt(t *testing.T, p int) {
 	t.Helper()
 	before := next.port
 	next.port = p
 	t.Cleanup(func() { next.port = before })
 }
 
-func TestRowsDoNotOverlap(t *testing.T) {
-	from(t, after-7) // forces the search to wrap around
+func TestRangesDoNotOverlap(t *testing.T) {
+	startSearchAt(t, after-7) // forces the search to wrap around
 	seen := map[int]bool{}
 	for range 5 {
 		p, err := Free(3)
@@ -32,7 +32,7 @@ func TestRowsDoNotOverlap(t *testing.T) {
 	}
 }
 
-func TestAUsedPortIsInNoRow(t *testing.T) {
+func TestAUsedPortIsSkipped(t *testing.T) {
 	p, err := Free(3)
 	if err != nil {
 		t.Fatal(err)
@@ -42,7 +42,7 @@ func TestAUsedPortIsInNoRow(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer l.Close()
-	from(t, p)
+	startSearchAt(t, p)
 	got, err := Free(3)
 	if err != nil || got <= p+1 {
 		t.Errorf("port %d is used, and a row of three begins at %d (%v)", p+1, got, err)

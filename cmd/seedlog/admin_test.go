@@ -12,14 +12,14 @@ import (
 )
 
 func TestKafkaSpellingsStartANode(t *testing.T) {
-	if got, want := program(t, "--version"), program(t, "version"); got != want {
+	if got, want := mustRunSeedlog(t, "--version"), mustRunSeedlog(t, "version"); got != want {
 		t.Errorf("--version prints %q, want %q", got, want)
 	}
 	t.Setenv("ZONE", "zone-a")
-	dir, addr := t.TempDir(), fmt.Sprint("127.0.0.1:", portRow(t, 1))
+	dir, addr := t.TempDir(), fmt.Sprint("127.0.0.1:", freePorts(t, 1))
 	file := write(t, dir+"/server.properties", "\ufefflog.dirs="+dir+"/data\r\nnum.io.threads=8\r\nbroker.rack=${env:ZONE}\r\n"+
 		"config.providers=env\r\nconfig.providers.env.class=org.apache.kafka.common.config.provider.EnvVarConfigProvider")
-	if out := program(t, "storage", "format", "-c", file, "-t", "shop-cluster"); !strings.Contains(out, `has no effect" name=num.io.threads`) {
+	if out := mustRunSeedlog(t, "storage", "format", "-c", file, "-t", "shop-cluster"); !strings.Contains(out, `has no effect" name=num.io.threads`) {
 		t.Errorf("no warning in %s", out)
 	}
 	b, err := rig.RunBroker(addr, dir+"/data", []string{os.Args[0], "start", file, "--override", "listeners=PLAINTEXT://" + addr})
@@ -109,7 +109,7 @@ func TestChangeVotersAndUnregister(t *testing.T) {
 	}
 	unregister := fmt.Sprint("cluster unregister --id ", id)
 	s.expect(1, "", unregister, "is active")
-	pid := d.process(id)
+	pid := d.pid(id)
 	if err := syscall.Kill(pid, syscall.SIGTERM); err != nil {
 		t.Fatal(err)
 	}

@@ -30,7 +30,7 @@ func (s shell) args(command string) []string { return append(strings.Fields(comm
 // expect checks the exit code, and that standard output and error together contain want.
 func (s shell) expect(code int, stdin, command, want string) (stdout string) {
 	s.t.Helper()
-	out, errs, got := ran(s.t, stdin, s.args(command)...)
+	out, errs, got := runSeedlog(s.t, stdin, s.args(command)...)
 	if got != code || !strings.Contains(out+errs, want) {
 		s.t.Errorf("%s: exit code %d, want %d and %q: %.500s%s", command, got, code, want, out, errs)
 	}
@@ -48,7 +48,7 @@ func (s shell) prints(command, want string) {
 // start starts a command with pipes for its standard input and output.
 func (s shell) start(command string) (*exec.Cmd, io.WriteCloser, io.ReadCloser) {
 	s.t.Helper()
-	ctx, cancel := context.WithTimeout(s.t.Context(), patience)
+	ctx, cancel := context.WithTimeout(s.t.Context(), waitTimeout)
 	s.t.Cleanup(cancel)
 	cmd := seedlogCommand(ctx, s.t, s.args(command)...)
 	in, inErr := cmd.StdinPipe()
@@ -67,7 +67,7 @@ func TestProduceKeepsTheLinesBeforeAMalformedOne(t *testing.T) {
 	s.prints("consume -t t -o start -e", "1\n2\n4\n5\n")
 	s.expect(0, "", "consume t -e", "Started at the end")
 	s.prints("consume t --timeout-ms 1", "")
-	program(t, "log", "dump", filepath.Join(b.Dir, "t-0")) // its indexes are preallocated and empty
+	mustRunSeedlog(t, "log", "dump", filepath.Join(b.Dir, "t-0")) // its indexes are preallocated and empty
 }
 
 func TestProduceWritesWhatTheTopicAllows(t *testing.T) {
@@ -140,7 +140,7 @@ func TestConsumeEndsAtAnEmptyBatch(t *testing.T) {
 func (s shell) await(stdin, command, want string) {
 	s.t.Helper()
 	eventually(s.t, command+" prints "+want, func() bool {
-		out, _, code := ran(s.t, stdin, s.args(command)...)
+		out, _, code := runSeedlog(s.t, stdin, s.args(command)...)
 		return code == 0 && strings.Contains(out, want)
 	})
 }

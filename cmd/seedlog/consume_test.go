@@ -22,7 +22,7 @@ func numbers(from, to int) string {
 }
 
 // Scripts rely on --format json, so every command must support it.
-func TestEveryVerbSpeaksJSON(t *testing.T) {
+func TestEveryCommandPrintsJSON(t *testing.T) {
 	b, _ := runningBroker(t)
 	plan := `{"version":1,"partitions":[{"topic":"t","partition":0,"replicas":[1]}]}`
 	reassign := []string{"topic", "reassign", "--reassignment-json-file", "-"}
@@ -41,7 +41,7 @@ func TestEveryVerbSpeaksJSON(t *testing.T) {
 		{plan, append(reassign, "--cancel"), `"ended": 0`},
 		{"", []string{"topic", "delete", "t"}, `"topic": "t"`},
 	} {
-		out, errs, code := ran(t, c.stdin, append(slices.Clone(c.args), "--format", "json", "-b", b.Addr)...)
+		out, errs, code := runSeedlog(t, c.stdin, append(slices.Clone(c.args), "--format", "json", "-b", b.Addr)...)
 		if code != 0 || !strings.Contains(out, c.want) {
 			t.Errorf("%v: exit code %d, no %s in %s%s", c.args, code, c.want, out, errs)
 		}
@@ -53,14 +53,14 @@ func TestEveryVerbSpeaksJSON(t *testing.T) {
 			}
 		}
 	}
-	mistake(t, 2, []string{"consume", "t", "--format", "json", "-f", "%v", "-b", b.Addr}, "exclude each other")
+	expectError(t, 2, []string{"consume", "t", "--format", "json", "-f", "%v", "-b", b.Addr}, "exclude each other")
 }
 
-func TestConsumeBeginsAndEndsWhereItIsTold(t *testing.T) {
+func TestConsumeHonorsStartAndEndFlags(t *testing.T) {
 	b, _ := runningBroker(t, "offsets.topic.num.partitions=1")
 	run := func(stdin string, args ...string) string {
 		t.Helper()
-		out, errs, code := ran(t, stdin, append(args, "-b", b.Addr)...)
+		out, errs, code := runSeedlog(t, stdin, append(args, "-b", b.Addr)...)
 		if code != 0 {
 			t.Errorf("%v: exit code %d: %s", args, code, errs)
 		}
@@ -93,7 +93,7 @@ func TestConsumeBeginsAndEndsWhereItIsTold(t *testing.T) {
 // Another member owns the only partition. It commits the end offset after the command has joined the group.
 func TestConsumeEndsWhereAnotherMemberReadsToTheEnd(t *testing.T) {
 	b, _ := runningBroker(t, "offsets.topic.num.partitions=1")
-	if _, errs, code := ran(t, numbers(1, 10), "produce", "t", "-q", "-b", b.Addr); code != 0 {
+	if _, errs, code := runSeedlog(t, numbers(1, 10), "produce", "t", "-q", "-b", b.Addr); code != 0 {
 		t.Fatal(errs)
 	}
 	other, err := kgo.NewClient(kgo.SeedBrokers(b.Addr), kgo.ConsumerGroup("g"), kgo.ConsumeTopics("t"),
@@ -108,7 +108,7 @@ func TestConsumeEndsWhereAnotherMemberReadsToTheEnd(t *testing.T) {
 	for n := 0; n < 10; {
 		n += other.PollFetches(t.Context()).NumRecords()
 	}
-	if out, errs, code := ran(t, "", "consume", "t", "-g", "g", "-o", "start", "-e", "-b", b.Addr); code != 0 || out != "" {
+	if out, errs, code := runSeedlog(t, "", "consume", "t", "-g", "g", "-o", "start", "-e", "-b", b.Addr); code != 0 || out != "" {
 		t.Errorf("exit code %d: %s%s", code, out, errs)
 	}
 }

@@ -15,7 +15,7 @@ import (
 func (s shell) awaitFailure(command, want string) {
 	s.t.Helper()
 	eventually(s.t, command+" fails with "+want, func() bool {
-		out, errs, code := ran(s.t, "", s.args(command)...)
+		out, errs, code := runSeedlog(s.t, "", s.args(command)...)
 		return code == 1 && strings.Contains(out+errs, want)
 	})
 }
@@ -100,14 +100,14 @@ func TestHealthIgnoresAReplicaThatIsBeingAdded(t *testing.T) {
 }
 
 func TestHealthNamesAWrongAdvertisedAddress(t *testing.T) {
-	wrong := fmt.Sprint("127.0.0.1:", portRow(t, 1))
+	wrong := fmt.Sprint("127.0.0.1:", freePorts(t, 1))
 	b, _ := runningBroker(t, "advertised.listeners=PLAINTEXT://"+wrong)
 	shell{t, b.Addr}.expect(1, "", "cluster health", "advertised.listeners is wrong for this machine: "+wrong)
 }
 
 func TestDevWithAnAuthorizerNeedsASuperUser(t *testing.T) {
 	dir := filepath.Join(t.TempDir(), "dev")
-	mistake(t, 2, []string{"dev", "--port", fmt.Sprint(portRow(t, 6)), "--data-dir", dir, "--set", "authorizer.class.name=" + config.StandardAuthorizer}, "super.users=User:ANONYMOUS")
+	expectError(t, 2, []string{"dev", "--port", fmt.Sprint(freePorts(t, 6)), "--data-dir", dir, "--set", "authorizer.class.name=" + config.StandardAuthorizer}, "super.users=User:ANONYMOUS")
 }
 
 func TestLogLevels(t *testing.T) {

@@ -22,7 +22,7 @@ import (
 
 func TestDevChaosPrintsFaultsAndReportsDuplicates(t *testing.T) {
 	t.Parallel()
-	dev := seedlogCommand(t.Context(), t, "dev", "--nodes", "1", "--port", strconv.Itoa(portRow(t, 2)), "--data-dir", t.TempDir(),
+	dev := seedlogCommand(t.Context(), t, "dev", "--nodes", "1", "--port", strconv.Itoa(freePorts(t, 2)), "--data-dir", t.TempDir(),
 		"--chaos", "--seed", "7", "--chaos-faults", "lost-responses", "--chaos-interval", "100ms")
 	var faults syncedText
 	dev.Stderr = &faults
@@ -39,7 +39,7 @@ func TestDevChaosPrintsFaultsAndReportsDuplicates(t *testing.T) {
 	}
 	defer client.Close()
 	// The first dropped response may be an error about the new topic.
-	for i, until := 0, time.Now().Add(patience); strings.Count(faults.String(), `Produce response to client "checkout"`) < 3; i++ {
+	for i, until := 0, time.Now().Add(waitTimeout); strings.Count(faults.String(), `Produce response to client "checkout"`) < 3; i++ {
 		if err := client.ProduceSync(t.Context(), &kgo.Record{Topic: "t", Value: fmt.Append(nil, i)}).FirstErr(); err != nil || time.Now().After(until) {
 			t.Fatal(err, &faults)
 		}
@@ -61,14 +61,14 @@ func TestDevRefusesChaosFlagsThatCannotWork(t *testing.T) {
 		"--chaos --chaos-interval 0s":            "interval between faults",
 		"--chaos --nodes 2 --chaos-faults kills": "kills need at least 3 nodes",
 	} {
-		mistake(t, 2, append([]string{"dev", "--data-dir", t.TempDir()}, strings.Fields(flags)...), want)
+		expectError(t, 2, append([]string{"dev", "--data-dir", t.TempDir()}, strings.Fields(flags)...), want)
 	}
 }
 
 // Only devchaos.go may import the fault injectors, so no setting or environment variable can enable them in
 // `seedlog start`.
 func TestFaultsCannotBeInjectedIntoStart(t *testing.T) {
-	mistake(t, 2, []string{"start", "--chaos"}, "unknown flag")
+	expectError(t, 2, []string{"start", "--chaos"}, "unknown flag")
 	injectors := []string{"cmd/internal/testkit/chaos", "cmd/internal/testkit/faulthost", "cmd/internal/testkit/intercept", "cmd/internal/campaign/realrun", "cmd/internal/testkit/testcluster", "cmd/seedlogtest"}
 	users := append([]string{"cmd/campaign", "cmd/internal/testkit/audit"}, injectors...)
 	const devChaos = "cmd/seedlog/internal/server/devchaos.go"

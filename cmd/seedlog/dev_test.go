@@ -27,14 +27,14 @@ type devCluster struct {
 	port    int
 	brokers []string
 	proc    *child.Process // nil after stop
-	said    syncedText
+	stderr  syncedText
 }
 
 // startDev starts n nodes, waits until they serve, and stops them at the end of the test. pause is the value
 // of --restart.
 func startDev(t *testing.T, n int, pause string, settings ...string) *devCluster {
 	t.Helper()
-	d := &devCluster{t: t, dir: t.TempDir(), port: portRow(t, 2*n)}
+	d := &devCluster{t: t, dir: t.TempDir(), port: freePorts(t, 2*n)}
 	for i := range n {
 		d.brokers = append(d.brokers, fmt.Sprintf("127.0.0.1:%d", d.port+2*i))
 	}
@@ -43,7 +43,7 @@ func startDev(t *testing.T, n int, pause string, settings ...string) *devCluster
 		args = append(args, "--set", s)
 	}
 	cmd := seedlogCommand(context.Background(), t, args...)
-	cmd.Stderr = &d.said
+	cmd.Stderr = &d.stderr
 	out, err := cmd.StdoutPipe()
 	if err != nil {
 		t.Fatal(err)
@@ -62,12 +62,12 @@ func (d *devCluster) stop() {
 	if d.proc == nil {
 		return
 	}
-	if err := d.proc.Terminate(patience); err != nil {
+	if err := d.proc.Terminate(waitTimeout); err != nil {
 		d.t.Errorf("dev ended with %v", err)
 	}
 	d.proc = nil
 	if d.t.Failed() {
-		d.t.Logf("%s", &d.said)
+		d.t.Logf("%s", &d.stderr)
 		for i := range d.brokers {
 			d.t.Logf("node %d:\n%s", i+1, d.log(i+1))
 		}
@@ -88,17 +88,17 @@ func (d *devCluster) log(id int) string {
 // kill sends SIGKILL to a node.
 func (d *devCluster) kill(id int) {
 	d.t.Helper()
-	if err := syscall.Kill(d.process(id), syscall.SIGKILL); err != nil {
+	if err := syscall.Kill(d.pid(id), syscall.SIGKILL); err != nil {
 		d.t.Fatal(err)
 	}
 }
 
-// process returns the process ID that dev last printed for a node.
-func (d *devCluster) process(id int) int {
+// pid returns the process ID that dev last printed for a node.
+func (d *devCluster) pid(id int) int {
 	d.t.Helper()
-	all := regexp.MustCompile(fmt.Sprintf(`(?m)^node %d: .* process (\d+),`, id)).FindAllStringSubmatch(d.said.String(), -1)
+	all := regexp.MustCompile(fmt.Sprintf(`(?m)^node %d: .* process (\d+),`, id)).FindAllStringSubmatch(d.stderr.String(), -1)
 	if len(all) == 0 {
-		d.t.Fatalf("dev does not say which process node %d is: %s", id, &d.said)
+		d.t.Fatalf("dev does not say which process node %d is: %s", id, &d.stderr)
 	}
 	pid, err := strconv.Atoi(all[len(all)-1][1])
 	if err != nil {
@@ -113,7 +113,7 @@ func (d *devCluster) start(id int) {
 	n := startNode(d.t, filepath.Join(d.node(id), "server.properties"))
 	d.t.Cleanup(func() {
 		_ = n.Signal(syscall.SIGTERM)
-		if code, line := n.ended(); code != 0 {
+		if code, line := n.awaitExit(); code != 0 {
 			d.t.Errorf("node %d ended with %d: %s", id, code, line)
 		}
 	})
@@ -141,7 +141,7 @@ func (d *devCluster) state() (s cluster.State) {
 // run runs a command against the cluster, and returns its output and exit code.
 func (d *devCluster) run(stdin string, args ...string) (out string, code int) {
 	d.t.Helper()
-	out, errs, code := ran(d.t, stdin, append(args, "-b", strings.Join(d.brokers, ","))...)
+	out, errs, code := runSeedlog(d.t, stdin, append(args, "-b", strings.Join(d.brokers, ","))...)
 	if code != 0 && args[0] != "cluster" { // cluster commands are polled, so their failures are expected
 		d.t.Logf("%v: exit code %d: %s%s", args, code, out, errs)
 	}
@@ -169,14 +169,14 @@ func (d *devCluster) health() cluster.Health {
 func (d *devCluster) await(what string, holds func(cluster.Health) bool) {
 	d.t.Helper()
 	began := time.Now()
-	for until := began.Add(patience); ; {
+	for until := began.Add(waitTimeout); ; {
 		h := d.health()
 		if holds(h) {
 			d.t.Logf("%s after %v", what, time.Since(began).Round(time.Millisecond))
 			return
 		}
 		if time.Now().After(until) {
-			d.t.Fatalf("after %v: not %s: %+v", patience, what, h)
+			d.t.Fatalf("after %v: not %s: %+v", waitTimeout, what, h)
 		}
 		<-time.After(100 * time.Millisecond)
 	}
@@ -236,7 +236,7 @@ func TestHealthWithoutAController(t *testing.T) {
 	if s := d.state(); s.Controller != -1 || len(s.Brokers) != 3 {
 		t.Errorf("the cluster is %+v", s)
 	}
-	mistake(t, 1, []string{"quorum", "describe", "-b", d.brokers[left-1]}, "no leader")
+	expectError(t, 1, []string{"quorum", "describe", "-b", d.brokers[left-1]}, "no leader")
 }
 
 // A throttled reassignment moves partitions off a broker that is down. A rejected plan leaves no throttle
@@ -306,11 +306,11 @@ func TestDevStartsANodeAgain(t *testing.T) {
 	if _, code := d.run(numbered(0, 10), "produce", "t"); code != 0 {
 		t.Fatal("nothing was written")
 	}
-	before, id := d.process(1), d.info().ClusterID
+	before, id := d.pid(1), d.info().ClusterID
 	d.kill(1)
-	d.await("there again", func(h cluster.Health) bool { return h.Healthy && d.process(1) != before })
+	d.await("there again", func(h cluster.Health) bool { return h.Healthy && d.pid(1) != before })
 	out, _ := d.run("", "consume", "t", "-o", "start", "-e")
 	if out != numbered(0, 10) || d.info().ClusterID != id {
-		t.Errorf("it came back with %q: %s", out, &d.said)
+		t.Errorf("it came back with %q: %s", out, &d.stderr)
 	}
 }

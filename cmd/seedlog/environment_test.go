@@ -14,7 +14,7 @@ import (
 // startContainer runs `seedlog container` with a SASL_SSL listener and further variables.
 func startContainer(t *testing.T, variables func(n *securedNode) []string) *securedNode {
 	n := &securedNode{t: t, dir: t.TempDir(), ca: testca.New()}
-	addr, data := fmt.Sprintf("127.0.0.1:%d", portRow(t, 1)), filepath.Join(n.dir, "data")
+	addr, data := fmt.Sprintf("127.0.0.1:%d", freePorts(t, 1)), filepath.Join(n.dir, "data")
 	n.file("ca.pem", n.ca.TrustStore())
 	self, err := os.Executable()
 	if err == nil {

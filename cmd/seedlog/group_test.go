@@ -14,7 +14,7 @@ import (
 func commandChecker(t *testing.T, addr string) func(command string, wantCode int, pattern string) {
 	return func(command string, wantCode int, pattern string) {
 		t.Helper()
-		out, errs, code := ran(t, "", append(strings.Fields(command), "-b", addr)...)
+		out, errs, code := runSeedlog(t, "", append(strings.Fields(command), "-b", addr)...)
 		if code != wantCode || !regexp.MustCompile(pattern).MatchString(strings.Join(strings.Fields(out+errs), " ")) {
 			t.Errorf("%s: exit code %d, want %d and %q in:\n%s%s", command, code, wantCode, pattern, out, errs)
 		}
@@ -49,7 +49,7 @@ func TestGroupCommands(t *testing.T) {
 	beat := &kmsg.ConsumerGroupHeartbeatRequest{
 		Version: 1, Group: "g", MemberID: "m\x1b", SubscribedTopicNames: []string{"t"}, Topics: []kmsg.ConsumerGroupHeartbeatRequestTopic{},
 	}
-	ask(t, conn, beat)
+	mustRequest(t, conn, beat)
 	expect("group list --type consumer", 0, "g consumer Stable 1$")
 	expect("group describe g", 0, `g consumer Stable 1 uniform 1 3 .* t 1 0 0 0 0s "m\\x1b"`)
 	expect("group describe g --format json", 0, `"lag": 3, "timeLagMs": 1\d{7},`)
@@ -58,7 +58,7 @@ func TestGroupCommands(t *testing.T) {
 	expect("group delete g --topic t", 1, "GROUP_SUBSCRIBED_TO_TOPIC")
 
 	beat.MemberEpoch = -1
-	ask(t, conn, beat)
+	mustRequest(t, conn, beat)
 	expect("group delete g --topic t:0", 0, "Deleted")
 	expect("group describe g", 0, "MEMBER t 1 0 0 0 0s -$")
 	expect("group delete none g", 1, "Deleted group g.* group none: GROUP_ID_NOT_FOUND")

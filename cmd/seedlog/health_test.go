@@ -36,7 +36,7 @@ func TestSetAsideDataIsListedDumpedAndRemoved(t *testing.T) {
 	s.expect(0, "", "cluster log-dirs", strayName("a"))
 	requireText(t, d.metrics(1), fmt.Sprintf("seedlog_set_aside_bytes{dir=%q} %d", in(), 4*len(data)))
 	for _, path := range []string{in(strayName("a")), own[2]} {
-		out, _, _ := ran(t, "", "log", "dump", "--print-data-log", path)
+		out, _, _ := runSeedlog(t, "", "log", "dump", "--print-data-log", path)
 		requireText(t, out, "payload: kept")
 	}
 
@@ -83,8 +83,8 @@ func TestHealthNamesStuckNodesOfEveryRole(t *testing.T) {
 	t.Parallel()
 	d := startDev(t, 1, "-1s")
 	id := d.info().ClusterID
-	listener := fmt.Sprint("127.0.0.1:", portRow(t, 1))
-	file, data := d.outsider(7, id, "process.roles=controller", "listeners=CONTROLLER://"+listener)
+	listener := fmt.Sprint("127.0.0.1:", freePorts(t, 1))
+	file, data := d.formatExtraBroker(7, id, "process.roles=controller", "listeners=CONTROLLER://"+listener)
 	backup, obstacle := filepath.Join(data, "quorum-backup.1", segmentFile(0, ".log")), filepath.Join(d.node(1), "data", "orders-0")
 	var fs syscall.Statfs_t
 	err := errors.Join(syscall.Statfs(data, &fs), os.Mkdir(filepath.Dir(backup), 0o755), os.Mkdir(obstacle, 0o755))
@@ -94,10 +94,10 @@ func TestHealthNamesStuckNodesOfEveryRole(t *testing.T) {
 	write(t, filepath.Join(obstacle, "notes.txt"), "mine")
 	d.must("", "topic", "create", "orders", "-p", "1")
 	startNode(t, file)
-	file, _ = d.outsider(8, id)
+	file, _ = d.formatExtraBroker(8, id)
 	startNode(t, file)
 	eventually(t, "broker 8 is active", func() bool { return d.active(8) })
-	file, _ = d.outsider(8, id, "initial.broker.registration.timeout.ms=600000")
+	file, _ = d.formatExtraBroker(8, id, "initial.broker.registration.timeout.ms=600000")
 	twin := startNode(t, file)
 
 	d.await("three stuck nodes", func(h cluster.Health) bool { return len(h.Stuck) >= 3 })
@@ -106,7 +106,7 @@ func TestHealthNamesStuckNodesOfEveryRole(t *testing.T) {
 	requireText(t, out, "partition-failed partition orders-0", "register this broker", "Node 7 is stuck", "set-aside-fills-disk")
 	requireText(t, d.metrics(1), `seedlog_stuck_seconds{kind="partition-failed"}`)
 
-	_, errs, _ := ran(t, "", "cluster", "set-aside", "remove", "--bootstrap-controller", listener, "--all", "--execute")
+	_, errs, _ := runSeedlog(t, "", "cluster", "set-aside", "remove", "--bootstrap-controller", listener, "--all", "--execute")
 	requireText(t, errs, "Removed")
 	if err := errors.Join(os.RemoveAll(obstacle), twin.Signal(syscall.SIGKILL)); err != nil {
 		t.Fatal(err)

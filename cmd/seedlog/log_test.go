@@ -50,7 +50,7 @@ func TestIndexIntervalZeroIndexesEveryBatch(t *testing.T) {
 	if err := b.Stop(); err != nil {
 		t.Fatal(err)
 	}
-	out := program(t, "log", "dump", filepath.Join(b.Dir, "t-0", segmentFile(0, ".index")))
+	out := mustRunSeedlog(t, "log", "dump", filepath.Join(b.Dir, "t-0", segmentFile(0, ".index")))
 	if !strings.HasSuffix(out, "offset: 1 position: 69\noffset: 2 position: 138\n") {
 		t.Error(out)
 	}

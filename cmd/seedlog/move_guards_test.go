@@ -24,7 +24,7 @@ func TestABrokerWithTheOnlyRackThatThenGoesDown(t *testing.T) {
 	d := startDev(t, 1, "-1s")
 	s := shell{t, d.brokers[0]}
 	s.expect(0, "", "topic create t -p 2 -r 1", "")
-	file, _ := d.outsider(7, d.info().ClusterID, "broker.rack=east", patientRegistration)
+	file, _ := d.formatExtraBroker(7, d.info().ClusterID, "broker.rack=east", patientRegistration)
 	joined := startNode(t, file)
 	const mixed = "brokers 1 have no broker.rack while others do"
 	s.awaitFailure("cluster rebalance --dry-run", mixed)
@@ -47,7 +47,7 @@ func TestGuardsNoticeHiddenTopics(t *testing.T) {
 	settings := []string{longSession, "authorizer.class.name=" + config.StandardAuthorizer, "allow.everyone.if.no.acl.found=true", patientRegistration}
 	d := startDev(t, 1, "1s", settings...)
 	s := shell{t, d.brokers[0]}
-	file, _ := d.outsider(2, d.info().ClusterID, settings...)
+	file, _ := d.formatExtraBroker(2, d.info().ClusterID, settings...)
 	startNode(t, file)
 	eventually(t, "broker 2 is active", func() bool { return d.active(2) })
 	s.expect(0, "", "topic create secret -p 2 -r 1", "")

@@ -138,7 +138,7 @@ func TestCordoningByPath(t *testing.T) {
 	n := 0
 	creates := func() bool {
 		n++
-		_, errs, _ := ran(t, "", s.args(fmt.Sprintf("topic create t%d -r 2", n))...)
+		_, errs, _ := runSeedlog(t, "", s.args(fmt.Sprintf("topic create t%d -r 2", n))...)
 		return !strings.Contains(errs, "cordoned")
 	}
 	eventually(t, "broker 2 takes no new replicas", func() bool { return !creates() })

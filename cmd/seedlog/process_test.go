@@ -35,10 +35,10 @@ func launch(t *testing.T, cmd *exec.Cmd) *child.Process {
 	return p
 }
 
-// ran runs seedlog, and returns its output and exit code.
-func ran(t *testing.T, stdin string, args ...string) (out, errs string, code int) {
+// runSeedlog runs seedlog, and returns its output and exit code.
+func runSeedlog(t *testing.T, stdin string, args ...string) (out, errs string, code int) {
 	t.Helper()
-	ctx, cancel := context.WithTimeout(t.Context(), patience)
+	ctx, cancel := context.WithTimeout(t.Context(), waitTimeout)
 	defer cancel()
 	var o, e strings.Builder
 	cmd := seedlogCommand(ctx, t, args...)
@@ -53,7 +53,7 @@ func ran(t *testing.T, stdin string, args ...string) (out, errs string, code int
 // devNodeProcess is a node that the test started itself.
 type devNodeProcess struct {
 	*child.Process
-	said syncedText
+	stderr syncedText
 }
 
 // startNode runs `seedlog start` with a properties file.
@@ -61,15 +61,15 @@ func startNode(t *testing.T, file string, args ...string) *devNodeProcess {
 	t.Helper()
 	n := new(devNodeProcess)
 	cmd := seedlogCommand(context.Background(), t, append([]string{"start", "--config", file}, args...)...)
-	cmd.Stderr = &n.said
+	cmd.Stderr = &n.stderr
 	n.Process = launch(t, cmd)
 	return n
 }
 
-// ended waits for the process to exit, and returns its exit code and last log line.
-func (n *devNodeProcess) ended() (code int, line string) {
-	n.WaitOrKill(patience)
-	return n.ExitCode(), child.LastLines(n.said.String(), 1)
+// awaitExit waits for the process to exit, and returns its exit code and last log line.
+func (n *devNodeProcess) awaitExit() (code int, line string) {
+	n.WaitOrKill(waitTimeout)
+	return n.ExitCode(), child.LastLines(n.stderr.String(), 1)
 }
 
 // syncedText is a text buffer that is safe for concurrent use.
@@ -90,12 +90,12 @@ func (s *syncedText) String() string {
 	return s.text.String()
 }
 
-// patience bounds every wait in these tests. It is generous for busy machines, and does not slow down a
+// waitTimeout bounds every wait in these tests. It is generous for busy machines, and does not slow down a
 // passing test.
-const patience = 2 * time.Minute
+const waitTimeout = 2 * time.Minute
 
-// portRow returns the first of n consecutive free ports.
-func portRow(t *testing.T, n int) int {
+// freePorts returns the first of n consecutive free ports.
+func freePorts(t *testing.T, n int) int {
 	t.Helper()
 	first, err := port.Free(n)
 	if err != nil {

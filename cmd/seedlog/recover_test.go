@@ -27,7 +27,7 @@ func newManualCluster(t *testing.T, static bool) *manualCluster {
 		for id, n := range c.running {
 			n.Kill()
 			if t.Failed() {
-				t.Logf("node %d:\n%s", id, &n.said)
+				t.Logf("node %d:\n%s", id, &n.stderr)
 			}
 		}
 	})
@@ -49,7 +49,7 @@ func newManualCluster(t *testing.T, static bool) *manualCluster {
 }
 
 func (c *manualCluster) newAddresses() {
-	c.port, c.brokers = portRow(c.t, 6), nil
+	c.port, c.brokers = freePorts(c.t, 6), nil
 	for i := range 3 {
 		c.brokers = append(c.brokers, fmt.Sprintf("127.0.0.1:%d", c.port+2*i))
 	}
@@ -76,7 +76,7 @@ func (c *manualCluster) configure(id int, static bool) {
 // offline runs a command that needs no cluster, and returns what it prints.
 func (c *manualCluster) offline(args ...string) string {
 	c.t.Helper()
-	out, errs, code := ran(c.t, "", args...)
+	out, errs, code := runSeedlog(c.t, "", args...)
 	if code != 0 {
 		c.t.Fatalf("%v: exit code %d: %s%s", args, code, out, errs)
 	}
@@ -94,7 +94,7 @@ func (c *manualCluster) start(id int) { c.running[id] = startNode(c.t, c.file("p
 func (c *manualCluster) end(id int, signal syscall.Signal) string {
 	n := c.running[id]
 	_ = n.Signal(signal) // the process may have exited
-	_, line := n.ended()
+	_, line := n.awaitExit()
 	delete(c.running, id)
 	return line
 }
@@ -142,12 +142,12 @@ func TestRecoverFromTheLossOfTwoControllers(t *testing.T) {
 	c.must("", "topic", "create", "orders", "-p", "1")
 	c.must(numbered(0, 2000), "produce", "orders")
 	c.awaitVoters(3) // node 1 is in sync
-	mistake(t, 1, c.export(1), "stop node 1 first")
+	expectError(t, 1, c.export(1), "stop node 1 first")
 
 	c.end(1, syscall.SIGKILL)
 	c.offline(c.export(1)...)
-	mistake(t, 1, c.plan(c.file("export", 1)), "without an export are [2 3]")
-	mistake(t, 1, c.plan("--lost", "2,3", c.file("export", 1)), "accepts connections")
+	expectError(t, 1, c.plan(c.file("export", 1)), "without an export are [2 3]")
+	expectError(t, 1, c.plan("--lost", "2,3", c.file("export", 1)), "accepts connections")
 	c.await("node 1 is fenced", func(cluster.Health) bool { return c.active(2) && !c.active(1) })
 	c.must("", "topic", "create", "late", "-p", "1", "-r", "2")
 	c.must("only on the lost nodes\n", "produce", "late")
@@ -158,10 +158,10 @@ func TestRecoverFromTheLossOfTwoControllers(t *testing.T) {
 	}
 
 	requireText(t, c.offline(c.plan("--lost", "2,3", c.file("export", 1))...), "The metadata of node 1 is the newest", "only the lost nodes have (2,3)")
-	mistake(t, 1, c.apply(3), "has no meta.properties")
-	mistake(t, 1, c.apply(1, "--set", "log.dirs="+c.node(2)), "has node.id 2")
+	expectError(t, 1, c.apply(3), "has no meta.properties")
+	expectError(t, 1, c.apply(1, "--set", "log.dirs="+c.node(2)), "has node.id 2")
 	requireText(t, c.offline(c.apply(1)...), filepath.Join(c.node(1), "quorum-backup.1"))
-	mistake(t, 1, c.apply(1), "already applied")
+	expectError(t, 1, c.apply(1), "already applied")
 	c.start(1)
 	c.await("orders has a leader", func(h cluster.Health) bool { return len(h.Offline) == 0 && len(h.UnderMinISR) == 1 })
 	c.must("", "topic", "alter", "orders", "--config", "min.insync.replicas=1")
@@ -170,7 +170,7 @@ func TestRecoverFromTheLossOfTwoControllers(t *testing.T) {
 
 	c.start(2)
 	requireText(t, c.end(2, 0), "recovered without this node")
-	mistake(t, 1, c.apply(2), "does not cover this node")
+	expectError(t, 1, c.apply(2), "does not cover this node")
 	requireText(t, c.offline(c.apply(2, "--force")...), filepath.Join(c.node(2), "late-0")+" is not one of its replicas")
 	c.start(2)
 	c.format(3, "--no-initial-controllers")
@@ -201,12 +201,12 @@ func TestRecoverWithADamagedLogAndAnOutdatedPlan(t *testing.T) {
 	c.start(2)
 	c.start(3)
 	c.await("the lost nodes have a quorum", func(cluster.Health) bool { return c.active(2) && c.active(3) })
-	mistake(t, 1, c.apply(1), "accept connections at")
+	expectError(t, 1, c.apply(1), "accept connections at")
 
 	if err := os.RemoveAll(filepath.Join(c.node(1), "__cluster_metadata-0")); err != nil {
 		t.Fatal(err)
 	}
-	mistake(t, 1, c.apply(1, "--force"), "has lost its metadata log since the export")
+	expectError(t, 1, c.apply(1, "--force"), "has lost its metadata log since the export")
 }
 
 func TestRecoverAStaticQuorumAtNewAddresses(t *testing.T) {
@@ -219,8 +219,8 @@ func TestRecoverAStaticQuorumAtNewAddresses(t *testing.T) {
 		c.end(id, syscall.SIGKILL)
 		c.offline(c.export(id)...)
 	}
-	mistake(t, 1, c.plan(exports...), "needs no recovery")
-	mistake(t, 1, c.export(1), "file exists")
+	expectError(t, 1, c.plan(exports...), "needs no recovery")
+	expectError(t, 1, c.export(1), "file exists")
 
 	c.newAddresses()
 	for id := 1; id <= 3; id++ {

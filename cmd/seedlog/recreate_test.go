@@ -79,15 +79,15 @@ type recreator struct {
 func (r recreator) cycle(ctx context.Context, write bool) error {
 	ctx, cancel := context.WithTimeout(ctx, 30*time.Second)
 	defer cancel()
-	err := insist(ctx, kerr.TopicAlreadyExists, func() error {
+	err := retryUntilDone(ctx, kerr.TopicAlreadyExists, func() error {
 		_, err := r.admin.CreateTopic(ctx, 2, 3, nil, r.topic)
 		return err // an error about too few brokers is retried until the killed node returns
 	})
 	if err == nil && write {
-		err = insist(ctx, kerr.TopicAlreadyExists, func() error { return r.write(ctx) })
+		err = retryUntilDone(ctx, kerr.TopicAlreadyExists, func() error { return r.write(ctx) })
 	}
 	if err == nil {
-		err = insist(ctx, kerr.UnknownTopicOrPartition, func() error {
+		err = retryUntilDone(ctx, kerr.UnknownTopicOrPartition, func() error {
 			_, err := r.admin.DeleteTopic(ctx, r.topic)
 			return err
 		})
@@ -106,8 +106,8 @@ func (r recreator) write(ctx context.Context) error {
 	return cl.ProduceSync(ctx, &kgo.Record{Topic: r.topic, Value: []byte("v")}).FirstErr()
 }
 
-// insist repeats try until it succeeds or returns done, which means that an earlier attempt succeeded.
-func insist(ctx context.Context, done error, try func() error) error {
+// retryUntilDone repeats try until it succeeds or returns done, which means that an earlier attempt succeeded.
+func retryUntilDone(ctx context.Context, done error, try func() error) error {
 	for {
 		err := try()
 		if err == nil || errors.Is(err, done) {
@@ -120,7 +120,8 @@ func insist(ctx context.Context, done error, try func() error) error {
 	}
 }
 
-// leftovers lists the directories and open files of the deleted topics, and any open files that were unlinked.
+// leftovers lists the directories and open files of the deleted topics, and files that are open twice or after
+// being unlinked.
 func (d *devCluster) leftovers() (left []string) {
 	d.t.Helper()
 	for id := 1; id <= len(d.brokers); id++ {
@@ -130,13 +131,13 @@ func (d *devCluster) leftovers() (left []string) {
 			}
 			return nil // ignore errors: directories may be deleted during the walk
 		})
-		fds, err := os.ReadDir(fmt.Sprintf("/proc/%d/fd", d.process(id)))
+		fds, err := os.ReadDir(fmt.Sprintf("/proc/%d/fd", d.pid(id)))
 		if err != nil {
 			d.t.Fatalf("node %d: %v", id, err)
 		}
 		var open []string
 		for _, fd := range fds {
-			to, err := os.Readlink(fmt.Sprintf("/proc/%d/fd/%s", d.process(id), fd.Name()))
+			to, err := os.Readlink(fmt.Sprintf("/proc/%d/fd/%s", d.pid(id), fd.Name()))
 			if err != nil || !strings.HasPrefix(to, d.dir) {
 				continue
 			}

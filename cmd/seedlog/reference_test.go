@@ -47,7 +47,7 @@ type reference struct {
 
 func newReference(t *testing.T) *reference {
 	t.Helper()
-	ctx, cancel := context.WithTimeout(t.Context(), patience)
+	ctx, cancel := context.WithTimeout(t.Context(), waitTimeout)
 	t.Cleanup(cancel)
 	r := &reference{t: t, ctx: ctx, dir: filepath.Join(t.TempDir(), "data")}
 	r.start(nil)
@@ -303,7 +303,7 @@ func (r *reference) expectFetchOf4730() {
 // sendfileCall is what strace prints: out, in, [offset before] => [offset after], count.
 var sendfileCall = regexp.MustCompile(`sendfile\(\d+, \d+, \[(\d+)\] => \[\d+\], \d+\) = (\d+)`)
 
-func TestALogLeavesBySendfile(t *testing.T) {
+func TestFetchesUseSendfile(t *testing.T) {
 	trace := filepath.Join(t.TempDir(), "trace")
 	wrap := []string{"strace", "-D", "-f", "-qq", "--seccomp-bpf", "-e", "trace=sendfile", "-o", trace}
 	if out, err := exec.Command(wrap[0], append(wrap[1:], "true")...).CombinedOutput(); err != nil {

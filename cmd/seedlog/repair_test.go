@@ -30,7 +30,7 @@ func TestOnlyCopyIsReportedAndRepairedByHand(t *testing.T) {
 	}
 	expect := func(want, stdin string, args ...string) {
 		t.Helper()
-		if out, errs, code := ran(t, stdin, args...); code != 0 || !strings.Contains(out, want) {
+		if out, errs, code := runSeedlog(t, stdin, args...); code != 0 || !strings.Contains(out, want) {
 			t.Fatalf("%v: exit code %d, want %q in:\n%s%s", args, code, want, out, errs)
 		}
 	}
@@ -51,16 +51,16 @@ func TestOnlyCopyIsReportedAndRepairedByHand(t *testing.T) {
 	if _, err := f.WriteAt([]byte("X"), int64(bytes.Index(data, []byte("value-1")))); err != nil {
 		t.Fatal(err)
 	}
-	for until := time.Now().Add(patience); ; time.Sleep(100 * time.Millisecond) {
-		out, _, code := ran(t, "", "cluster", "health", "-b", b.Addr)
+	for until := time.Now().Add(waitTimeout); ; time.Sleep(100 * time.Millisecond) {
+		out, _, code := runSeedlog(t, "", "cluster", "health", "-b", b.Addr)
 		if code == 1 && strings.Contains(out, "orders-0 on broker 1, offsets 1 to 1") {
 			break
 		} else if time.Now().After(until) {
 			t.Fatalf("health does not show the damage: %s", out)
 		}
 	}
-	mistake(t, 1, []string{"log", "repair", folder}, "stop the node")
-	mistake(t, 1, []string{"log", "repair", dir}, "not a partition")
+	expectError(t, 1, []string{"log", "repair", folder}, "stop the node")
+	expectError(t, 1, []string{"log", "repair", dir}, "not a partition")
 	if err := b.Stop(); err != nil {
 		t.Fatal(err)
 	}

@@ -44,7 +44,7 @@ func (c *resizedCluster) add(id int, quorumFlag string) {
 		"controller.listener.names=CONTROLLER", "controller.quorum.bootstrap.servers=" + c.address(1, 1),
 		"log.dirs=" + filepath.Join(c.dir, fmt.Sprint("data", id)), "offsets.topic.replication.factor=1",
 	}, "\n"))
-	if out, errs, code := ran(c.t, "", "storage", "format", "--config", c.file(id), "--cluster-id", c.id, quorumFlag); code != 0 {
+	if out, errs, code := runSeedlog(c.t, "", "storage", "format", "--config", c.file(id), "--cluster-id", c.id, quorumFlag); code != 0 {
 		c.t.Fatalf("format of node %d: %s%s", id, out, errs)
 	}
 	c.nodes[id] = startNode(c.t, c.file(id))
@@ -109,7 +109,7 @@ func (l *numberedLoad) readAll(client *kgo.Client, done <-chan struct{}) {
 	l.read.Store(0)
 	reader.Go(func() { l.consume(ctx, client) })
 	<-done
-	for until := time.Now().Add(patience); l.read.Load() < l.acknowledged.Load() && time.Now().Before(until) && !l.t.Failed(); {
+	for until := time.Now().Add(waitTimeout); l.read.Load() < l.acknowledged.Load() && time.Now().Before(until) && !l.t.Failed(); {
 		time.Sleep(50 * time.Millisecond)
 	}
 	stop()
@@ -132,8 +132,8 @@ func TestAClusterGrowsToFiveAndShrinksToThreeUnderLoad(t *testing.T) {
 	if os.Getenv("SEEDLOG_LONG") == "" {
 		t.Skip("set SEEDLOG_LONG=1, as .ci/nightly does")
 	}
-	id, _, _ := ran(t, "", "storage", "random-uuid")
-	c := &resizedCluster{dir: t.TempDir(), id: strings.TrimSpace(id), port: portRow(t, 10), nodes: map[int]*devNodeProcess{}}
+	id, _, _ := runSeedlog(t, "", "storage", "random-uuid")
+	c := &resizedCluster{dir: t.TempDir(), id: strings.TrimSpace(id), port: freePorts(t, 10), nodes: map[int]*devNodeProcess{}}
 	c.shell = shell{t, c.address(1, 0)}
 	c.add(1, "--standalone")
 	c.step(fmt.Sprint("topic create orders -r 1 -p ", resizedPartitions), "")
@@ -178,7 +178,7 @@ func (c *resizedCluster) shrink() {
 	for _, id := range []int{5, 4} {
 		c.step(fmt.Sprint("cluster decommission --throttle 20000000 --id ", id), "has no replicas")
 		_ = c.nodes[id].Signal(syscall.SIGTERM)
-		if code, line := c.nodes[id].ended(); code != 0 {
+		if code, line := c.nodes[id].awaitExit(); code != 0 {
 			c.t.Fatalf("node %d ended with %d: %s", id, code, line)
 		}
 		c.await("", fmt.Sprint("cluster unregister --id ", id), "Unregistered")

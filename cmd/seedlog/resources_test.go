@@ -43,9 +43,9 @@ func resources(t *testing.T, b *rig.Broker) (rss int64, descriptors int) {
 // eventually polls ok, and fails the test after waitTimeout.
 func eventually(t *testing.T, what string, ok func() bool) {
 	t.Helper()
-	for end := time.Now().Add(patience); !ok(); {
+	for end := time.Now().Add(waitTimeout); !ok(); {
 		if time.Now().After(end) {
-			t.Fatalf("not within %v: %s", patience, what)
+			t.Fatalf("not within %v: %s", waitTimeout, what)
 		}
 		<-time.After(20 * time.Millisecond)
 	}
@@ -65,7 +65,7 @@ func runningBroker(t *testing.T, settings ...string) (*rig.Broker, *rig.Conn) {
 		t.Fatal(err)
 	}
 	t.Cleanup(c.Close)
-	ask(t, c, kmsg.NewPtrMetadataRequest())
+	mustRequest(t, c, kmsg.NewPtrMetadataRequest())
 	return b, c
 }
 
@@ -134,7 +134,7 @@ func TestDeletedPartitionsLeaveNothing(t *testing.T) {
 		topic := kmsg.NewCreateTopicsRequestTopic()
 		topic.Topic, topic.NumPartitions, topic.ReplicationFactor = name, partitions-1, 1
 		create.Topics = append(create.Topics, topic)
-		resp := ask(t, c, create).(*kmsg.CreateTopicsResponse)
+		resp := mustRequest(t, c, create).(*kmsg.CreateTopicsResponse)
 		if err := kerr.ErrorForCode(resp.Topics[0].ErrorCode); err != nil {
 			t.Fatal(err)
 		}
@@ -144,7 +144,7 @@ func TestDeletedPartitionsLeaveNothing(t *testing.T) {
 		began = time.Now()
 		del := kmsg.NewPtrDeleteTopicsRequest()
 		del.Version, del.TimeoutMillis, del.TopicNames = 5, 120_000, []string{name}
-		if resp := ask(t, c, del).(*kmsg.DeleteTopicsResponse); resp.Topics[0].ErrorCode != 0 {
+		if resp := mustRequest(t, c, del).(*kmsg.DeleteTopicsResponse); resp.Topics[0].ErrorCode != 0 {
 			t.Fatal(kerr.ErrorForCode(resp.Topics[0].ErrorCode))
 		}
 		eventually(t, "all directories are gone", func() bool { return dirsOf(t, b.Dir, name) == 0 })
@@ -178,7 +178,7 @@ func TestDeletedPartitionsLeaveNothing(t *testing.T) {
 	}
 }
 
-func ask(t *testing.T, c *rig.Conn, req kmsg.Request) kmsg.Response {
+func mustRequest(t *testing.T, c *rig.Conn, req kmsg.Request) kmsg.Response {
 	t.Helper()
 	resp, err := c.Request(req)
 	if err != nil {

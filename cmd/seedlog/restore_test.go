@@ -32,7 +32,7 @@ func (d *devCluster) must(stdin string, args ...string) string {
 // restoreNode runs `storage restore` with a node's settings.
 func (d *devCluster) restoreNode(id int, flags ...string) (report restore.Report, errs string) {
 	d.t.Helper()
-	out, errs, code := ran(d.t, "", append([]string{"storage", "restore", "--format", "json", "--config", filepath.Join(d.node(id), "server.properties")}, flags...)...)
+	out, errs, code := runSeedlog(d.t, "", append([]string{"storage", "restore", "--format", "json", "--config", filepath.Join(d.node(id), "server.properties")}, flags...)...)
 	if code == 0 {
 		if err := json.Unmarshal([]byte(out), &report); err != nil {
 			d.t.Fatalf("%v: %s", err, out)
@@ -120,7 +120,7 @@ func TestRestoreAfterLosingAllDisks(t *testing.T) {
 	for id := 1; id <= 3; id++ {
 		d.kill(id)
 	}
-	for strings.Count(d.said.String(), "it stays down") < 3 {
+	for strings.Count(d.stderr.String(), "it stays down") < 3 {
 		<-time.After(10 * time.Millisecond)
 	}
 	d.stop()

@@ -22,12 +22,12 @@ type securedNode struct {
 
 func startSecured(t *testing.T, settings ...string) *securedNode {
 	n := &securedNode{t: t, dir: t.TempDir(), ca: testca.New()}
-	addr, data := fmt.Sprintf("127.0.0.1:%d", portRow(t, 1)), filepath.Join(n.dir, "data")
+	addr, data := fmt.Sprintf("127.0.0.1:%d", freePorts(t, 1)), filepath.Join(n.dir, "data")
 	n.file("ca.pem", n.ca.TrustStore())
 	server := n.file("server.properties", "log.dirs="+data, "listeners=SASL_SSL://"+addr,
 		"listener.name.sasl_ssl.ssl.keystore.location="+n.file("server.pem", n.ca.KeyStore("broker", "127.0.0.1")),
 		"sasl.enabled.mechanisms=SCRAM-SHA-256,SCRAM-SHA-512", "connection.failed.authentication.delay.ms=0", strings.Join(settings, "\n"))
-	program(t, "storage", "format", "--config", server, "--add-scram", `SCRAM-SHA-512=[name=admin,password="s3cret,1"]`)
+	mustRunSeedlog(t, "storage", "format", "--config", server, "--add-scram", `SCRAM-SHA-512=[name=admin,password="s3cret,1"]`)
 	self, err := os.Executable()
 	if err == nil {
 		n.Broker, err = rig.RunBroker(addr, data, []string{self, "start", "-v", server})
@@ -62,7 +62,7 @@ func (n *securedNode) login(user, password string) string {
 // expect runs a client command and checks its exit code and output.
 func (n *securedNode) expect(properties, command, stdin string, code int, want string) {
 	n.t.Helper()
-	out, errs, got := ran(n.t, stdin, append(strings.Fields(command), "--command-config", properties)...)
+	out, errs, got := runSeedlog(n.t, stdin, append(strings.Fields(command), "--command-config", properties)...)
 	if out += errs; got != code || !strings.Contains(out, want) || strings.Contains(out, "s3cret") {
 		n.t.Errorf("%s: exit code %d, want %d and %q:\n%s", command, got, code, want, out)
 	}
@@ -107,6 +107,6 @@ func TestUnsupportedSecurityIsRefusedAtStart(t *testing.T) {
 		"sasl.enabled.mechanisms=OAUTHBEARER": "unsigned tokens",
 		"sasl.enabled.mechanisms=":            "is empty",
 	} {
-		mistake(t, 1, []string{"start", "--data-dir", t.TempDir(), "--set", "listeners=SASL_PLAINTEXT://127.0.0.1:0", "--set", setting}, want)
+		expectError(t, 1, []string{"start", "--data-dir", t.TempDir(), "--set", "listeners=SASL_PLAINTEXT://127.0.0.1:0", "--set", setting}, want)
 	}
 }

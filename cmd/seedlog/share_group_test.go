@@ -10,7 +10,7 @@ func TestShareGroupCommands(t *testing.T) {
 	b, conn := runningBroker(t, "offsets.topic.num.partitions=1", "share.coordinator.state.topic.num.partitions=1")
 	expect := commandChecker(t, b.Addr)
 	expect("topic create t -p 2", 0, "Created")
-	if _, errs, code := ran(t, "a\nb\nc\nd\n", "produce", "t", "-p", "0", "-b", b.Addr); code != 0 {
+	if _, errs, code := runSeedlog(t, "a\nb\nc\nd\n", "produce", "t", "-p", "0", "-b", b.Addr); code != 0 {
 		t.Fatal(errs)
 	}
 	expect("group seek g --share --to 1 --topic t", 0, "t 0 - 1 t 1 - 0$")
@@ -27,12 +27,12 @@ func TestShareGroupCommands(t *testing.T) {
 	expect("consume t --share-group classic --timeout-ms 1000", 1, "not a share group")
 
 	beat := &kmsg.ShareGroupHeartbeatRequest{Version: 1, GroupID: "g", MemberID: "m", SubscribedTopicNames: []string{"t"}}
-	ask(t, conn, beat)
+	mustRequest(t, conn, beat)
 	expect("group describe g", 0, `g share Stable 1 simple 1 3 .* t 1 0 0 0 0s m MEMBER`)
 	expect("group seek g --to start", 1, "stop its consumers")
 	expect("group delete g --topic t", 1, "NON_EMPTY_GROUP")
 	beat.MemberEpoch = -1
-	ask(t, conn, beat)
+	mustRequest(t, conn, beat)
 	expect("group delete g --topic t:0", 1, "whole topic")
 	expect("group delete g --topic t", 0, "Deleted")
 	expect("group describe g", 0, "g share Empty 1 simple 0 0$")
@@ -49,12 +49,12 @@ func TestStreamsGroupCommands(t *testing.T) {
 	beat.Group, beat.MemberID, beat.ProcessID, beat.RebalanceTimeoutMillis = "app", "m", new("p"), 60_000
 	beat.ActiveTasks, beat.StandbyTasks, beat.WarmupTasks = []kmsg.TaskIDs{}, []kmsg.TaskIDs{}, []kmsg.TaskIDs{}
 	beat.Topology = &kmsg.StreamsGroupHeartbeatRequestTopology{Subtopologies: []kmsg.StreamsGroupHeartbeatRequestTopologySubtopology{{SubtopologyID: "0", SourceTopics: []string{"t"}}}}
-	ask(t, conn, beat)
+	mustRequest(t, conn, beat)
 	expect("group list --type streams", 0, "app streams Stable 1$")
 	expect("group describe app", 0, `app streams Stable 1 sticky 1 0 .* t 1 - 0 - - m .* STANDBY-TASKS m 0_0,0_1 -$`)
 	expect("group seek app --to start --topic t", 1, "stop its consumers")
 	beat.MemberEpoch, beat.Topology = -1, nil
-	ask(t, conn, beat)
+	mustRequest(t, conn, beat)
 	expect("group seek app --to start --topic t", 0, "t 0 - 0 t 1 - 0$")
 	expect("group delete app --topic t:0", 0, "Deleted")
 	expect("group describe app", 0, "app streams Empty .* MEMBER t 1 0 0 0 0s -$")

@@ -173,7 +173,7 @@ func TestShareConsumersFinishEveryJobUnderKills(t *testing.T) {
 
 	const kills = 6
 	for kill := 1; kill <= kills+1; kill++ {
-		for until := time.Now().Add(patience); l.finished() < jobCount*kill/(kills+1); time.Sleep(10 * time.Millisecond) {
+		for until := time.Now().Add(waitTimeout); l.finished() < jobCount*kill/(kills+1); time.Sleep(10 * time.Millisecond) {
 			if time.Now().After(until) {
 				t.Fatalf("after %d kills, only %d of %d jobs are accepted or in the dead-letter topic", kill-1, l.finished(), jobCount)
 			}

@@ -20,21 +20,21 @@ func clusterFile(t *testing.T, more ...string) string {
 
 const aCluster = "AAAAAAAAQACAAAAAAAAAAA"
 
-func TestFormatOfAClusterAsksWhoTheVotersAre(t *testing.T) {
+func TestFormattingAClusterRequiresItsVoters(t *testing.T) {
 	file := clusterFile(t)
-	mistake(t, 2, []string{"storage", "format", "--config", file}, "--cluster-id is missing")
-	mistake(t, 2, []string{"storage", "format", "--config", file, "-t", "x\r"}, "--cluster-id")
-	mistake(t, 2, []string{"storage", "format", "--config", file, "-t", aCluster},
+	expectError(t, 2, []string{"storage", "format", "--config", file}, "--cluster-id is missing")
+	expectError(t, 2, []string{"storage", "format", "--config", file, "-t", "x\r"}, "--cluster-id")
+	expectError(t, 2, []string{"storage", "format", "--config", file, "-t", aCluster},
 		"you must specify one of the following: --standalone, --initial-controllers, or --no-initial-controllers.")
-	mistake(t, 2, []string{"storage", "format", "--config", file, "-t", aCluster, "-s", "-N"}, "standalone", "no-initial-controllers")
-	mistake(t, 1, []string{"storage", "format", "--config", file, "-t", aCluster, "-I", "1@one"}, "write id@host:port:directoryId")
-	mistake(t, 1, []string{"storage", "format", "--config", file, "-t", aCluster, "-s", "-f", "kraft.version=0"}, "Cannot set kraft.version to 0")
-	mistake(t, 1, []string{"storage", "format", "--config", file, "-t", aCluster, "-N", "-r", "2.8"}, "Unknown release version '2.8'")
-	mistake(t, 2, []string{"storage", "format", "--config", file, "-t", aCluster, "-N", "-f", "kraft.version"}, "write name=level")
+	expectError(t, 2, []string{"storage", "format", "--config", file, "-t", aCluster, "-s", "-N"}, "standalone", "no-initial-controllers")
+	expectError(t, 1, []string{"storage", "format", "--config", file, "-t", aCluster, "-I", "1@one"}, "write id@host:port:directoryId")
+	expectError(t, 1, []string{"storage", "format", "--config", file, "-t", aCluster, "-s", "-f", "kraft.version=0"}, "Cannot set kraft.version to 0")
+	expectError(t, 1, []string{"storage", "format", "--config", file, "-t", aCluster, "-N", "-r", "2.8"}, "Unknown release version '2.8'")
+	expectError(t, 2, []string{"storage", "format", "--config", file, "-t", aCluster, "-N", "-f", "kraft.version"}, "write name=level")
 	broker := clusterFile(t, "process.roles=broker", "listeners=PLAINTEXT://:9092")
-	mistake(t, 2, []string{"storage", "format", "--config", broker, "-t", aCluster, "-s"}, "You can only use --standalone on a controller.")
+	expectError(t, 2, []string{"storage", "format", "--config", broker, "-t", aCluster, "-s"}, "You can only use --standalone on a controller.")
 	// The failed commands wrote nothing, so the node is still unformatted and does not start.
-	mistake(t, 1, []string{"start", "--config", file, "--set", "listeners=PLAINTEXT://127.0.0.1:0,CONTROLLER://127.0.0.1:0"}, "not formatted")
+	expectError(t, 1, []string{"start", "--config", file, "--set", "listeners=PLAINTEXT://127.0.0.1:0,CONTROLLER://127.0.0.1:0"}, "not formatted")
 }
 
 func TestFormatOfACluster(t *testing.T) {
@@ -51,7 +51,7 @@ func TestFormatOfACluster(t *testing.T) {
 		{[]string{"process.roles=broker", "listeners=PLAINTEXT://:9092"}, nil, false},
 	} {
 		file := clusterFile(t, c.settings...)
-		out := program(t, append([]string{"storage", "format", "--config", file, "--cluster-id", aCluster}, c.flags...)...)
+		out := mustRunSeedlog(t, append([]string{"storage", "format", "--config", file, "--cluster-id", aCluster}, c.flags...)...)
 		if !strings.Contains(out, "cluster.id="+aCluster) {
 			t.Errorf("%v: %s", c.flags, out)
 		}
@@ -67,17 +67,17 @@ func TestFormatOfACluster(t *testing.T) {
 func TestFormatWarnsAControllerThatIsNotAnInitialVoter(t *testing.T) {
 	for id, warns := range map[string]bool{"1": false, "2": true} {
 		args := []string{"storage", "format", "--config", clusterFile(t), "-t", aCluster, "-g", "-I", id + "@one:9093:AAAAAAAAQACAAAAAAAAAAQ"}
-		if out := program(t, args...); strings.Contains(out, "does not list node.id 1") != warns {
+		if out := mustRunSeedlog(t, args...); strings.Contains(out, "does not list node.id 1") != warns {
 			t.Errorf("voter %s: %s", id, out)
 		}
-		if out := program(t, args...); strings.Contains(out, "Warning") { // the node may have become a voter since it was formatted
+		if out := mustRunSeedlog(t, args...); strings.Contains(out, "Warning") { // the node may have become a voter since it was formatted
 			t.Errorf("voter %s, formatted already: %s", id, out)
 		}
 	}
 }
 
-// program runs seedlog, requires success, and returns the output.
-func program(t *testing.T, args ...string) string {
+// mustRunSeedlog runs seedlog, requires success, and returns the output.
+func mustRunSeedlog(t *testing.T, args ...string) string {
 	t.Helper()
 	out, err := seedlogCommand(t.Context(), t, args...).CombinedOutput()
 	if err != nil {

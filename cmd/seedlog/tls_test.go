@@ -29,14 +29,14 @@ type mutualNode struct {
 }
 
 func formatMutual(t *testing.T, settings ...string) *mutualNode {
-	n := &mutualNode{securedNode: securedNode{t: t, dir: t.TempDir(), ca: testca.New()}, port: portRow(t, 5)}
+	n := &mutualNode{securedNode: securedNode{t: t, dir: t.TempDir(), ca: testca.New()}, port: freePorts(t, 5)}
 	n.server = n.file("server.properties", "node.id=1", "process.roles=broker,controller", "log.dirs="+filepath.Join(n.dir, "data"),
 		fmt.Sprintf("listeners=ADMIN://%s,CLIENT://%s,BROKER://%s,CONTROLLER://%s", n.addr(0), n.addr(1), n.addr(2), n.addr(3)),
 		"listener.security.protocol.map=ADMIN:PLAINTEXT,CLIENT:SSL,BROKER:SSL,CONTROLLER:SSL", "http.address="+n.addr(4),
 		"inter.broker.listener.name=BROKER", "controller.listener.names=CONTROLLER", "controller.quorum.bootstrap.servers="+n.addr(3),
 		"ssl.keystore.location="+n.file("server.pem", n.ca.KeyStore("node", "127.0.0.1")), "ssl.truststore.location="+n.file("ca.pem", n.ca.TrustStore()),
 		"ssl.client.auth=required", "connection.failed.authentication.delay.ms=0", strings.Join(settings, "\n"))
-	program(t, "storage", "format", "--config", n.server, "--standalone", "--cluster-id", aCluster)
+	mustRunSeedlog(t, "storage", "format", "--config", n.server, "--standalone", "--cluster-id", aCluster)
 	return n
 }
 
@@ -76,7 +76,7 @@ func TestEmptySubjectIsNotAnonymous(t *testing.T) {
 	for rules, want := range map[string]string{"DEFAULT": "AUTHORIZATION_FAILED", "RULE:^$/workload/": "Created"} {
 		n := formatMutual(t, acls, "ssl.principal.mapping.rules="+rules).start()
 		spiffe := n.ca.EditedKeyStore(func(c *x509.Certificate) { c.URIs = []*url.URL{{Scheme: "spiffe", Host: "example.org"}} }, "")
-		out, errs, _ := ran(t, "", "topic", "create", "t", "--command-config", n.client(spiffe))
+		out, errs, _ := runSeedlog(t, "", "topic", "create", "t", "--command-config", n.client(spiffe))
 		if !strings.Contains(out+errs, want) {
 			t.Errorf("%s: want %s, got %s%s", rules, want, out, errs)
 		}
@@ -119,11 +119,11 @@ func TestDynamicUsersApplyAtOnce(t *testing.T) {
 		"sasl.enabled.mechanisms=PLAIN", jaas+`user_old="a";`).start()
 	added := n.file("added.properties", "bootstrap.servers="+n.addr(1), "security.protocol=SASL_PLAINTEXT", "sasl.mechanism=PLAIN",
 		`sasl.jaas.config=org.apache.kafka.common.security.plain.PlainLoginModule required username="added" password="b";`)
-	if _, errs, code := ran(t, "", "config", "alter", "-b", n.addr(0), "--broker", "1", "-c", jaas+`user_added="b";`); code != 0 || errs != "" {
+	if _, errs, code := runSeedlog(t, "", "config", "alter", "-b", n.addr(0), "--broker", "1", "-c", jaas+`user_added="b";`); code != 0 || errs != "" {
 		t.Fatalf("exit code %d: %s", code, errs)
 	}
 	eventually(t, "the new user logs in", func() bool {
-		_, _, code := ran(t, "", "cluster", "info", "--command-config", added)
+		_, _, code := runSeedlog(t, "", "cluster", "info", "--command-config", added)
 		return code == 0
 	})
 	if err := n.Stop(); err != nil {
@@ -180,7 +180,7 @@ func TestCertificateExpiryIsAMetric(t *testing.T) {
 func TestStorageCheckRefusesWhatStartRefuses(t *testing.T) {
 	t.Parallel()
 	n := formatMutual(t)
-	if out := program(t, "storage", "check", "--config", n.server); !strings.Contains(out, "can take over") {
+	if out := mustRunSeedlog(t, "storage", "check", "--config", n.server); !strings.Contains(out, "can take over") {
 		t.Errorf("a usable node: %s", out)
 	}
 	for setting, want := range map[string]string{
@@ -190,8 +190,8 @@ func TestStorageCheckRefusesWhatStartRefuses(t *testing.T) {
 		"ssl.principal.mapping.rules=RULE:(?!a)/b/":                                                "lookaround",
 		"listener.security.protocol.map=ADMIN:SASL_PLAINTEXT,CLIENT:SSL,BROKER:SSL,CONTROLLER:SSL": "Kerberos",
 	} {
-		mistake(t, 1, []string{"start", n.server, "--set", setting}, want)
-		if out, errs, code := ran(t, "", "storage", "check", "--config", n.server, "--set", setting); code != 1 || !strings.Contains(out, want) {
+		expectError(t, 1, []string{"start", n.server, "--set", setting}, want)
+		if out, errs, code := runSeedlog(t, "", "storage", "check", "--config", n.server, "--set", setting); code != 1 || !strings.Contains(out, want) {
 			t.Errorf("%s: exit code %d, want an obstacle with %q:\n%s%s", setting, code, want, out, errs)
 		}
 	}

@@ -24,7 +24,7 @@ func TestTxnCommandsFreeTheLastStableOffset(t *testing.T) {
 	args := func(line string) []string { return append(strings.Fields("txn "+line), "-b", b.Addr) }
 	expect := func(line, want string) string {
 		t.Helper()
-		out, errs, code := ran(t, "", args(line)...)
+		out, errs, code := runSeedlog(t, "", args(line)...)
 		if out = strings.Join(strings.Fields(out), " "); code != 0 || !strings.Contains(out, want) {
 			t.Fatalf("txn %s: exit %d, %q, %q; want %q", line, code, out, errs, want)
 		}
@@ -38,7 +38,7 @@ func TestTxnCommandsFreeTheLastStableOffset(t *testing.T) {
 		o.ProducerID, o.ProducerEpoch, o.BaseSequence, o.Transactional = 777, 3, seq, true
 		batch, err := record.AppendBatch(nil, o, nil, record.Record{Timestamp: 1_700_000_000_000 + 60_000*int64(seq)})
 		must(err)
-		ask(t, conn, &kmsg.ProduceRequest{Version: 9, TransactionID: kmsg.StringPtr("lost"), Acks: -1,
+		mustRequest(t, conn, &kmsg.ProduceRequest{Version: 9, TransactionID: kmsg.StringPtr("lost"), Acks: -1,
 			Topics: []kmsg.ProduceRequestTopic{{Topic: "orders", Partitions: []kmsg.ProduceRequestTopicPartition{{Records: batch}}}}})
 	}
 	cl, err := kgo.NewClient(kgo.SeedBrokers(b.Addr), kgo.TransactionalID("live"), kgo.TransactionTimeout(10*time.Minute))
@@ -53,12 +53,12 @@ func TestTxnCommandsFreeTheLastStableOffset(t *testing.T) {
 	if out := expect("find-hanging", "orders 0 0 777 3 - true true 2023-11-14T22:13:20Z"); strings.Contains(out, "live") {
 		t.Errorf("a transaction in progress is listed as hanging: %s", out)
 	}
-	mistake(t, 1, args("abort --topic orders -p 0 --start-offset 2"), "seedlog txn abort live")
-	mistake(t, 1, args("abort --topic orders -p 0 --start-offset 1"), "no open transaction")
-	mistake(t, 1, args("find-hanging --topic orders -p 9"), "no partition 9")
-	mistake(t, 1, args("describe nobody"), "TRANSACTIONAL_ID_NOT_FOUND")
-	mistake(t, 2, args("abort live --topic orders"), "either")
-	mistake(t, 2, args("list --state open"), "Ongoing")
+	expectError(t, 1, args("abort --topic orders -p 0 --start-offset 2"), "seedlog txn abort live")
+	expectError(t, 1, args("abort --topic orders -p 0 --start-offset 1"), "no open transaction")
+	expectError(t, 1, args("find-hanging --topic orders -p 9"), "no partition 9")
+	expectError(t, 1, args("describe nobody"), "TRANSACTIONAL_ID_NOT_FOUND")
+	expectError(t, 2, args("abort live --topic orders"), "either")
+	expectError(t, 2, args("list --state open"), "Ongoing")
 
 	expect("abort --topic orders -p 0 --start-offset 0", "producer 777")
 	ends, err := kadm.NewClient(cl).ListCommittedOffsets(t.Context(), "orders")
@@ -74,12 +74,12 @@ func TestTxnCommandsFreeTheLastStableOffset(t *testing.T) {
 
 func TestBenchTxnComparesTwoClusters(t *testing.T) {
 	b, _ := runningBroker(t, "transaction.state.log.num.partitions=2")
-	out, errs, _ := ran(t, "", strings.Fields("bench txn --producers 2 --rounds 2 --duration 1ms --warm-up 0 --format json -b "+b.Addr+" --baseline "+b.Addr)...)
+	out, errs, _ := runSeedlog(t, "", strings.Fields("bench txn --producers 2 --rounds 2 --duration 1ms --warm-up 0 --format json -b "+b.Addr+" --baseline "+b.Addr)...)
 	var result struct{ Ratio []float64 }
 	if err := json.Unmarshal([]byte(out), &result); err != nil || len(result.Ratio) != 2 || result.Ratio[0] <= 0 {
 		t.Fatalf("%v: %s%s", err, out, errs)
 	}
-	if topics, _, _ := ran(t, "", "topic", "list", "-b", b.Addr); topics != "" {
+	if topics, _, _ := runSeedlog(t, "", "topic", "list", "-b", b.Addr); topics != "" {
 		t.Errorf("topics are left behind: %s", topics)
 	}
 }

@@ -114,7 +114,7 @@ func TestARetryWithoutIdempotenceIsReported(t *testing.T) {
 	}
 }
 
-func TestTheRetryOfARepeatedValueIsToldByItsTimestamp(t *testing.T) {
+func TestTheRetryOfARepeatedValueIsDetectedByItsTimestamp(t *testing.T) {
 	virtual(t, func(t *testing.T, c client) {
 		c.must(c.produce("ping"))
 		c.DropResponses(nextProduce)

@@ -58,7 +58,7 @@ func (r *Rules) Set(from, to int, rule Rule) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.rules[from*r.n+to] = rule
-	r.moved()
+	r.notifyChanged()
 }
 
 // Clear removes all faults.
@@ -66,10 +66,10 @@ func (r *Rules) Clear() {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	clear(r.rules)
-	r.moved()
+	r.notifyChanged()
 }
 
-func (r *Rules) moved() {
+func (r *Rules) notifyChanged() {
 	close(r.changed)
 	r.changed = make(chan struct{})
 }
@@ -81,8 +81,8 @@ func (r *Rules) Get(from, to int) (Rule, <-chan struct{}) {
 	return r.rules[from*r.n+to], r.changed
 }
 
-// packet decides whether a packet is forwarded, and after what delay.
-func (r *Rules) packet(from, to int) (pass bool, delay time.Duration) {
+// decidePacket decides whether a packet is forwarded, and after what delay.
+func (r *Rules) decidePacket(from, to int) (pass bool, delay time.Duration) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	rule := r.rules[from*r.n+to]

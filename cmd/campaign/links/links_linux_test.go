@@ -44,7 +44,7 @@ func echo(t *testing.T, ln net.Listener) {
 	}()
 }
 
-func ask(t *testing.T, c net.Conn, text string) {
+func requireEcho(t *testing.T, c net.Conn, text string) {
 	t.Helper()
 	if _, err := io.WriteString(c, text); err != nil {
 		t.Fatal(err)
@@ -85,8 +85,8 @@ func TestARelayCarriesBothDirections(t *testing.T) {
 	}
 	defer r.Close()
 	c := dialRelay(t, r)
-	ask(t, c, "hello")
-	ask(t, c, string(bytes.Repeat([]byte("x"), 1<<20)))
+	requireEcho(t, c, "hello")
+	requireEcho(t, c, string(bytes.Repeat([]byte("x"), 1<<20)))
 	if err := c.(*net.TCPConn).CloseWrite(); err != nil {
 		t.Fatal(err)
 	}
@@ -152,7 +152,7 @@ func TestARelayDialsWhenBothDirectionsAreOpen(t *testing.T) {
 	rules.Set(2, 1, Rule{Cut: true})
 	c := dialRelay(t, r)
 	rules.Clear()
-	ask(t, c, "hello")
+	requireEcho(t, c, "hello")
 }
 
 func TestARelayOfANodeThatIsDownResets(t *testing.T) {
@@ -174,7 +174,7 @@ func TestARelayOfANodeThatIsDownResets(t *testing.T) {
 	}
 }
 
-func TestClosingARelayEndsWhoWaits(t *testing.T) {
+func TestClosingARelayEndsWaitingConnections(t *testing.T) {
 	ln, rules := listen(t), newRules(1)
 	echo(t, ln)
 	r, err := NewRelay(rules, 1, ln.Addr().String(), func(net.Conn) int { return Clients })
@@ -182,7 +182,7 @@ func TestClosingARelayEndsWhoWaits(t *testing.T) {
 		t.Fatal(err)
 	}
 	c := dialRelay(t, r)
-	ask(t, c, "hello")
+	requireEcho(t, c, "hello")
 	rules.Set(Clients, 1, Rule{Cut: true})
 	_, _ = io.WriteString(c, "held")
 	until(t, "the bytes wait in the relay", func() bool { return r.Held.Load() == 4 })
@@ -296,19 +296,19 @@ func TestTheSwitchForwardsCutsAndKeepsOrder(t *testing.T) {
 	hear(2, 10)
 }
 
-func TestLossIsAShare(t *testing.T) {
+func TestLossDropsTheConfiguredFraction(t *testing.T) {
 	rules := newRules(1)
 	rules.Set(0, 1, Rule{Loss: 300})
 	lost := 0
 	for range 10_000 {
-		if pass, _ := rules.packet(0, 1); !pass {
+		if pass, _ := rules.decidePacket(0, 1); !pass {
 			lost++
 		}
 	}
 	if lost < 2700 || lost > 3300 {
 		t.Errorf("of 10,000 packets %d were lost, want about 3,000", lost)
 	}
-	if pass, _ := rules.packet(1, 0); !pass {
+	if pass, _ := rules.decidePacket(1, 0); !pass {
 		t.Error("the other way loses too")
 	}
 }
@@ -346,8 +346,8 @@ func TestNamespacesCarryTCP(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer c.Close()
-	ask(t, c, "hello")
-	ask(t, c, string(bytes.Repeat([]byte("y"), 1<<20)))
+	requireEcho(t, c, "hello")
+	requireEcho(t, c, string(bytes.Repeat([]byte("y"), 1<<20)))
 
 	rules.Set(1, 2, Rule{Cut: true})
 	dropped := sw.Dropped.Load()

@@ -112,7 +112,7 @@ func NewRelays(rules *Rules, nodes int) (Network, error) {
 				n.Close()
 				return nil, err
 			}
-			r, err := NewRelay(rules, i, listen, n.place)
+			r, err := NewRelay(rules, i, listen, n.endpointOf)
 			if err != nil {
 				n.Close()
 				return nil, err
@@ -159,8 +159,8 @@ func (n *relays) Start(node int, cmd *exec.Cmd) error {
 	return nil
 }
 
-// place returns the number of the endpoint that opened an accepted connection.
-func (n *relays) place(c net.Conn) int {
+// endpointOf returns the number of the endpoint that opened an accepted connection.
+func (n *relays) endpointOf(c net.Conn) int {
 	n.mu.Lock()
 	pids := append([]int(nil), n.pids...)
 	n.mu.Unlock()
@@ -214,11 +214,11 @@ func (n *loopback) Start(_ int, cmd *exec.Cmd) error { return n.start(cmd) }
 
 func (n *loopback) Close() { n.thread.Close() }
 
-// alone is set in the environment of a process that [Again] started.
-const alone = "SEEDLOG_CAMPAIGN_ALONE"
+// isolatedVariable is set in the environment of a process that [Again] started.
+const isolatedVariable = "SEEDLOG_CAMPAIGN_ALONE"
 
 // Alone reports whether this process has a network namespace of its own.
-func Alone() bool { return os.Getenv(alone) != "" }
+func Alone() bool { return os.Getenv(isolatedVariable) != "" }
 
 // Again runs this program with args in a new network namespace, and waits for it. started is false if the
 // process could not be started there.
@@ -228,7 +228,7 @@ func Again(args []string) (started bool, err error) {
 		return false, err
 	}
 	cmd := exec.Command(self, args...)
-	cmd.Env = append(os.Environ(), alone+"=1")
+	cmd.Env = append(os.Environ(), isolatedVariable+"=1")
 	cmd.Stdin, cmd.Stdout, cmd.Stderr = os.Stdin, os.Stdout, os.Stderr
 	if err := isolate(cmd); err != nil {
 		return false, err

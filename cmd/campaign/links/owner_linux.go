@@ -18,15 +18,15 @@ func Owner(local, remote net.Addr, pids []int) int {
 	}
 	name := fmt.Sprintf("socket:[%d]", inode)
 	for _, pid := range pids {
-		if holds(pid, name) {
+		if hasDescriptor(pid, name) {
 			return pid
 		}
 	}
 	return 0
 }
 
-// holds reports whether one of a process's file descriptors links to name.
-func holds(pid int, name string) bool {
+// hasDescriptor reports whether one of a process's file descriptors links to name.
+func hasDescriptor(pid int, name string) bool {
 	dir := fmt.Sprintf("/proc/%d/fd", pid)
 	entries, err := os.ReadDir(dir)
 	if err != nil {

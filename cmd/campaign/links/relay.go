@@ -57,8 +57,8 @@ func (r *Relay) Close() {
 	r.tasks.Wait()
 }
 
-// keep registers a connection for Close. If the relay is already closed, it closes c and returns false.
-func (r *Relay) keep(c net.Conn) bool {
+// track registers a connection for Close. If the relay is already closed, it closes c and returns false.
+func (r *Relay) track(c net.Conn) bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	select {
@@ -71,7 +71,7 @@ func (r *Relay) keep(c net.Conn) bool {
 	return true
 }
 
-func (r *Relay) end(c net.Conn) {
+func (r *Relay) untrack(c net.Conn) {
 	r.mu.Lock()
 	delete(r.conns, c)
 	r.mu.Unlock()
@@ -84,7 +84,7 @@ func (r *Relay) accept() {
 		if err != nil {
 			return
 		}
-		if r.keep(c) {
+		if r.track(c) {
 			r.tasks.Go(func() { r.serve(c) })
 		}
 	}
@@ -93,9 +93,9 @@ func (r *Relay) accept() {
 // serve forwards one connection. It dials the node only when both directions are open, as a TCP handshake
 // would require.
 func (r *Relay) serve(dialled net.Conn) {
-	defer r.end(dialled)
+	defer r.untrack(dialled)
 	from := r.who(dialled)
-	if !r.open(from, r.node) || !r.open(r.node, from) {
+	if !r.awaitOpen(from, r.node) || !r.awaitOpen(r.node, from) {
 		return
 	}
 	c, err := net.Dial("tcp", r.to)
@@ -103,18 +103,18 @@ func (r *Relay) serve(dialled net.Conn) {
 		_ = dialled.(*net.TCPConn).SetLinger(0) // too late to refuse the connection, so reset it
 		return
 	}
-	if !r.keep(c) {
+	if !r.track(c) {
 		return
 	}
-	defer r.end(c)
+	defer r.untrack(c)
 	var both sync.WaitGroup
 	both.Go(func() { r.pump(dialled, c, from, r.node) })
 	both.Go(func() { r.pump(c, dialled, r.node, from) })
 	both.Wait()
 }
 
-// open waits until a direction is not cut. It returns false if the relay is closed first.
-func (r *Relay) open(from, to int) bool {
+// awaitOpen waits until a direction is not cut. It returns false if the relay is closed first.
+func (r *Relay) awaitOpen(from, to int) bool {
 	for {
 		rule, changed := r.rules.Get(from, to)
 		if !rule.Cut {
@@ -165,7 +165,7 @@ func (r *Relay) pump(src, dst net.Conn, from, to int) {
 		}
 	}()
 	for p := range pieces {
-		ok := r.wait(time.Until(p.due)) && r.open(from, to)
+		ok := r.wait(time.Until(p.due)) && r.awaitOpen(from, to)
 		r.Held.Add(int64(-len(p.bytes)))
 		if !ok {
 			return
@@ -176,7 +176,7 @@ func (r *Relay) pump(src, dst net.Conn, from, to int) {
 		}
 	}
 	// A cut also blocks the FIN.
-	if !r.open(from, to) {
+	if !r.awaitOpen(from, to) {
 		return
 	}
 	_ = dst.(*net.TCPConn).CloseWrite() // dst may already be closed

@@ -17,11 +17,11 @@ const maxHeld = 4096
 type Switch struct {
 	rules *Rules
 	ports []io.ReadWriteCloser
-	// place maps the last byte of an address to its port, or to -1.
-	place [256]int
-	held  []chan heldPacket // by direction
-	done  chan struct{}
-	tasks sync.WaitGroup
+	// portByHost maps the last byte of an address to its port, or to -1.
+	portByHost [256]int
+	held       []chan heldPacket // by direction
+	done       chan struct{}
+	tasks      sync.WaitGroup
 
 	// Forwarded and Dropped count packets.
 	Forwarded, Dropped atomic.Int64
@@ -36,11 +36,11 @@ type heldPacket struct {
 // or write of a port transfers one packet.
 func NewSwitch(rules *Rules, ports []io.ReadWriteCloser, hosts []byte) *Switch {
 	s := &Switch{rules: rules, ports: ports, held: make([]chan heldPacket, len(ports)*len(ports)), done: make(chan struct{})}
-	for i := range s.place {
-		s.place[i] = -1
+	for i := range s.portByHost {
+		s.portByHost[i] = -1
 	}
 	for i, h := range hosts {
-		s.place[h] = i
+		s.portByHost[h] = i
 	}
 	for from := range ports {
 		for to := range ports {
@@ -79,7 +79,7 @@ func (s *Switch) forward(from int) {
 		if to < 0 || to == from {
 			continue
 		}
-		pass, delay := s.rules.packet(from, to)
+		pass, delay := s.rules.decidePacket(from, to)
 		if !pass {
 			s.Dropped.Add(1)
 			continue
@@ -135,5 +135,5 @@ func (s *Switch) destination(b []byte) int {
 	if len(b) < 20 || b[0]>>4 != 4 {
 		return -1
 	}
-	return s.place[b[19]]
+	return s.portByHost[b[19]]
 }

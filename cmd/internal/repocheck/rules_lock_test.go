@@ -73,7 +73,7 @@ func (w *walker) stmt(s ast.Stmt, h held) (goesOn bool) {
 		w.stmt(s.Assign, h)
 		w.clauses(s.Body, h)
 	default:
-		w.look(s, h)
+		w.reportWaits(s, h)
 	}
 	return true
 }
@@ -149,13 +149,13 @@ func (w *walker) clauses(body *ast.BlockStmt, h held) {
 func (w *walker) exprs(h held, list ...ast.Expr) {
 	for _, e := range list {
 		if e != nil {
-			w.look(e, h)
+			w.reportWaits(e, h)
 		}
 	}
 }
 
-// look reports the calls within n that may wait, if a lock is held.
-func (w *walker) look(n ast.Node, h held) {
+// reportWaits reports the calls within n that may wait, if a lock is held.
+func (w *walker) reportWaits(n ast.Node, h held) {
 	if len(h) == 0 {
 		return
 	}

@@ -163,7 +163,7 @@ func compareWithWants(t *testing.T, file string, found []problem) {
 	}
 }
 
-func TestWhoMayImportWhom(t *testing.T) {
+func TestImportRules(t *testing.T) {
 	for _, c := range []struct {
 		from, to string
 		ok       bool

@@ -54,7 +54,7 @@ func metadataRecord(r *record.Record) string {
 	if err != nil {
 		return fmt.Sprintf("Error at %d, skipping. %v", r.Offset, err)
 	}
-	return fmt.Sprintf(`{"type":%s,"version":%d,"data":%s}`, quote(screamingName(meta.Name(m.Body))), m.Version, toJSON(m.Body))
+	return fmt.Sprintf(`{"type":%s,"version":%d,"data":%s}`, quote(upperSnakeName(meta.Name(m.Body))), m.Version, toJSON(m.Body))
 }
 
 // message is implemented by kmsg's record types.
@@ -232,5 +232,5 @@ func camelName(name string) string {
 	return strings.Join(list, "")
 }
 
-// screamingName is Kafka's name of a record type: TOPIC_RECORD for TopicRecord.
-func screamingName(name string) string { return strings.ToUpper(strings.Join(words(name), "_")) }
+// upperSnakeName is Kafka's name of a record type: TOPIC_RECORD for TopicRecord.
+func upperSnakeName(name string) string { return strings.ToUpper(strings.Join(words(name), "_")) }

@@ -144,8 +144,8 @@ func (d *dumper) metadataSnapshot() error {
 	return d.log()
 }
 
-// wrong prints and counts a mismatch.
-func (d *dumper) wrong(format string, args ...any) {
+// reportDamage prints and counts a mismatch.
+func (d *dumper) reportDamage(format string, args ...any) {
 	d.mismatches++
 	fmt.Fprintf(d.Err, format+"\n", args...)
 }

@@ -174,7 +174,7 @@ func TestGoldenDumps(t *testing.T) {
 	}
 }
 
-func TestDamageIsReportedAndPassedOver(t *testing.T) {
+func TestDamageIsReportedAndSkipped(t *testing.T) {
 	d := dir(t)
 	path := func(name string) string { return filepath.Join(d, name) }
 	bend := func(name string, f func(b []byte) []byte) {
@@ -244,7 +244,7 @@ func TestEveryPrefixOfEveryFileIsDumpedWithoutPanic(t *testing.T) {
 	}
 }
 
-func TestGapsAreMentionedAndNoDamage(t *testing.T) {
+func TestOffsetGapsAreListedButAreNotDamage(t *testing.T) {
 	b := record.NewBuilder(record.NewOptions(0), nil)
 	b.AppendAt(record.Record{Offset: 0})
 	b.AppendAt(record.Record{Offset: 7})
@@ -261,7 +261,7 @@ func TestGapsAreMentionedAndNoDamage(t *testing.T) {
 	}
 }
 
-func TestNamesDecide(t *testing.T) {
+func TestTheFileNameSelectsTheFormat(t *testing.T) {
 	d := dir(t)
 	if err := os.Rename(filepath.Join(d, segment+".log"), filepath.Join(d, segment+".log.deleted")); err != nil {
 		t.Fatal(err)

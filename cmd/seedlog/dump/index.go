@@ -17,8 +17,8 @@ const (
 	snapshotMaxBytes = 1 << 30
 )
 
-// beside opens the segment that an index belongs to.
-func (d *dumper) beside(suffix string) (*segment, error) {
+// openIndexedSegment opens the segment that an index belongs to.
+func (d *dumper) openIndexedSegment(suffix string) (*segment, error) {
 	i := strings.LastIndex(d.path, suffix)
 	return openSegment(d.path[:i]+".log"+d.path[i+len(suffix):], 0)
 }
@@ -40,7 +40,7 @@ func (d *dumper) offsetIndex() error {
 		fmt.Fprintf(d.Out, "%s is empty.\n", d.path)
 		return nil
 	}
-	log, err := d.beside(".index")
+	log, err := d.openIndexedSegment(".index")
 	if err != nil {
 		return err
 	}
@@ -52,14 +52,14 @@ func (d *dumper) offsetIndex() error {
 			break // the rest of an active index is zeros
 		}
 		if e.Rel <= prev.Rel || e.Position <= prev.Position && i > 0 {
-			d.wrong("Out of order in %s: entry %d (offset %d, position %d) after (%d, %d)", d.path, i,
+			d.reportDamage("Out of order in %s: entry %d (offset %d, position %d) after (%d, %d)", d.path, i,
 				base+int64(e.Rel), e.Position, base+int64(prev.Rel), prev.Position)
 		}
 		prev = e
 		if d.IndexSanityCheck {
 			continue
 		}
-		if !unused(b) {
+		if !isEmptyIndex(b) {
 			d.checkEntry(log, base+int64(e.Rel), int64(e.Position))
 		}
 		if !d.VerifyIndexOnly {
@@ -70,9 +70,9 @@ func (d *dumper) offsetIndex() error {
 	return nil
 }
 
-// unused reports whether an index is preallocated and has no entry yet. Kafka's tool prints one
+// isEmptyIndex reports whether an index is preallocated and has no entry yet. Kafka's tool prints one
 // entry of zeros for it, which points at nothing.
-func unused(b []byte) bool { return len(bytes.TrimLeft(b, "\x00")) == 0 }
+func isEmptyIndex(b []byte) bool { return len(bytes.TrimLeft(b, "\x00")) == 0 }
 
 func (d *dumper) sane() {
 	if d.IndexSanityCheck && d.mismatches == 0 {
@@ -85,11 +85,11 @@ func (d *dumper) checkEntry(log *segment, offset, position int64) {
 	log.pos = position
 	b, magic, err := log.next()
 	if err != nil {
-		d.wrong("Mismatches in :%s\n  Index offset: %d, no batch at position %d: %v", d.path, offset, position, err)
+		d.reportDamage("Mismatches in :%s\n  Index offset: %d, no batch at position %d: %v", d.path, offset, position, err)
 		return
 	}
 	if last := lastOffset(b, magic); last != offset {
-		d.wrong("Mismatches in :%s\n  Index offset: %d, log offset: %d", d.path, offset, last)
+		d.reportDamage("Mismatches in :%s\n  Index offset: %d, log offset: %d", d.path, offset, last)
 	}
 }
 
@@ -125,7 +125,7 @@ func (d *dumper) timeIndex() error {
 	if len(b)%index.TimeEntrySize != 0 {
 		return fmt.Errorf("%w: %d bytes are not a number of entries", ErrMismatch, len(b))
 	}
-	log, err := d.beside(".timeindex")
+	log, err := d.openIndexedSegment(".timeindex")
 	if err != nil {
 		return err
 	}
@@ -137,13 +137,13 @@ func (d *dumper) timeIndex() error {
 			break
 		}
 		if e.Timestamp <= prev {
-			d.wrong("Found out of order timestamp in :%s\n  Index timestamp: %d, Previously indexed timestamp: %d", d.path, e.Timestamp, prev)
+			d.reportDamage("Found out of order timestamp in :%s\n  Index timestamp: %d, Previously indexed timestamp: %d", d.path, e.Timestamp, prev)
 		}
 		prev = e.Timestamp
 		if d.IndexSanityCheck {
 			continue
 		}
-		if !unused(b) {
+		if !isEmptyIndex(b) {
 			d.checkTime(log, e.Timestamp, base+int64(e.Rel))
 		}
 		if !d.VerifyIndexOnly {
@@ -161,7 +161,7 @@ func (d *dumper) checkTime(log *segment, timestamp, offset int64) {
 	for {
 		b, magic, err := log.next()
 		if err != nil {
-			d.wrong("The following indexed offsets are not found in the log.\n  Indexed offset: %d, found log offset: -1", offset)
+			d.reportDamage("The following indexed offsets are not found in the log.\n  Indexed offset: %d, found log offset: -1", offset)
 			log.pos = at
 			return
 		}
@@ -171,9 +171,9 @@ func (d *dumper) checkTime(log *segment, timestamp, offset int64) {
 			continue
 		}
 		if last != offset {
-			d.wrong("The following indexed offsets are not found in the log.\n  Indexed offset: %d, found log offset: %d", offset, last)
+			d.reportDamage("The following indexed offsets are not found in the log.\n  Indexed offset: %d, found log offset: %d", offset, last)
 		} else if ts := maxTimestamp(b, magic); ts != timestamp {
-			d.wrong("Found timestamp mismatch in :%s\n  Index timestamp: %d, log timestamp: %d", d.path, timestamp, ts)
+			d.reportDamage("Found timestamp mismatch in :%s\n  Index timestamp: %d, log timestamp: %d", d.path, timestamp, ts)
 		}
 		log.pos = at
 		return

@@ -35,7 +35,7 @@ func TestKafkasFilesAreDumpedAsItsToolDumpsThem(t *testing.T) {
 		var b strings.Builder
 		o := options[name]
 		o.Out, o.Err = &b, &b
-		if err := dump.Files(dumped(t, filepath.Join(root, name)), o); err != nil {
+		if err := dump.Files(dumpableFiles(t, filepath.Join(root, name)), o); err != nil {
 			t.Errorf("%s: %v", name, err)
 		}
 		if diff := cmp.Diff(string(want), strings.ReplaceAll(b.String(), root, "kafka-written")); diff != "" {
@@ -44,8 +44,8 @@ func TestKafkasFilesAreDumpedAsItsToolDumpsThem(t *testing.T) {
 	}
 }
 
-// dumped returns the files of a partition that both tools can dump.
-func dumped(t *testing.T, dir string) (files []string) {
+// dumpableFiles returns the files of a partition that both tools can dump.
+func dumpableFiles(t *testing.T, dir string) (files []string) {
 	entries, err := os.ReadDir(dir)
 	if err != nil {
 		t.Fatal(err)

@@ -99,7 +99,7 @@ func (d *dumper) log() error {
 			err = w.batch(b, at)
 		}
 		if err != nil {
-			d.wrong("At position %d: %v", at, err)
+			d.reportDamage("At position %d: %v", at, err)
 			if s.pos == at { // without a valid size, the next batch cannot be found
 				break
 			}
@@ -155,7 +155,7 @@ func (w *logWriter) batch(b []byte, at int64) error {
 
 // record prints one record of a batch of magic 2.
 func (w *logWriter) record(h *record.Header, r *record.Record) {
-	w.follow(r.Offset)
+	w.noteGap(r.Offset)
 	line := "|"
 	if !w.SkipRecordMetadata {
 		seq := record.NoSequence
@@ -198,7 +198,7 @@ func (w *logWriter) message(b []byte, at int64) error {
 	}
 	for i := range records {
 		r := &records[i]
-		w.follow(r.Offset)
+		w.noteGap(r.Offset)
 		line := "|"
 		if !w.SkipRecordMetadata {
 			line += fmt.Sprintf(" offset: %d %v: %d keySize: %d valueSize: %d", r.Offset, m.Type, r.Timestamp, size(r.Key), size(r.Value))
@@ -211,8 +211,8 @@ func (w *logWriter) message(b []byte, at int64) error {
 	return nil
 }
 
-// follow records a gap if offset does not directly follow the previous one.
-func (w *logWriter) follow(offset int64) {
+// noteGap records a gap if offset does not directly follow the previous one.
+func (w *logWriter) noteGap(offset int64) {
 	if w.last >= 0 && offset != w.last+1 {
 		w.gaps = append(w.gaps, [2]int64{w.last, offset})
 	}

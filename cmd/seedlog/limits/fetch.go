@@ -33,7 +33,7 @@ func (c Config) fetch(f *os.File, frames int) error {
 	if err != nil {
 		return err
 	}
-	return together(client, server,
+	return runConcurrently(client, server,
 		func() error { return c.consume(client, frames) },
 		func() error { return c.serve(server, f, frames) })
 }

@@ -40,9 +40,9 @@ func connect() (client, server *net.TCPConn, err error) {
 	return c.(*net.TCPConn), s.(*net.TCPConn), nil
 }
 
-// together runs the parts of a loop until all have ended. The first to fail closes the
+// runConcurrently runs the parts of a loop until all have ended. The first to fail closes the
 // connection, which ends the others.
-func together(client, server *net.TCPConn, parts ...func() error) error {
+func runConcurrently(client, server *net.TCPConn, parts ...func() error) error {
 	errs := make(chan error, len(parts))
 	for _, p := range parts {
 		go func() { errs <- p() }()
@@ -97,7 +97,7 @@ func (c Config) produce(f *os.File, frames int) error {
 		}
 		return nil
 	}
-	return together(client, server, send, receive, func() error { return c.store(server, f, frames) })
+	return runConcurrently(client, server, send, receive, func() error { return c.store(server, f, frames) })
 }
 
 // store is the server side of produce. It flushes its responses when no further request is buffered.

@@ -27,12 +27,12 @@ func Served(ctx context.Context, c Config) (Result, error) {
 
 func (c Config) served(clients, servers *sockets, f *os.File, frames int) error {
 	asked := make(chan error)
-	go func() { asked <- clients.hangUpOn(c.askAll(clients, frames)) }()
-	return errors.Join(servers.hangUpOn(c.commitAll(servers, f, frames)), <-asked)
+	go func() { asked <- clients.closeOnError(c.sendAll(clients, frames)) }()
+	return errors.Join(servers.closeOnError(c.commitAll(servers, f, frames)), <-asked)
 }
 
-// askAll sends a frame on each connection, and the next one when its reply has come.
-func (c Config) askAll(s *sockets, frames int) (err error) {
+// sendAll sends a frame on each connection, and the next one when its reply has come.
+func (c Config) sendAll(s *sockets, frames int) (err error) {
 	frame, reply := c.pattern(), make([]byte, replyBytes)
 	sent := 0
 	ask := func(conn *os.File) {
@@ -141,8 +141,8 @@ func (s *sockets) readable(to []*os.File) ([]*os.File, error) {
 	}
 }
 
-// hangUpOn closes the connections if err is not nil, so that the other end stops waiting.
-func (s *sockets) hangUpOn(err error) error {
+// closeOnError closes the connections if err is not nil, so that the other end stops waiting.
+func (s *sockets) closeOnError(err error) error {
 	if err != nil {
 		for _, conn := range s.conns {
 			conn.Close()
@@ -152,6 +152,6 @@ func (s *sockets) hangUpOn(err error) error {
 }
 
 func (s *sockets) close() {
-	_ = s.hangUpOn(io.EOF)
+	_ = s.closeOnError(io.EOF)
 	unix.Close(s.poll)
 }

@@ -27,7 +27,7 @@ type app struct {
 	step func(*app) bool
 	// skew is added to the clock for the timestamps of records.
 	skew time.Duration
-	// progress tracks the application's group, or the group whose records it deletes.
+	// progress is the read position of the application's group. The deleter shares that of a consumer group.
 	progress *progress
 
 	run    *run

@@ -13,9 +13,9 @@ import (
 	"seedlog/scenarios"
 )
 
-// judgeCatalog checks invariant I32 on stopped nodes. Each partition directory must belong, by topic ID, to a
+// checkCatalog checks invariant I32 on stopped nodes. Each partition directory must belong, by topic ID, to a
 // replica that m assigns to the node. Each assigned replica must have a directory.
-func judgeCatalog(m *kmsg.MetadataResponse, nodes []*node, v *checker.Verdict) {
+func checkCatalog(m *kmsg.MetadataResponse, nodes []*node, v *checker.Verdict) {
 	type replica struct {
 		id       [16]byte
 		replicas []int32

@@ -23,12 +23,12 @@ import (
 
 // The timeouts of the phases after the last fault. They allow for a busy machine.
 const (
-	serveWithin = time.Minute
-	wholeWithin = 3 * time.Minute
-	doneWithin  = 3 * time.Minute
-	readWithin  = 3 * time.Minute
-	equalWithin = time.Minute
-	stopWithin  = time.Minute
+	serveWithin   = time.Minute
+	fullISRWithin = 3 * time.Minute
+	doneWithin    = 3 * time.Minute
+	readWithin    = 3 * time.Minute
+	equalWithin   = time.Minute
+	stopWithin    = time.Minute
 )
 
 // clusterRun is a run of several processes.
@@ -52,7 +52,7 @@ type clusterRun struct {
 	faults   *faultPlan
 	security *security // nil without -secure
 	began    time.Time
-	story    []string // the log of steps, for the report
+	steps    []string // the log of steps, for the report
 }
 
 // stream returns a random source that is derived from the seed and a name.
@@ -75,14 +75,14 @@ func newClusterRun(seed uint64, duration time.Duration, verbose bool) *clusterRu
 	}
 }
 
-// say records a step for the report, and prints it with -v.
-func (r *clusterRun) say(format string, args ...any) {
+// logStep records a step for the report, and prints it with -v.
+func (r *clusterRun) logStep(format string, args ...any) {
 	line := fmt.Sprintf("%7.2f s", time.Since(r.began).Seconds())
 	if ops := r.rec.Ops(); ops > 0 {
 		line += fmt.Sprintf(", %d operations", ops)
 	}
 	line += ": " + fmt.Sprintf(format, args...)
-	r.story = append(r.story, line)
+	r.steps = append(r.steps, line)
 	if r.verbose {
 		fmt.Println(line)
 	}
@@ -128,8 +128,8 @@ func (r *clusterRun) start(binary, dir string, network links.Network, count int,
 	if err := r.grantClients(); err != nil {
 		return err
 	}
-	if what := r.require(serveWithin, r.serving); what != "" {
-		return fmt.Errorf("the cluster does not come up: %s\n%s", what, r.nodes[0].lastWords())
+	if what := r.await(serveWithin, r.pendingBrokers); what != "" {
+		return fmt.Errorf("the cluster does not come up: %s\n%s", what, r.nodes[0].logTail())
 	}
 	return nil
 }
@@ -195,14 +195,14 @@ func (r *clusterRun) run(duration time.Duration) (v checker.Verdict, err error) 
 		limit time.Duration
 		cond  func() string
 	}{
-		{"a controller is elected and every node serves", serveWithin, r.serving},
-		{"every partition has a leader and a full ISR", wholeWithin, r.whole},
-		{"every client gets its answers", doneWithin, r.answered(w)},
-		{"every partition has a leader and a full ISR, with nobody writing", wholeWithin, r.whole},
-		{"the replicas become equal", equalWithin, r.equal},
-		{"every record can be read", readWithin, r.reading(&reader)},
+		{"a controller is elected and every node serves", serveWithin, r.pendingBrokers},
+		{"every partition has a leader and a full ISR", fullISRWithin, r.pendingISRs},
+		{"every client gets its answers", doneWithin, r.pendingClients(w)},
+		{"every partition has a leader and a full ISR, with nobody writing", fullISRWithin, r.pendingISRs},
+		{"the replicas become equal", equalWithin, r.pendingReplicas},
+		{"every record can be read", readWithin, r.pendingRead(&reader)},
 	} {
-		if pending := r.require(step.limit, step.cond); pending != "" {
+		if pending := r.await(step.limit, step.cond); pending != "" {
 			_, _, _, seen := r.rec.Take()
 			v.Merge(seen)
 			v.Failf(checker.Liveness, step.what, "not within %v of the last fault: %s", step.limit, pending)
@@ -216,7 +216,7 @@ func (r *clusterRun) run(duration time.Duration) (v checker.Verdict, err error) 
 	if err := r.stopAll(); err != nil {
 		v.Failf(checker.CleanStop, "nodes", "%v", err)
 	}
-	judgeCatalog(last, r.nodes, &v)
+	checkCatalog(last, r.nodes, &v)
 	j := scenarios.ClusterJudge{Rec: r.rec, Dead: map[int]bool{}, Interval: r.interval, Segment: r.segment, Reader: reader}
 	for _, n := range r.nodes {
 		j.Nodes = append(j.Nodes, &scenarios.Judge{Files: osFiles{}, LogDirs: []string{n.data()}, Rec: r.rec, Dead: map[int]bool{}})
@@ -225,13 +225,13 @@ func (r *clusterRun) run(duration time.Duration) (v checker.Verdict, err error) 
 	return v, nil
 }
 
-// require polls cond, which describes what is still pending, until it returns "". After the limit it returns
+// await polls cond, which describes what is still pending, until it returns "". After the limit it returns
 // cond's last result. If a node exits meanwhile, it returns a description of the exit.
-func (r *clusterRun) require(limit time.Duration, cond func() string) (pending string) {
+func (r *clusterRun) await(limit time.Duration, cond func() string) (pending string) {
 	for end := time.Now().Add(limit); ; time.Sleep(50 * time.Millisecond) {
 		select {
 		case x := <-r.exits:
-			if err := x.n.ended(x.err); err != nil {
+			if err := x.n.recordExit(x.err); err != nil {
 				return err.Error()
 			}
 			return fmt.Sprintf("node %d ended", x.n.id)
@@ -243,8 +243,8 @@ func (r *clusterRun) require(limit time.Duration, cond func() string) (pending s
 	}
 }
 
-// serving returns "" once every node lists all brokers in its metadata.
-func (r *clusterRun) serving() string {
+// pendingBrokers returns "" once every node lists all brokers in its metadata.
+func (r *clusterRun) pendingBrokers() string {
 	for _, n := range r.nodes {
 		m, err := r.metadata(n.broker)
 		if err != nil {
@@ -257,8 +257,8 @@ func (r *clusterRun) serving() string {
 	return ""
 }
 
-// whole returns "" once every node reports a leader and a full ISR for each partition.
-func (r *clusterRun) whole() string {
+// pendingISRs returns "" once every node reports a leader and a full ISR for each partition.
+func (r *clusterRun) pendingISRs() string {
 	for _, n := range r.nodes {
 		m, err := r.metadata(n.broker)
 		if err != nil {
@@ -279,15 +279,15 @@ func (r *clusterRun) whole() string {
 func (r *clusterRun) metadata(addr string) (*kmsg.MetadataResponse, error) {
 	req := kmsg.NewPtrMetadataRequest()
 	req.Version = 12
-	resp, err := r.ask(addr, req)
+	resp, err := r.request(addr, req)
 	if err != nil {
 		return nil, err
 	}
 	return resp.(*kmsg.MetadataResponse), nil
 }
 
-// ask sends a request to one node, with a timeout of two seconds.
-func (r *clusterRun) ask(addr string, req kmsg.Request) (resp kmsg.Response, err error) {
+// request sends a request to one node, with a timeout of two seconds.
+func (r *clusterRun) request(addr string, req kmsg.Request) (resp kmsg.Response, err error) {
 	group := task.NewGroup(r.rt, "ask")
 	done := make(chan struct{})
 	group.Go("ask", func(t *task.T) {
@@ -304,8 +304,8 @@ func (r *clusterRun) ask(addr string, req kmsg.Request) (resp kmsg.Response, err
 	return resp, err
 }
 
-// answered returns a condition for await that lists the clients' last responses until the workload is done.
-func (r *clusterRun) answered(w *scenarios.Workload) func() string {
+// pendingClients returns a condition for await that lists the clients' last responses until the workload is done.
+func (r *clusterRun) pendingClients(w *scenarios.Workload) func() string {
 	return func() string {
 		if w.Done() {
 			return ""
@@ -319,9 +319,9 @@ func (r *clusterRun) answered(w *scenarios.Workload) func() string {
 	}
 }
 
-// equal returns "" once the replicas of each partition have the same log end offset. The producers must have
+// pendingReplicas returns "" once the replicas of each partition have the same log end offset. The producers must have
 // stopped.
-func (r *clusterRun) equal() string {
+func (r *clusterRun) pendingReplicas() string {
 	for _, t := range r.topics {
 		for p := range t.Partitions {
 			name := fmt.Sprintf("%s-%d", t.Name, p)
@@ -337,9 +337,9 @@ func (r *clusterRun) equal() string {
 	return ""
 }
 
-// reading returns a condition for await that starts a consumer, and is pending until it has read every
+// pendingRead returns a condition for await that starts a consumer, and is pending until it has read every
 // partition to its end.
-func (r *clusterRun) reading(id *int) func() string {
+func (r *clusterRun) pendingRead(id *int) func() string {
 	var group *task.Group
 	return func() string {
 		if group == nil {
@@ -376,12 +376,12 @@ func (r *clusterRun) stopAll() error {
 	for left > 0 {
 		select {
 		case x := <-r.exits:
-			failed = errors.Join(failed, x.n.ended(x.err))
+			failed = errors.Join(failed, x.n.recordExit(x.err))
 			left--
 		case <-timeout:
 			for _, n := range r.nodes {
 				if n.state == nodeStopping {
-					failed = errors.Join(failed, fmt.Errorf("node %d does not stop within %v\n%s", n.id, stopWithin, n.lastWords()))
+					failed = errors.Join(failed, fmt.Errorf("node %d does not stop within %v\n%s", n.id, stopWithin, n.logTail()))
 					n.kill()
 				}
 			}

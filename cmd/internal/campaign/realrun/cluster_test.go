@@ -83,7 +83,7 @@ func TestACatalogOfDirectories(t *testing.T) {
 	}
 	judge := func(n *node) (found string) {
 		var v checker.Verdict
-		judgeCatalog(m, []*node{n}, &v)
+		checkCatalog(m, []*node{n}, &v)
 		for _, x := range v.Violations {
 			found += fmt.Sprintln(x)
 		}
@@ -109,7 +109,7 @@ func TestACatalogOfDirectories(t *testing.T) {
 	}
 }
 
-func TestADistributionIsOfAll(t *testing.T) {
+func TestADistributionIncludesEverySample(t *testing.T) {
 	var all []time.Duration
 	for i := range 10 {
 		all = append(all, time.Duration(10-i)*time.Second)
@@ -122,10 +122,10 @@ func TestADistributionIsOfAll(t *testing.T) {
 	}
 }
 
-func TestAgendasAreDrawnFromTheSeed(t *testing.T) {
+func TestFaultPlansDependOnlyOnTheSeed(t *testing.T) {
 	draw := func(seed uint64) string {
 		p := newFaultPlan(new(clusterRun), seed)
-		return fmt.Sprint(p.calm, p.single, p.between(0, time.Hour), p.rng.IntN(1000))
+		return fmt.Sprint(p.maxInterval, p.oneAtATime, p.between(0, time.Hour), p.rng.IntN(1000))
 	}
 	first, again, other := draw(1), draw(1), draw(2)
 	if first != again || first == other {

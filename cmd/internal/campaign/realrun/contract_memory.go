@@ -59,8 +59,8 @@ func (c contractRun) inMemory(clientLog, faultLog io.Writer) (history []contract
 		case <-time.After(d):
 		}
 		err := runner.Stop()
-		if err == nil && !within(wholeWithin, func() bool { err = cluster.CheckWhole(); return err == nil }) {
-			return fmt.Errorf("%v after the last fault: %w", wholeWithin, err)
+		if err == nil && !within(fullISRWithin, func() bool { err = cluster.CheckWhole(); return err == nil }) {
+			return fmt.Errorf("%v after the last fault: %w", fullISRWithin, err)
 		}
 		return err
 	})

@@ -34,7 +34,7 @@ func (c contractRun) onProcesses(clientLog, faultLog io.Writer) ([]contract.Op, 
 	}
 	r := newClusterRun(c.seed, c.duration, false)
 	logOrigin(faultLog, r.began)
-	defer func() { fmt.Fprintln(faultLog, strings.Join(r.story, "\n")) }()
+	defer func() { fmt.Fprintln(faultLog, strings.Join(r.steps, "\n")) }()
 	// Use relays, which lose no packets. A retransmission could outlast a client's request timeout.
 	r.rules = links.NewRules(3, stream(c.seed, "loss"))
 	network, err := links.NewRelays(r.rules, 3)
@@ -77,7 +77,7 @@ func (r *clusterRun) contractFaults(seed uint64, d time.Duration) error {
 	if err := faults.heal(); err != nil {
 		return err
 	}
-	if pending := r.require(wholeWithin, func() string { return cmp.Or(r.serving(), r.whole()) }); pending != "" {
+	if pending := r.await(fullISRWithin, func() string { return cmp.Or(r.pendingBrokers(), r.pendingISRs()) }); pending != "" {
 		return fmt.Errorf("the cluster did not recover from the faults: %s", pending)
 	}
 	return nil

@@ -51,14 +51,14 @@ func measureFailover(o realFlags) error {
 		controller bool
 		once       func(n *node) ([]time.Duration, error)
 	}{
-		{"kill -9 of a leader to its partitions' first acknowledged produce", failoverMax, false, m.killed},
-		{"the same of the active controller", controllerFailoverMax, true, m.killed},
-		{"controlled shutdown: longest time without an acknowledged produce", shutdownMax, false, m.shutDown},
-		{"the same of the active controller", shutdownMax, true, m.shutDown},
+		{"kill -9 of a leader to its partitions' first acknowledged produce", failoverMax, false, m.measureKill},
+		{"the same of the active controller", controllerFailoverMax, true, m.measureKill},
+		{"controlled shutdown: longest time without an acknowledged produce", shutdownMax, false, m.measureShutdown},
+		{"the same of the active controller", shutdownMax, true, m.measureShutdown},
 	} {
 		var all []time.Duration
 		for range o.failover {
-			n, err := m.victim(kind.controller)
+			n, err := m.chooseVictim(kind.controller)
 			if err != nil {
 				return err
 			}
@@ -66,9 +66,9 @@ func measureFailover(o realFlags) error {
 			if err != nil {
 				return fmt.Errorf("%s: %w", kind.what, err)
 			}
-			r.say("node %d: %v", n.id, took)
+			r.logStep("node %d: %v", n.id, took)
 			all = append(all, took...)
-			if err := m.again(n); err != nil {
+			if err := m.restart(n); err != nil {
 				return err
 			}
 		}
@@ -108,7 +108,7 @@ func (m *failover) start(o realFlags, network links.Network) (err error) {
 			return err
 		}
 	}
-	if what := r.require(serveWithin, r.serving); what != "" {
+	if what := r.await(serveWithin, r.pendingBrokers); what != "" {
 		return fmt.Errorf("the cluster does not come up: %s", what)
 	}
 	topic := &client.Topic{Name: "failover", Partitions: failoverPartitions, Replication: 3, MinInsync: 2}
@@ -118,14 +118,14 @@ func (m *failover) start(o realFlags, network links.Network) (err error) {
 	if !within(30*time.Second, func() bool { return group.Len() == 0 }) || err != nil {
 		return fmt.Errorf("creating the topic: %v", err)
 	}
-	if err := m.preferred(); err != nil {
+	if err := m.electPreferred(); err != nil {
 		return err
 	}
-	m.probes()
+	m.startProbes()
 	return nil
 }
 
-func (m *failover) probes() {
+func (m *failover) startProbes() {
 	m.group = task.NewGroup(m.rt, "probes")
 	for p := range failoverPartitions {
 		m.group.Go(fmt.Sprintf("probe-%d", p), func(t *task.T) { m.probe(t, int32(p)) })
@@ -145,7 +145,7 @@ func (m *failover) probe(t *task.T, index int32) {
 	var conn *client.Conn
 	for !m.stopped.Load() {
 		if conn == nil {
-			if conn = m.leader(t, index); conn == nil {
+			if conn = m.dialLeader(t, index); conn == nil {
 				t.Sleep(t.Now().Add(probeEvery))
 				continue
 			}
@@ -176,8 +176,8 @@ func (m *failover) probe(t *task.T, index int32) {
 	}
 }
 
-// leader connects to a partition's leader, trying each node's metadata in turn. It returns nil on failure.
-func (m *failover) leader(t *task.T, index int32) *client.Conn {
+// dialLeader connects to a partition's leader, trying each node's metadata in turn. It returns nil on failure.
+func (m *failover) dialLeader(t *task.T, index int32) *client.Conn {
 	for _, n := range m.nodes {
 		until := t.Now().Add(2 * time.Second)
 		conn, err := client.Dial(t, m.net, n.broker, "probe", until)
@@ -216,11 +216,11 @@ func leaderOf(m *kmsg.MetadataResponse, index int32) int32 {
 	return -1
 }
 
-// victim returns a node that leads partitions. asController selects whether it is the active controller.
-func (m *failover) victim(asController bool) (*node, error) {
+// chooseVictim returns a node that leads partitions. asController selects whether it is the active controller.
+func (m *failover) chooseVictim(asController bool) (*node, error) {
 	var found *node
-	pending := m.require(wholeWithin, func() string {
-		if what := m.whole(); what != "" {
+	pending := m.await(fullISRWithin, func() string {
+		if what := m.pendingISRs(); what != "" {
 			return what
 		}
 		leader := controller(m.nodes)
@@ -228,7 +228,7 @@ func (m *failover) victim(asController bool) (*node, error) {
 			return "no controller"
 		}
 		for _, n := range m.nodes {
-			if (n == leader) == asController && len(m.led(n)) > 0 {
+			if (n == leader) == asController && len(m.partitionsLedBy(n)) > 0 {
 				found = n
 				return ""
 			}
@@ -241,8 +241,8 @@ func (m *failover) victim(asController bool) (*node, error) {
 	return found, nil
 }
 
-// led returns the partitions that a node leads according to its own metadata.
-func (m *failover) led(n *node) (out []int) {
+// partitionsLedBy returns the partitions that a node leads according to its own metadata.
+func (m *failover) partitionsLedBy(n *node) (out []int) {
 	resp, err := m.metadata(n.broker)
 	if err != nil {
 		return nil
@@ -255,19 +255,19 @@ func (m *failover) led(n *node) (out []int) {
 	return out
 }
 
-// killed kills a node. For each partition that it led, it returns the time until a new record was
+// measureKill kills a node. For each partition that it led, it returns the time until a new record was
 // acknowledged.
-func (m *failover) killed(n *node) ([]time.Duration, error) {
-	led := m.led(n)
+func (m *failover) measureKill(n *node) ([]time.Duration, error) {
+	led := m.partitionsLedBy(n)
 	at := time.Now()
 	n.kill()
 	if x := <-m.exits; x.n != n {
 		return nil, fmt.Errorf("node %d ended: %v", x.n.id, x.err)
-	} else if err := x.n.ended(x.err); err != nil {
+	} else if err := x.n.recordExit(x.err); err != nil {
 		return nil, err
 	}
 	took := make([]time.Duration, len(led))
-	pending := m.require(time.Minute, func() string {
+	pending := m.await(time.Minute, func() string {
 		for i, p := range led {
 			if took[i] != 0 {
 				continue
@@ -297,21 +297,21 @@ func (m *failover) firstAfter(p int, at time.Time) time.Duration {
 	return 0
 }
 
-// shutDown stops a node cleanly. For each partition that it led, it returns the longest gap between
+// measureShutdown stops a node cleanly. For each partition that it led, it returns the longest gap between
 // acknowledgements during the shutdown.
-func (m *failover) shutDown(n *node) ([]time.Duration, error) {
-	led := m.led(n)
+func (m *failover) measureShutdown(n *node) ([]time.Duration, error) {
+	led := m.partitionsLedBy(n)
 	at := time.Now()
 	n.stop()
 	x := <-m.exits
 	if x.n != n {
 		return nil, fmt.Errorf("node %d ended: %v", x.n.id, x.err)
 	}
-	if err := x.n.ended(x.err); err != nil {
+	if err := x.n.recordExit(x.err); err != nil {
 		return nil, err
 	}
 	end := time.Now()
-	if pending := m.require(time.Minute, func() string { return m.idleSince(end) }); pending != "" {
+	if pending := m.await(time.Minute, func() string { return m.idleSince(end) }); pending != "" {
 		return nil, errors.New(pending)
 	}
 	var gaps []time.Duration
@@ -345,8 +345,8 @@ func (m *failover) longestGap(p int, at, end time.Time) (gap time.Duration) {
 	return gap
 }
 
-// again starts the victim and restores the cluster.
-func (m *failover) again(n *node) error {
+// restart starts the victim and restores the cluster.
+func (m *failover) restart(n *node) error {
 	if err := n.start(); err != nil {
 		return err
 	}
@@ -355,15 +355,15 @@ func (m *failover) again(n *node) error {
 
 // restore waits for all brokers and full ISRs, elects the preferred leaders and clears the measurements.
 func (m *failover) restore() error {
-	if pending := m.require(wholeWithin, func() string {
-		if what := m.serving(); what != "" {
+	if pending := m.await(fullISRWithin, func() string {
+		if what := m.pendingBrokers(); what != "" {
 			return what
 		}
-		return m.whole()
+		return m.pendingISRs()
 	}); pending != "" {
 		return fmt.Errorf("the cluster does not recover: %s", pending)
 	}
-	if err := m.preferred(); err != nil {
+	if err := m.electPreferred(); err != nil {
 		return err
 	}
 	m.mu.Lock()
@@ -374,16 +374,16 @@ func (m *failover) restore() error {
 	return nil
 }
 
-// preferred elects the preferred leaders, and waits until every node leads a partition.
-func (m *failover) preferred() error {
+// electPreferred elects the preferred leaders, and waits until every node leads a partition.
+func (m *failover) electPreferred() error {
 	req := kmsg.NewPtrElectLeadersRequest()
 	req.Version, req.TimeoutMillis = 2, 10_000
-	if pending := m.require(serveWithin, func() string {
-		if _, err := m.ask(m.nodes[0].broker, req); err != nil {
+	if pending := m.await(serveWithin, func() string {
+		if _, err := m.request(m.nodes[0].broker, req); err != nil {
 			return err.Error()
 		}
 		for _, n := range m.nodes {
-			if len(m.led(n)) == 0 {
+			if len(m.partitionsLedBy(n)) == 0 {
 				return fmt.Sprintf("node %d leads nothing", n.id)
 			}
 		}

@@ -13,21 +13,21 @@ import (
 // faultPlan chooses and injects random faults. All its actions run on one goroutine, so the nodes' state needs
 // no lock.
 type faultPlan struct {
-	r      *clusterRun
-	rng    *rand.Rand
-	agenda []later
-	counts map[string]int
-	calm   time.Duration // the longest time between two faults
+	r           *clusterRun
+	rng         *rand.Rand
+	scheduled   []scheduledAction
+	counts      map[string]int
+	maxInterval time.Duration // the longest time between two faults
 	// oneAtATime skips new faults while an earlier one is active.
-	single  bool
-	changes int // the number of active network faults
-	healing bool
+	oneAtATime    bool
+	networkFaults int // the number of active network faults
+	healing       bool
 	// clientsReachNodes forbids cuts of the clients' links, which could deliver a request that its client has given up.
 	clientsReachNodes bool
 }
 
-// later is an action and the time at which it is due.
-type later struct {
+// scheduledAction is an action and the time at which it is due.
+type scheduledAction struct {
 	at time.Time
 	do func() error
 }
@@ -41,29 +41,29 @@ type fault struct {
 
 func newFaultPlan(r *clusterRun, seed uint64) *faultPlan {
 	p := &faultPlan{r: r, rng: stream(seed, "faults"), counts: make(map[string]int)}
-	if p.single = p.rng.IntN(2) == 0; p.single {
-		p.calm = 4 * time.Second << p.rng.IntN(2)
+	if p.oneAtATime = p.rng.IntN(2) == 0; p.oneAtATime {
+		p.maxInterval = 4 * time.Second << p.rng.IntN(2)
 	} else {
-		p.calm = 6 * time.Second << p.rng.IntN(2)
+		p.maxInterval = 6 * time.Second << p.rng.IntN(2)
 	}
 	return p
 }
 
 func (p *faultPlan) classes() []fault {
 	all := []fault{
-		{"kill", 4, func() error { return p.kill(p.any()) }},
+		{"kill", 4, func() error { return p.kill(p.randomNode()) }},
 		{"controller-kill", 3, func() error { return p.kill(p.leader()) }},
 		{"kill-several", 1, p.killSeveral},
-		{"pause", 2, func() error { return p.pause(p.any()) }},
+		{"pause", 2, func() error { return p.pause(p.randomNode()) }},
 		{"controller-pause", 2, func() error { return p.pause(p.leader()) }},
-		{"restart", 3, func() error { return p.restart(p.any()) }},
-		{"rolling-restart", 1, p.roll},
+		{"restart", 3, func() error { return p.restart(p.randomNode()) }},
+		{"rolling-restart", 1, p.rollingRestart},
 	}
 	if p.r.rules != nil {
 		all = append(all,
 			fault{"cut-one-way", 2, func() error { return p.cut(false) }},
 			fault{"cut-both-ways", 2, func() error { return p.cut(true) }},
-			fault{"isolate", 2, func() error { return p.isolate(p.any()) }},
+			fault{"isolate", 2, func() error { return p.isolate(p.randomNode()) }},
 			fault{"isolate-controller", 2, func() error { return p.isolate(p.leader()) }},
 			fault{"delay", 2, p.slow},
 		)
@@ -79,8 +79,8 @@ func (p *faultPlan) run(duration time.Duration) error {
 	}
 	var next func() error
 	next = func() error {
-		p.after(p.between(300*time.Millisecond, p.calm), next)
-		if p.single && p.troubled() {
+		p.after(p.between(300*time.Millisecond, p.maxInterval), next)
+		if p.oneAtATime && p.faultActive() {
 			return nil
 		}
 		k := p.rng.IntN(sum)
@@ -93,23 +93,23 @@ func (p *faultPlan) run(duration time.Duration) error {
 		return nil
 	}
 	p.after(p.between(time.Second, 3*time.Second), next)
-	return p.until(time.Now().Add(duration))
+	return p.runUntil(time.Now().Add(duration))
 }
 
-// troubled reports whether a node is down or paused, or a network fault is active.
-func (p *faultPlan) troubled() bool {
-	return p.changes > 0 || slices.ContainsFunc(p.r.nodes, func(n *node) bool { return n.state != nodeUp || n.paused })
+// faultActive reports whether a node is down or paused, or a network fault is active.
+func (p *faultPlan) faultActive() bool {
+	return p.networkFaults > 0 || slices.ContainsFunc(p.r.nodes, func(n *node) bool { return n.state != nodeUp || n.paused })
 }
 
-// until runs the scheduled actions and handles process exits until end.
-func (p *faultPlan) until(end time.Time) error {
+// runUntil runs the scheduled actions and handles process exits until end.
+func (p *faultPlan) runUntil(end time.Time) error {
 	timer := time.NewTimer(0)
 	defer timer.Stop()
 	for {
-		slices.SortStableFunc(p.agenda, func(a, b later) int { return a.at.Compare(b.at) })
+		slices.SortStableFunc(p.scheduled, func(a, b scheduledAction) int { return a.at.Compare(b.at) })
 		wake := end
-		if len(p.agenda) > 0 && p.agenda[0].at.Before(end) {
-			wake = p.agenda[0].at
+		if len(p.scheduled) > 0 && p.scheduled[0].at.Before(end) {
+			wake = p.scheduled[0].at
 		}
 		timer.Reset(time.Until(wake))
 		select {
@@ -120,14 +120,14 @@ func (p *faultPlan) until(end time.Time) error {
 			continue
 		case <-timer.C:
 		}
-		if len(p.agenda) == 0 || p.agenda[0].at.After(time.Now()) {
+		if len(p.scheduled) == 0 || p.scheduled[0].at.After(time.Now()) {
 			if !time.Now().Before(end) {
 				return nil
 			}
 			continue
 		}
-		first := p.agenda[0]
-		p.agenda = p.agenda[1:]
+		first := p.scheduled[0]
+		p.scheduled = p.scheduled[1:]
 		if err := first.do(); err != nil {
 			return err
 		}
@@ -136,14 +136,14 @@ func (p *faultPlan) until(end time.Time) error {
 
 // exited records a node's exit and schedules its restart.
 func (p *faultPlan) exited(x nodeExit) error {
-	if err := x.n.ended(x.err); err != nil {
+	if err := x.n.recordExit(x.err); err != nil {
 		return err
 	}
 	rest := p.between(0, 6*time.Second)
 	if p.rng.IntN(3) == 0 {
 		rest = 0
 	}
-	p.r.say("node %d has ended, it comes back in %v", x.n.id, rest)
+	p.r.logStep("node %d has ended, it comes back in %v", x.n.id, rest)
 	p.after(rest, func() error { return p.boot(x.n) })
 	return nil
 }
@@ -153,7 +153,7 @@ func (p *faultPlan) boot(n *node) error {
 		return nil
 	}
 	p.r.rec.Boot(n.broker)
-	p.r.say("node %d starts", n.id)
+	p.r.logStep("node %d starts", n.id)
 	if err := n.start(); err != nil {
 		return err
 	}
@@ -162,7 +162,7 @@ func (p *faultPlan) boot(n *node) error {
 		p.after(p.between(0, 300*time.Millisecond), func() error {
 			if n.state == nodeUp && n.begun.Equal(begun) {
 				p.counts["kill-in-recovery"]++
-				p.r.say("node %d is killed while it recovers", n.id)
+				p.r.logStep("node %d is killed while it recovers", n.id)
 				n.kill()
 			}
 			return nil
@@ -172,26 +172,26 @@ func (p *faultPlan) boot(n *node) error {
 }
 
 func (p *faultPlan) after(d time.Duration, do func() error) {
-	p.agenda = append(p.agenda, later{time.Now().Add(d), do})
+	p.scheduled = append(p.scheduled, scheduledAction{time.Now().Add(d), do})
 }
 
 func (p *faultPlan) between(lo, hi time.Duration) time.Duration {
 	return lo + time.Duration(p.rng.Int64N(int64(hi-lo)))
 }
 
-func (p *faultPlan) any() *node { return p.r.nodes[p.rng.IntN(len(p.r.nodes))] }
+func (p *faultPlan) randomNode() *node { return p.r.nodes[p.rng.IntN(len(p.r.nodes))] }
 
 // leader returns the active controller, or a random node if there is none.
 func (p *faultPlan) leader() *node {
 	if n := controller(p.r.nodes); n != nil {
 		return n
 	}
-	return p.any()
+	return p.randomNode()
 }
 
 func (p *faultPlan) kill(n *node) error {
 	if n.state == nodeUp || n.state == nodeStopping {
-		p.r.say("node %d is killed%s", n.id, p.role(n))
+		p.r.logStep("node %d is killed%s", n.id, p.role(n))
 		n.kill()
 	}
 	return nil
@@ -221,13 +221,13 @@ func (p *faultPlan) pause(n *node) error {
 	if p.rng.IntN(3) == 0 {
 		d = p.between(3*time.Second, 14*time.Second) // may exceed the broker's session timeout
 	}
-	p.r.say("node %d is paused for %v%s", n.id, d, p.role(n))
+	p.r.logStep("node %d is paused for %v%s", n.id, d, p.role(n))
 	n.pause()
 	begun := n.begun
 	p.after(d, func() error {
 		if n.begun.Equal(begun) && n.state == nodeUp {
 			n.resume()
-			p.r.say("node %d goes on", n.id)
+			p.r.logStep("node %d goes on", n.id)
 		}
 		return nil
 	})
@@ -236,14 +236,14 @@ func (p *faultPlan) pause(n *node) error {
 
 func (p *faultPlan) restart(n *node) error {
 	if n.state == nodeUp {
-		p.r.say("node %d is asked to stop%s", n.id, p.role(n))
+		p.r.logStep("node %d is asked to stop%s", n.id, p.role(n))
 		n.stop()
 		begun := n.begun
 		// The shutdown may block while other faults leave the quorum without a majority.
 		p.after(40*time.Second, func() error {
 			if n.state == nodeStopping && n.begun.Equal(begun) {
 				p.counts["stop-that-was-killed"]++
-				p.r.say("node %d does not stop, and is killed", n.id)
+				p.r.logStep("node %d does not stop, and is killed", n.id)
 				n.kill()
 			}
 			return nil
@@ -252,8 +252,8 @@ func (p *faultPlan) restart(n *node) error {
 	return nil
 }
 
-// roll restarts one node after the other.
-func (p *faultPlan) roll() error {
+// rollingRestart restarts one node after the other.
+func (p *faultPlan) rollingRestart() error {
 	for i, n := range p.r.nodes {
 		p.after(time.Duration(i)*p.between(2*time.Second, 5*time.Second), func() error { return p.restart(n) })
 	}
@@ -269,7 +269,7 @@ func (p *faultPlan) cut(both bool) error {
 	if both {
 		pairs = append(pairs, [2]int{b, a})
 	}
-	p.change(pairs, links.Rule{Cut: true}, "cut")
+	p.applyRule(pairs, links.Rule{Cut: true}, "cut")
 	return nil
 }
 
@@ -292,7 +292,7 @@ func (p *faultPlan) isolate(n *node) error {
 			pairs = append(pairs, [2]int{o, n.id})
 		}
 	}
-	p.change(pairs, links.Rule{Cut: true}, "isolated"+p.role(n))
+	p.applyRule(pairs, links.Rule{Cut: true}, "isolated"+p.role(n))
 	return nil
 }
 
@@ -302,7 +302,7 @@ func (p *faultPlan) slow() error {
 	if p.rng.IntN(2) == 0 {
 		rule.Loss = 1 + p.rng.IntN(200)
 	}
-	n := p.any()
+	n := p.randomNode()
 	var pairs [][2]int
 	for o := 0; o <= len(p.r.nodes); o++ {
 		if o != n.id && p.rng.IntN(3) > 0 {
@@ -312,25 +312,25 @@ func (p *faultPlan) slow() error {
 			}
 		}
 	}
-	p.change(pairs, rule, fmt.Sprintf("delayed by %v, %d of 1,000 packets lost", rule.Delay, rule.Loss))
+	p.applyRule(pairs, rule, fmt.Sprintf("delayed by %v, %d of 1,000 packets lost", rule.Delay, rule.Loss))
 	return nil
 }
 
-// change applies a rule to the given directions for a random duration.
-func (p *faultPlan) change(pairs [][2]int, rule links.Rule, what string) {
+// applyRule applies a rule to the given directions for a random duration.
+func (p *faultPlan) applyRule(pairs [][2]int, rule links.Rule, what string) {
 	d := p.between(200*time.Millisecond, 4*time.Second)
 	if p.rng.IntN(2) == 0 {
 		d = p.between(4*time.Second, 15*time.Second)
 	}
 	var text []string
 	for _, x := range pairs {
-		text = append(text, fmt.Sprintf("%s->%s", place(x[0]), place(x[1])))
+		text = append(text, fmt.Sprintf("%s->%s", endpointName(x[0]), endpointName(x[1])))
 		p.r.rules.Set(x[0], x[1], rule)
 	}
-	p.r.say("%s: %s, for %v", strings.Join(text, " "), what, d)
-	p.changes++
+	p.r.logStep("%s: %s, for %v", strings.Join(text, " "), what, d)
+	p.networkFaults++
 	p.after(d, func() error {
-		p.changes--
+		p.networkFaults--
 		for _, x := range pairs {
 			p.r.rules.Set(x[0], x[1], links.Rule{})
 		}
@@ -338,7 +338,7 @@ func (p *faultPlan) change(pairs [][2]int, rule links.Rule, what string) {
 	})
 }
 
-func place(i int) string {
+func endpointName(i int) string {
 	if i == links.Clients {
 		return "clients"
 	}
@@ -347,8 +347,8 @@ func place(i int) string {
 
 // heal ends every fault and brings every node back.
 func (p *faultPlan) heal() error {
-	p.healing, p.agenda = true, nil
-	p.r.say("everything is healed")
+	p.healing, p.scheduled = true, nil
+	p.r.logStep("everything is healed")
 	if p.r.rules != nil {
 		p.r.rules.Clear()
 	}
@@ -368,7 +368,7 @@ func (p *faultPlan) heal() error {
 		if time.Now().After(end) {
 			return fmt.Errorf("a node that was asked to stop did not within %v of the last fault", stopWithin)
 		}
-		if err := p.until(time.Now().Add(100 * time.Millisecond)); err != nil {
+		if err := p.runUntil(time.Now().Add(100 * time.Millisecond)); err != nil {
 			return err
 		}
 	}
@@ -376,7 +376,7 @@ func (p *faultPlan) heal() error {
 
 // String lists the number of faults of each class.
 func (p *faultPlan) String() string {
-	names := []string{fmt.Sprintf("one-at-a-time=%v", p.single)}
+	names := []string{fmt.Sprintf("one-at-a-time=%v", p.oneAtATime)}
 	for name := range p.counts {
 		names = append(names, name)
 	}

@@ -143,21 +143,21 @@ func (n *node) resume() {
 	}
 }
 
-// ended marks the node as down. It returns an error if the exit was unexpected or a clean shutdown failed.
-func (n *node) ended(err error) error {
+// recordExit marks the node as down. It returns an error if the exit was unexpected or a clean shutdown failed.
+func (n *node) recordExit(err error) error {
 	was := n.state
 	n.state, n.paused = nodeDown, false
 	switch {
 	case was == nodeUp:
-		return fmt.Errorf("node %d exited unexpectedly: %v\n%s", n.id, err, n.lastWords())
+		return fmt.Errorf("node %d exited unexpectedly: %v\n%s", n.id, err, n.logTail())
 	case was == nodeStopping && err != nil:
-		return fmt.Errorf("node %d was asked to stop and ended with: %v\n%s", n.id, err, n.lastWords())
+		return fmt.Errorf("node %d was asked to stop and ended with: %v\n%s", n.id, err, n.logTail())
 	}
 	return nil
 }
 
-// lastWords returns an excerpt of a race report or panic in the node's log, or else the log's last lines.
-func (n *node) lastWords() string {
+// logTail returns an excerpt of a race report or panic in the node's log, or else the log's last lines.
+func (n *node) logTail() string {
 	text := readText(n.log())
 	for _, what := range []string{"WARNING: DATA RACE", "panic:", "fatal error:"} {
 		if i := strings.Index(text, what); i >= 0 {
@@ -168,8 +168,8 @@ func (n *node) lastWords() string {
 	return child.LastLines(text, 60)
 }
 
-// leads returns the leader and epoch in the node's quorum-state file, or -1 for both.
-func (n *node) leads() (id, epoch int) {
+// quorumLeader returns the leader and epoch in the node's quorum-state file, or -1 for both.
+func (n *node) quorumLeader() (id, epoch int) {
 	var state struct{ LeaderID, LeaderEpoch int }
 	state.LeaderID = -1
 	b, err := os.ReadFile(filepath.Join(n.data(), "__cluster_metadata-0", "quorum-state"))
@@ -183,7 +183,7 @@ func (n *node) leads() (id, epoch int) {
 func controller(nodes []*node) *node {
 	leader, newest := -1, -1
 	for _, n := range nodes {
-		if id, epoch := n.leads(); epoch > newest || epoch == newest && leader < 0 {
+		if id, epoch := n.quorumLeader(); epoch > newest || epoch == newest && leader < 0 {
 			leader, newest = id, epoch
 		}
 	}

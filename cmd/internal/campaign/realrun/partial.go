@@ -60,7 +60,7 @@ func measurePartial(o realFlags) error {
 // cutOff cuts a leader's links for partialLasts, and returns the longest gap in any partition's
 // acknowledgements.
 func (m *failover) cutOff(asController, bridge bool) (gap time.Duration, err error) {
-	victim, err := m.victim(asController)
+	victim, err := m.chooseVictim(asController)
 	if err != nil {
 		return 0, err
 	}
@@ -75,7 +75,7 @@ func (m *failover) cutOff(asController, bridge bool) (gap time.Duration, err err
 	time.Sleep(partialLasts)
 	end := time.Now()
 	m.rules.Clear()
-	if pending := m.require(wholeWithin, func() string { return m.idleSince(end) }); pending != "" {
+	if pending := m.await(fullISRWithin, func() string { return m.idleSince(end) }); pending != "" {
 		return 0, errors.New(pending)
 	}
 	for p := range failoverPartitions {

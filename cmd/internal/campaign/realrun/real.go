@@ -88,9 +88,9 @@ func Command(args []string) error {
 
 // realOne runs `campaign real` with one node.
 func realOne(o realFlags, tmp string) error {
-	r := &realRun{
+	r := &singleRun{
 		seed: o.seed, dir: o.dir, rec: client.NewRecorder(), interval: make(map[string]int64),
-		broker: &process{binary: o.binary, dir: o.dir, log: filepath.Join(tmp, "broker.log")},
+		broker: &singleBroker{binary: o.binary, dir: o.dir, log: filepath.Join(tmp, "broker.log")},
 		net:    tcp.New(tcp.Config{}), rt: live.New(live.Options{}),
 	}
 	v, err := r.run(o.duration)
@@ -100,7 +100,7 @@ func realOne(o realFlags, tmp string) error {
 	fmt.Printf("real: seed=%d duration=%v ops=%d kills=%d stops=%d pauses=%d verdict=%s\n", o.seed, o.duration, r.rec.Ops(), r.kills, r.stops, r.pauses, verdictText(v))
 	if !v.OK() {
 		printViolations(v)
-		return fmt.Errorf("the end of the broker's log:\n%s", r.broker.lastWords())
+		return fmt.Errorf("the end of the broker's log:\n%s", r.broker.logTail())
 	}
 	return nil
 }
@@ -122,7 +122,7 @@ func realCluster(o realFlags) (kept bool, err error) {
 		fmt.Printf("real: no network namespace: %v\n", err)
 	}
 	r := newClusterRun(o.seed, o.duration, o.verbose)
-	network, err := r.between(o)
+	network, err := r.newNetwork(o)
 	if err != nil {
 		return false, err
 	}
@@ -145,8 +145,8 @@ func realCluster(o realFlags) (kept bool, err error) {
 	return true, errors.New("the run did not pass")
 }
 
-// between creates the network between the nodes, and prints which kind it is.
-func (r *clusterRun) between(o realFlags) (network links.Network, err error) {
+// newNetwork creates the network between the nodes, and prints which kind it is.
+func (r *clusterRun) newNetwork(o realFlags) (network links.Network, err error) {
 	r.rules = links.NewRules(o.nodes, stream(o.seed, "loss"))
 	if links.Alone() {
 		if err := links.Loopback(); err != nil {
@@ -169,7 +169,7 @@ func (r *clusterRun) between(o realFlags) (network links.Network, err error) {
 // report prints the last steps, the violations and the location of the nodes' files.
 func (r *clusterRun) report(o realFlags, v checker.Verdict, err error) {
 	fmt.Println("the last steps:")
-	for _, line := range r.story[max(0, len(r.story)-60):] {
+	for _, line := range r.steps[max(0, len(r.steps)-60):] {
 		fmt.Println("  " + line)
 	}
 	fmt.Printf("real: seed=%d nodes=%d duration=%v ops=%d %v verdict=%s\n", o.seed, o.nodes, o.duration, r.rec.Ops(), r.faults, verdictText(v))

@@ -18,12 +18,12 @@ import (
 	"seedlog/scenarios/client"
 )
 
-type realRun struct {
+type singleRun struct {
 	seed     uint64
 	dir      string
 	rec      *client.Recorder
 	interval map[string]int64
-	broker   *process
+	broker   *singleBroker
 	net      *tcp.Network
 	rt       *live.Runtime
 	clients  int
@@ -32,7 +32,7 @@ type realRun struct {
 	kills, stops, pauses int
 }
 
-func (r *realRun) env(timeout time.Duration) (client.Env, *task.Group) {
+func (r *singleRun) env(timeout time.Duration) (client.Env, *task.Group) {
 	r.clients++
 	name := fmt.Sprintf("client%d", r.clients)
 	return client.Env{
@@ -42,7 +42,7 @@ func (r *realRun) env(timeout time.Duration) (client.Env, *task.Group) {
 	}, task.NewGroup(r.rt, name)
 }
 
-func (r *realRun) run(duration time.Duration) (v checker.Verdict, err error) {
+func (r *singleRun) run(duration time.Duration) (v checker.Verdict, err error) {
 	rng := stream(r.seed, "real")
 	if err := r.broker.start(); err != nil {
 		return v, err
@@ -55,7 +55,7 @@ func (r *realRun) run(duration time.Duration) (v checker.Verdict, err error) {
 	w := scenarios.DrawWorkload(rng, topics, r.env)
 	fmt.Printf("real: seed=%d %s\n", r.seed, w)
 	w.Start()
-	if err := r.disturb(rng, duration); err != nil {
+	if err := r.injectFaults(rng, duration); err != nil {
 		return v, err
 	}
 	r.stopped.Store(true)
@@ -76,7 +76,7 @@ func (r *realRun) run(duration time.Duration) (v checker.Verdict, err error) {
 	return j.Verdict(), nil
 }
 
-func (r *realRun) createTopics(rng *rand.Rand) ([]*client.Topic, error) {
+func (r *singleRun) createTopics(rng *rand.Rand) ([]*client.Topic, error) {
 	var topics []*client.Topic
 	for i := range 3 {
 		t := &client.Topic{Name: fmt.Sprintf("t%d", i), Partitions: 1 + rng.Int32N(4)}
@@ -97,8 +97,8 @@ func (r *realRun) createTopics(rng *rand.Rand) ([]*client.Topic, error) {
 	return topics, nil
 }
 
-// disturb kills, pauses and restarts the broker until the time is over.
-func (r *realRun) disturb(rng *rand.Rand, duration time.Duration) error {
+// injectFaults kills, pauses and restarts the broker until the time is over.
+func (r *singleRun) injectFaults(rng *rand.Rand, duration time.Duration) error {
 	end := time.Now().Add(duration)
 	for time.Now().Before(end) {
 		time.Sleep(time.Duration(500+rng.IntN(4000)) * time.Millisecond)
@@ -135,7 +135,7 @@ func (r *realRun) disturb(rng *rand.Rand, duration time.Duration) error {
 	return nil
 }
 
-func (r *realRun) readAll(topics []*client.Topic) (id int, ok bool) {
+func (r *singleRun) readAll(topics []*client.Topic) (id int, ok bool) {
 	env, group := r.env(20 * time.Second)
 	env.Pace = 0
 	c := &client.Consumer{Env: env, Topics: topics, Version: 18, MaxWait: 100 * time.Millisecond, MinBytes: 1, MaxBytes: 1 << 20, ToEnd: true}
@@ -143,15 +143,15 @@ func (r *realRun) readAll(topics []*client.Topic) (id int, ok bool) {
 	return env.ID, within(time.Minute, func() bool { return group.Len() == 0 })
 }
 
-// process is a single broker that keeps its address and directory across restarts.
-type process struct {
+// singleBroker is a single broker that keeps its address and directory across restarts.
+type singleBroker struct {
 	*child.Process   // replaced at each start
 	binary, dir, log string
 	addr             string
 }
 
 // start runs the broker and waits until it accepts connections.
-func (p *process) start() error {
+func (p *singleBroker) start() error {
 	if p.addr == "" {
 		at, err := port.Free(1)
 		if err != nil {
@@ -163,13 +163,13 @@ func (p *process) start() error {
 		return err
 	}
 	if !within(30*time.Second, func() bool { return reachable(p.addr) }) {
-		return fmt.Errorf("the broker does not come up:\n%s", p.lastWords())
+		return fmt.Errorf("the broker does not come up:\n%s", p.logTail())
 	}
 	return nil
 }
 
 // spawn starts the broker without waiting for it.
-func (p *process) spawn() error {
+func (p *singleBroker) spawn() error {
 	cmd := exec.Command(p.binary, "start", "--listen", p.addr, "--data-dir", p.dir, "--set", "group.min.session.timeout.ms=100",
 		"--set", "offsets.topic.num.partitions=3", "--set", "log.flush.offset.checkpoint.interval.ms=2000")
 	started, err := child.Start(cmd, child.Options{Log: p.log})
@@ -179,6 +179,6 @@ func (p *process) spawn() error {
 	return err
 }
 
-func (p *process) stop() error { return p.Terminate(30 * time.Second) }
+func (p *singleBroker) stop() error { return p.Terminate(30 * time.Second) }
 
-func (p *process) lastWords() string { return child.LastLines(readText(p.log), 40) }
+func (p *singleBroker) logTail() string { return child.LastLines(readText(p.log), 40) }

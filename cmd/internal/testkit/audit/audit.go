@@ -103,8 +103,8 @@ func onResponse[R kmsg.Response](a *Audit, fn func(R)) intercept.Watch {
 	}}
 }
 
-// spend charges bytes to the memory budget, and reports whether they fit. After one failure it always fails.
-func (a *Audit) spend(bytes int) bool {
+// reserveMemory charges bytes to the memory budget, and reports whether they fit. After one failure it always fails.
+func (a *Audit) reserveMemory(bytes int) bool {
 	if a.freeBytes >= 0 {
 		a.freeBytes -= bytes
 	}
@@ -114,7 +114,7 @@ func (a *Audit) spend(bytes int) bool {
 // entry returns the value of a key, which it adds if it is new. It returns nil at the memory limit.
 func entry[K comparable, V any](a *Audit, m map[K]*V, key K, stringBytes int) *V {
 	v := m[key]
-	if v == nil && a.spend(entryBytes+stringBytes) {
+	if v == nil && a.reserveMemory(entryBytes+stringBytes) {
 		v = new(V)
 		m[key] = v
 	}
@@ -123,10 +123,10 @@ func entry[K comparable, V any](a *Audit, m map[K]*V, key K, stringBytes int) *V
 
 // addSpan adds to a set that may be nil, within the memory limit.
 func (a *Audit) addSpan(set *spans, s span) {
-	if set != nil && a.spend(0) {
+	if set != nil && a.reserveMemory(0) {
 		before := len(*set)
 		set.add(s)
-		a.spend(max(0, len(*set)-before) * spanBytes)
+		a.reserveMemory(max(0, len(*set)-before) * spanBytes)
 	}
 }
 

@@ -41,7 +41,7 @@ func (f Finding) String() string {
 // after begunBy. No node may be paused or killed while it runs.
 func (a *Audit) Report(begunBy time.Time) (findings []Finding, unchecked []string) {
 	a.mu.Lock()
-	acknowledged, skipped, retries, full := cloneSpans(a.acknowledged), cloneSpans(a.skipped), a.retries(), !a.spend(0)
+	acknowledged, skipped, retries, full := cloneSpans(a.acknowledged), cloneSpans(a.skipped), a.retries(), !a.reserveMemory(0)
 	a.mu.Unlock()
 
 	r := &report{audit: a, image: a.cluster.Image(), tallies: map[subject]*tally{}, unchecked: map[string]bool{}}

@@ -37,7 +37,7 @@ type skipKey struct {
 // limit.
 func (a *Audit) reader(client string, key replica.Key) *reader {
 	if a.readers[key] == nil {
-		if !a.spend(2 * entryBytes) {
+		if !a.reserveMemory(2 * entryBytes) {
 			return nil
 		}
 		a.readers[key] = map[string]*reader{}
@@ -165,7 +165,7 @@ func (a *Audit) txnOffsetsCommitted(client string, req *kmsg.TxnOffsetCommitRequ
 func (a *Audit) committed(c commit, key replica.Key) {
 	g := a.group(c.group, c.client)
 	offset, ok := c.offsets[key]
-	if g == nil || !ok || !a.spend(0) {
+	if g == nil || !ok || !a.reserveMemory(0) {
 		return
 	}
 	readers := a.readersOf(g, key)

@@ -28,7 +28,7 @@ func (a *Audit) mayOpen(client string, id *string) (accepted func()) {
 	}
 	ends := txn.ends
 	return func() {
-		if txn.ends == ends && txn.opened.IsZero() && a.spend(max(0, len(client)-len(txn.client))) {
+		if txn.ends == ends && txn.opened.IsZero() && a.reserveMemory(max(0, len(client)-len(txn.client))) {
 			txn.client, txn.opened = client, time.Now()
 		}
 	}

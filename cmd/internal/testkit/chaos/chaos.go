@@ -22,7 +22,7 @@ import (
 const (
 	wholePoll = 100 * time.Millisecond
 	// reportUnhealthyAfter is how long the Runner waits for a healthy cluster before it prints the reason.
-	patience = 30 * time.Second
+	reportUnhealthyAfter = 30 * time.Second
 )
 
 // Runner injects faults until it is stopped.
@@ -106,13 +106,13 @@ func (r *Runner) run(ctx context.Context, p *plan) error {
 		if !sleep(ctx, s.pause) {
 			return nil
 		}
-		resume := r.awaitWhole(ctx)
+		resume := r.awaitHealthy(ctx)
 		if resume == nil {
 			return nil
 		}
 		err := r.inject(ctx, s)
 		resume()
-		if reason, ok := err.(skip); ok {
+		if reason, ok := err.(skipError); ok {
 			r.noteSkipped(ctx, s.kind, reason)
 		} else if err != nil {
 			r.printf("%v", err)
@@ -121,8 +121,8 @@ func (r *Runner) run(ctx context.Context, p *plan) error {
 	}
 }
 
-// awaitWhole waits for a healthy cluster, and returns with r.turn held. It returns nil if ctx ends first.
-func (r *Runner) awaitWhole(ctx context.Context) (resume func()) {
+// awaitHealthy waits for a healthy cluster, and returns with r.turn held. It returns nil if ctx ends first.
+func (r *Runner) awaitHealthy(ctx context.Context) (resume func()) {
 	for polls := 1; ; polls++ {
 		resume = r.Suspend()
 		err := r.cluster.CheckWhole()
@@ -133,16 +133,16 @@ func (r *Runner) awaitWhole(ctx context.Context) (resume func()) {
 		if !sleep(ctx, wholePoll) {
 			return nil
 		}
-		if polls == int(patience/wholePoll) {
+		if polls == int(reportUnhealthyAfter/wholePoll) {
 			r.printf("the next fault waits, because %v", err)
 		}
 	}
 }
 
-// skip is the reason why a fault was skipped.
-type skip struct{ error }
+// skipError is the reason why a fault was skipped.
+type skipError struct{ error }
 
-func (r *Runner) noteSkipped(ctx context.Context, k Kind, reason skip) {
+func (r *Runner) noteSkipped(ctx context.Context, k Kind, reason skipError) {
 	if ctx.Err() == nil && r.skipped[k] != reason.Error() {
 		r.skipped[k] = reason.Error()
 		r.printf("skip %s: %v", k, reason)

@@ -48,7 +48,7 @@ func (r *Runner) kill(ctx context.Context, s step) error {
 		}
 	}
 	if len(victims) == 0 {
-		return skip{obstacle}
+		return skipError{obstacle}
 	}
 	n := pick(victims, s.first)
 	r.announce("isolate node %d for %v, then kill it for %v", n.ID(), s.short, s.long)
@@ -91,7 +91,7 @@ func (r *Runner) movables(coordinators bool) (all []movable) {
 func (r *Runner) moveLeader(ctx context.Context, s step) error {
 	all := r.movables(false)
 	if len(all) == 0 {
-		return skip{errors.New("no topic has two replicas")}
+		return skipError{errors.New("no topic has two replicas")}
 	}
 	p := pick(all, s.first)
 	to := pick(p.followers, s.second)
@@ -104,7 +104,7 @@ func (r *Runner) moveLeader(ctx context.Context, s step) error {
 func (r *Runner) moveCoordinators(ctx context.Context, s step) error {
 	all := r.movables(true)
 	if len(all) == 0 {
-		return skip{errors.New("no client has used a replicated coordinator")}
+		return skipError{errors.New("no client has used a replicated coordinator")}
 	}
 	from := pick(all, s.first).leader
 	r.announce("move the coordinators of node %d to other nodes", from)
@@ -113,7 +113,7 @@ func (r *Runner) moveCoordinators(ctx context.Context, s step) error {
 			continue
 		}
 		if err := r.cluster.MoveLeader(ctx, p.Partition, int(pick(p.followers, s.second))); err != nil {
-			return skip{err}
+			return skipError{err}
 		}
 	}
 	return nil
@@ -148,10 +148,10 @@ func (r *Runner) loseResponses(s step) error {
 func (r *Runner) rebalance(ctx context.Context, s step) error {
 	groups, err := r.cluster.Groups(ctx)
 	if err != nil {
-		return skip{err}
+		return skipError{err}
 	}
 	if len(groups) == 0 {
-		return skip{errors.New("no consumer group is stable")}
+		return skipError{errors.New("no consumer group is stable")}
 	}
 	g := pick(groups, s.first)
 	members, err := g.Members(ctx)
@@ -180,7 +180,7 @@ func (r *Runner) throttle(ctx context.Context, s step) error {
 
 func skipIf(err error) error {
 	if err != nil {
-		return skip{err}
+		return skipError{err}
 	}
 	return nil
 }

@@ -77,8 +77,8 @@ func firstError(codes ...int16) error {
 	return nil
 }
 
-// refused reports whether repeating a request is pointless.
-func refused(err error) bool {
+// isPermanent reports whether repeating a request is pointless.
+func isPermanent(err error) bool {
 	code, isKafka := errors.AsType[*kerr.Error](err)
 	return isKafka && !code.Retriable || errors.Is(err, errNeedsPlaintext)
 }

@@ -181,13 +181,13 @@ func (c *Cluster) Report(ctx context.Context, transactionsBegunBy time.Time) (fi
 	return c.audit.Report(transactionsBegunBy)
 }
 
-// transactionPatience is how long an application that still runs may take to end its transaction.
-const transactionPatience = 10 * time.Second
+// transactionWaitMax is how long an application that still runs may take to end its transaction.
+const transactionWaitMax = 10 * time.Second
 
 // AwaitTransactions waits up to transactionWaitMax for the end of the transactions that began no later than
 // begunBy.
 func (c *Cluster) AwaitTransactions(begunBy time.Time) {
-	ctx, cancel := context.WithTimeout(context.Background(), transactionPatience)
+	ctx, cancel := context.WithTimeout(context.Background(), transactionWaitMax)
 	defer cancel()
 	_ = poll(ctx, func() (bool, error) { return len(c.audit.OpenTransactions(begunBy)) == 0, nil })
 }

@@ -14,33 +14,33 @@ import (
 	"seedlog/node/replica"
 )
 
-// settleTimeout is well above the broker session timeout, so that it covers a failover.
-const settleTimeout = time.Minute
+// retryTimeout is well above the broker session timeout, so that it covers a failover.
+const retryTimeout = time.Minute
 
-// pending marks an error as temporary.
-type pending struct{ error }
+// retriableError marks an error as temporary.
+type retriableError struct{ error }
 
-// settle repeats step while it returns a retriableError.
-func settle(ctx context.Context, step func() error) (last error) {
-	ctx, cancel := context.WithTimeout(ctx, settleTimeout)
+// retry repeats step while it returns a retriableError.
+func retry(ctx context.Context, step func() error) (last error) {
+	ctx, cancel := context.WithTimeout(ctx, retryTimeout)
 	defer cancel()
 	err := poll(ctx, func() (bool, error) {
 		last = step()
-		_, waits := last.(pending)
+		_, waits := last.(retriableError)
 		return !waits, nil
 	})
 	if errors.Is(err, context.DeadlineExceeded) {
-		return fmt.Errorf("after %v: %w", settleTimeout, last)
+		return fmt.Errorf("after %v: %w", retryTimeout, last)
 	}
 	return last
 }
 
-// unlessRefused marks a request's error as retriable if the request may succeed later.
-func unlessRefused(err error) error {
-	if err == nil || refused(err) {
+// retriableUnlessPermanent marks a request's error as retriable if the request may succeed later.
+func retriableUnlessPermanent(err error) error {
+	if err == nil || isPermanent(err) {
 		return err
 	}
-	return pending{err}
+	return retriableError{err}
 }
 
 // Partition names a partition.
@@ -64,7 +64,7 @@ func (p Partition) in(image *meta.Image) (replica.Key, *meta.Partition, error) {
 
 // Leader returns the ID of a partition's leader. It waits for a failover that is under way.
 func (c *Cluster) Leader(ctx context.Context, p Partition) (id int, err error) {
-	err = settle(ctx, func() error {
+	err = retry(ctx, func() error {
 		key, state, err := p.in(c.Image())
 		if err != nil {
 			return err
@@ -78,7 +78,7 @@ func (c *Cluster) Leader(ctx context.Context, p Partition) (id int, err error) {
 		if err := c.checkQuorum(); err != nil {
 			return fmt.Errorf("%v has no leader: %w", p, err)
 		}
-		return pending{fmt.Errorf("%v has no leader", p)}
+		return retriableError{fmt.Errorf("%v has no leader", p)}
 	})
 	return id, err
 }
@@ -101,7 +101,7 @@ func (c *Cluster) MoveLeader(ctx context.Context, p Partition, to int) error {
 	if err := c.checkAvailable(to); err != nil {
 		return err
 	}
-	return settle(ctx, func() error {
+	return retry(ctx, func() error {
 		key, state, err := p.in(c.Image())
 		switch {
 		case err != nil:
@@ -120,9 +120,9 @@ func (c *Cluster) MoveLeader(ctx context.Context, p Partition, to int) error {
 			err = c.nodes[to-1].elect(ctx, p)
 		}
 		if err != nil {
-			return unlessRefused(err)
+			return retriableUnlessPermanent(err)
 		}
-		return pending{fmt.Errorf("node %d does not lead %v", to, p)}
+		return retriableError{fmt.Errorf("node %d does not lead %v", to, p)}
 	})
 }
 
@@ -171,7 +171,7 @@ func (c *Cluster) CoordinatorPartition(ctx context.Context, typ CoordinatorType,
 	if typ == TxnCoordinator {
 		p.Topic, indexOf = coord.TxnTopic, coord.TxnPartition
 	}
-	err := settle(ctx, func() error {
+	err := retry(ctx, func() error {
 		if p.Index = indexOf(c.Image(), key); p.Index >= 0 {
 			return nil
 		}
@@ -183,10 +183,10 @@ func (c *Cluster) CoordinatorPartition(ctx context.Context, typ CoordinatorType,
 		if err == nil {
 			err = firstError(resp.ErrorCode)
 		}
-		if refused(err) {
+		if isPermanent(err) {
 			return err
 		}
-		return pending{errors.Join(fmt.Errorf("topic %q was not created", p.Topic), err)}
+		return retriableError{errors.Join(fmt.Errorf("topic %q was not created", p.Topic), err)}
 	})
 	return p, err
 }

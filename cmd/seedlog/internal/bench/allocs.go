@@ -58,7 +58,7 @@ func (r *limitsRun) allocsOf(c *rig.Conn, size int) error {
 	if err != nil {
 		return err
 	}
-	r.say("allocations, requests of %d bytes: %.2f per produce, %.2f per fetch", len(batch), produce, fetch)
+	r.addNote("allocations, requests of %d bytes: %.2f per produce, %.2f per fetch", len(batch), produce, fetch)
 	return c.DeleteTopic(topic)
 }
 

@@ -21,8 +21,8 @@ type series []float64
 
 func (s series) sorted() series { return slices.Sorted(slices.Values(s)) }
 
-// at returns the q-quantile, or 0 for an empty series.
-func (s series) at(q float64) float64 {
+// quantile returns the q-quantile, or 0 for an empty series.
+func (s series) quantile(q float64) float64 {
 	if len(s) == 0 {
 		return 0
 	}
@@ -30,12 +30,12 @@ func (s series) at(q float64) float64 {
 	return o[min(int(q*float64(len(o))), len(o)-1)]
 }
 
-func (s series) median() float64 { return s.at(0.5) }
-func (s series) min() float64    { return s.at(0) }
-func (s series) max() float64    { return s.at(1) }
+func (s series) median() float64 { return s.quantile(0.5) }
+func (s series) min() float64    { return s.quantile(0) }
+func (s series) max() float64    { return s.quantile(1) }
 
-// over returns the ratio of s to o in each round.
-func (s series) over(o series) series {
+// dividedBy returns the ratio of s to o in each round.
+func (s series) dividedBy(o series) series {
 	r := make(series, min(len(s), len(o)))
 	for i := range r {
 		r[i] = s[i] / o[i]

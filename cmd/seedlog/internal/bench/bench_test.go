@@ -17,7 +17,7 @@ import (
 	"seedlog/cmd/seedlog/internal/server"
 )
 
-func TestAHistogramIsRightWithinAThirtySecond(t *testing.T) {
+func TestHistogramErrorIsAtMostOnePartIn32(t *testing.T) {
 	r := rand.New(rand.NewPCG(1, 2))
 	var h histogram
 	var all []float64

@@ -56,10 +56,10 @@ prebuilt requests.`,
 // clusterBench is one run of the command.
 type clusterBench struct {
 	clusterBenchFlags
-	ctx   context.Context
-	out   io.Writer
-	one   *rig.Broker
-	nodes []*rig.Broker
+	ctx    context.Context
+	out    io.Writer
+	single *rig.Broker
+	nodes  []*rig.Broker
 }
 
 func (f *clusterBenchFlags) run(c *cobra.Command) error {
@@ -91,7 +91,7 @@ func (r *clusterBench) start(dir string) error {
 		return err
 	}
 	var err error
-	if r.one, err = rig.StartBroker(filepath.Join(dir, "one")); err != nil {
+	if r.single, err = rig.StartBroker(filepath.Join(dir, "one")); err != nil {
 		return err
 	}
 	at, err := port.Free(6)
@@ -126,7 +126,7 @@ func (r *clusterBench) start(dir string) error {
 
 func (r *clusterBench) stop() error {
 	var failed error
-	for _, b := range append(slices.Clone(r.nodes), r.one) {
+	for _, b := range append(slices.Clone(r.nodes), r.single) {
 		failed = errors.Join(failed, b.Stop())
 	}
 	return failed
@@ -134,7 +134,7 @@ func (r *clusterBench) stop() error {
 
 // kill kills the brokers that are still running.
 func (r *clusterBench) kill() {
-	for _, b := range append(slices.Clone(r.nodes), r.one) {
+	for _, b := range append(slices.Clone(r.nodes), r.single) {
 		if b != nil {
 			b.Kill()
 		}

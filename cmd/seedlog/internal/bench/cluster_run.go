@@ -18,20 +18,20 @@ import (
 	"seedlog/cmd/seedlog/internal/rig"
 )
 
-// side is one of the two compared setups: the single node with acks=1, or the cluster with acks=all and three
+// target is one of the two compared setups: the single node with acks=1, or the cluster with acks=all and three
 // replicas.
-type side struct {
+type target struct {
 	b       *rig.Broker
 	acks    int16
 	cluster bool
 }
 
-func (r *clusterBench) sides() [2]side {
-	return [2]side{{r.one, 1, false}, {r.nodes[0], -1, true}}
+func (r *clusterBench) targets() [2]target {
+	return [2]target{{r.single, 1, false}, {r.nodes[0], -1, true}}
 }
 
-// on creates a topic on the target, calls fn with a connection to its leader, and deletes the topic.
-func (r *clusterBench) on(s side, topic string, fn func(c *rig.Conn) error) error {
+// withTopic creates a topic on the target, calls fn with a connection to its leader, and deletes the topic.
+func (r *clusterBench) withTopic(s target, topic string, fn func(c *rig.Conn) error) error {
 	c, err := s.b.Dial(r.ctx)
 	if err != nil {
 		return err
@@ -58,7 +58,7 @@ func (r *clusterBench) on(s side, topic string, fn func(c *rig.Conn) error) erro
 func (r *clusterBench) throughput() error {
 	head := []string{"request", "one node acks=1 MB/s", "cluster acks=all MB/s", "ratio"}
 	var lines [][]string
-	for _, size := range limitsSizes {
+	for _, size := range requestSizes {
 		batch, records, err := rig.Batch(size.frame, r.recordSize)
 		if err != nil {
 			return err
@@ -66,9 +66,9 @@ func (r *clusterBench) throughput() error {
 		n := max(64, int(r.bytes/size.share/int64(len(batch))))
 		var rates [2]series
 		for round := range r.rounds {
-			for i, s := range r.sides() {
+			for i, s := range r.targets() {
 				topic := fmt.Sprintf("throughput-%d-%d", size.frame, round)
-				err := r.on(s, topic, func(c *rig.Conn) error {
+				err := r.withTopic(s, topic, func(c *rig.Conn) error {
 					frame := c.ProduceFrame(topic, s.acks, batch)
 					if err := c.Produce(topic, frame, n/4, records, inFlight); err != nil {
 						return err
@@ -82,7 +82,7 @@ func (r *clusterBench) throughput() error {
 				}
 			}
 		}
-		lines = append(lines, []string{fmt.Sprint(len(batch)), spread(rates[0], 0), spread(rates[1], 0), spread(rates[1].over(rates[0]), 2)})
+		lines = append(lines, []string{fmt.Sprint(len(batch)), spread(rates[0], 0), spread(rates[1], 0), spread(rates[1].dividedBy(rates[0]), 2)})
 	}
 	r.table("Throughput, 8 requests in flight on one connection", head, lines)
 	return nil
@@ -99,9 +99,9 @@ func (r *clusterBench) latency() error {
 		}
 		var took [2]histogram
 		for round := range r.rounds {
-			for i, s := range r.sides() {
+			for i, s := range r.targets() {
 				topic := fmt.Sprintf("latency-%d-%d", size, round)
-				err := r.on(s, topic, func(c *rig.Conn) error {
+				err := r.withTopic(s, topic, func(c *rig.Conn) error {
 					frame := c.ProduceFrame(topic, s.acks, batch)
 					for k := range r.requests + r.requests/10 { // the first tenth warms up
 						began := time.Now()
@@ -135,15 +135,15 @@ func (r *clusterBench) latency() error {
 // follower pauses a follower of one partition and waits until it leaves the ISR. It compares the other
 // partitions' throughput with their throughput just before and after the pause.
 func (r *clusterBench) follower() error {
-	victim, err := r.bystander()
+	victim, err := r.quorumFollower()
 	if err != nil {
 		return err
 	}
 	lead, other := victim%3+1, (victim+1)%3+1
-	if err := r.create("loser", small, lead, other, victim); err != nil {
+	if err := r.create("loser", smallSegments, lead, other, victim); err != nil {
 		return err
 	}
-	load, err := r.load("loser", lead, [][]int32{{lead, other}, {other, lead}, {lead, other}, {other, lead}})
+	load, err := r.startLoad("loser", lead, [][]int32{{lead, other}, {other, lead}, {lead, other}, {other, lead}})
 	if err != nil {
 		return err
 	}
@@ -177,12 +177,12 @@ func (r *clusterBench) follower() error {
 	}
 	r.table(fmt.Sprintf("Four other partitions while one partition's follower is paused, %v per measurement", r.window),
 		[]string{"with it MB/s", "without it MB/s", "ratio"},
-		[][]string{{spread(with, 0), spread(without, 0), spread(without.over(with), 2)}})
+		[][]string{{spread(with, 0), spread(without, 0), spread(without.dividedBy(with), 2)}})
 	return nil
 }
 
-// bystander waits until the quorum has a leader, and returns the ID of another node.
-func (r *clusterBench) bystander() (id int32, err error) {
+// quorumFollower waits until the quorum has a leader, and returns the ID of another node.
+func (r *clusterBench) quorumFollower() (id int32, err error) {
 	err = r.until("the quorum has a leader", func() (bool, error) {
 		leader, err := r.quorumLeader()
 		id = leader%3 + 1
@@ -223,15 +223,15 @@ type followerLoad struct {
 	failed  error
 }
 
-// small makes segments small, so that deleting records soon frees their memory.
-var small = [][2]string{{"segment.bytes", "16777216"}}
+// smallSegments makes segments small, so that deleting records soon frees their memory.
+var smallSegments = [][2]string{{"segment.bytes", "16777216"}}
 
 // trimEvery is the interval between deletions of records, which bound the topics' use of tmpfs.
 const trimEvery = 500 * time.Millisecond
 
-// load creates a topic with a producer for each replica list in others. It also starts a slow producer for
+// startLoad creates a topic with a producer for each replica list in others. It also starts a slow producer for
 // loser, the topic whose follower is paused.
-func (r *clusterBench) load(loser string, leader int32, others [][]int32) (*followerLoad, error) {
+func (r *clusterBench) startLoad(loser string, leader int32, others [][]int32) (*followerLoad, error) {
 	batch, _, err := rig.Batch(16<<10, r.recordSize)
 	if err != nil {
 		return nil, err
@@ -264,7 +264,7 @@ func (r *clusterBench) load(loser string, leader int32, others [][]int32) (*foll
 	}
 	for i, replicas := range others {
 		topic := fmt.Sprintf("other-%d", i)
-		if err := r.create(topic, small, replicas...); err != nil {
+		if err := r.create(topic, smallSegments, replicas...); err != nil {
 			return nil, err
 		}
 		if err := start(topic, replicas[0], &l.bytes, 0); err != nil {

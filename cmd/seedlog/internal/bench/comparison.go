@@ -70,8 +70,8 @@ func (f *comparison) printRows(w io.Writer, head []string, rows [][]string) {
 // inFlight is the number of outstanding requests on a connection.
 const inFlight = 8
 
-// limitsSizes lists the measured request sizes. A round transfers --bytes divided by share.
-var limitsSizes = []struct {
+// requestSizes lists the measured request sizes. A round transfers --bytes divided by share.
+var requestSizes = []struct {
 	frame int
 	share int64
 }{{1 << 20, 1}, {16 << 10, 4}, {1, 64}}

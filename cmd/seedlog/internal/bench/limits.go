@@ -51,10 +51,10 @@ the first acknowledged produce, and resident memory.`,
 // limitsRun is one run of the command.
 type limitsRun struct {
 	limitsFlags
-	ctx  context.Context
-	note io.Writer
-	rows []limitsRow
-	more []string // results that are printed below the table, one on each line
+	ctx         context.Context
+	progressOut io.Writer
+	rows        []limitsRow
+	notes       []string // results that are printed below the table, one on each line
 }
 
 // limitsRow compares one raw loop with the broker.
@@ -71,7 +71,7 @@ func (f *limitsFlags) run(c *cobra.Command) error {
 	}
 	ctx, stop := cli.SignalContext(c.Context())
 	defer stop()
-	r := &limitsRun{limitsFlags: *f, ctx: ctx, note: c.ErrOrStderr()}
+	r := &limitsRun{limitsFlags: *f, ctx: ctx, progressOut: c.ErrOrStderr()}
 	if err := f.runSelected([]measurement{{"produce", r.produce}, {"fetch", r.fetch}, {"sync", r.sync}, {"allocs", r.allocs}, {"start", r.start}}); err != nil {
 		return err
 	}
@@ -79,8 +79,8 @@ func (f *limitsFlags) run(c *cobra.Command) error {
 	return nil
 }
 
-// with runs fn with a broker whose data is in root, and a connection to it.
-func (r *limitsRun) with(root string, fn func(b *rig.Broker, c *rig.Conn) error) error {
+// withBroker runs fn with a broker whose data is in root, and a connection to it.
+func (r *limitsRun) withBroker(root string, fn func(b *rig.Broker, c *rig.Conn) error) error {
 	dir, remove, err := rig.TempDir(root)
 	if err != nil {
 		return err
@@ -103,8 +103,8 @@ func (r *limitsRun) with(root string, fn func(b *rig.Broker, c *rig.Conn) error)
 }
 
 func (r *limitsRun) produce() error {
-	return r.with(r.memory, func(b *rig.Broker, c *rig.Conn) error {
-		for _, size := range limitsSizes {
+	return r.withBroker(r.memory, func(b *rig.Broker, c *rig.Conn) error {
+		for _, size := range requestSizes {
 			if err := r.compareProduce(b, c, size.frame, size.share); err != nil {
 				return err
 			}
@@ -153,8 +153,8 @@ func (r *limitsRun) loop(dir string, frame, frames int) limits.Config {
 }
 
 func (r *limitsRun) fetch() error {
-	return r.with(r.memory, func(b *rig.Broker, c *rig.Conn) error {
-		for _, size := range limitsSizes {
+	return r.withBroker(r.memory, func(b *rig.Broker, c *rig.Conn) error {
+		for _, size := range requestSizes {
 			if err := r.compareFetch(b, c, size.frame, size.share); err != nil {
 				return err
 			}
@@ -197,10 +197,10 @@ func (r *limitsRun) compareFetch(b *rig.Broker, c *rig.Conn, frame int, share in
 }
 
 func (r *limitsRun) progress(loop string, bytes, round int) {
-	if r.format == "text" && isTerminal(r.note) {
-		fmt.Fprintf(r.note, "\r\x1b[K%s, requests of %d bytes: round %d of %d", loop, bytes, round+1, r.rounds)
+	if r.format == "text" && isTerminal(r.progressOut) {
+		fmt.Fprintf(r.progressOut, "\r\x1b[K%s, requests of %d bytes: round %d of %d", loop, bytes, round+1, r.rounds)
 		if round+1 == r.rounds {
-			fmt.Fprint(r.note, "\r\x1b[K")
+			fmt.Fprint(r.progressOut, "\r\x1b[K")
 		}
 	}
 }

@@ -17,14 +17,14 @@ func (r *limitsRun) print(w io.Writer) {
 	var lines [][]string
 	for _, row := range r.rows {
 		lines = append(lines, []string{
-			row.name, fmt.Sprint(row.request), spread(row.raw, 0), spread(row.broker, 0), spread(row.broker.over(row.raw), 2), spread(row.cpu, 2),
+			row.name, fmt.Sprint(row.request), spread(row.raw, 0), spread(row.broker, 0), spread(row.broker.dividedBy(row.raw), 2), spread(row.cpu, 2),
 		})
 	}
 	r.printRows(w, head, lines)
-	if len(r.more) > 0 {
+	if len(r.notes) > 0 {
 		fmt.Fprintln(w)
 	}
-	for _, m := range r.more {
+	for _, m := range r.notes {
 		if r.format == "markdown" {
 			m = "- " + m
 		}

@@ -18,7 +18,7 @@ import (
 
 // start measures a new broker's startup time on tmpfs and on disk, and its idle memory.
 func (r *limitsRun) start() error {
-	memory, kb, err := r.starts20(r.memory)
+	memory, kb, err := r.timeStarts(r.memory)
 	if err != nil {
 		return err
 	}
@@ -26,7 +26,7 @@ func (r *limitsRun) start() error {
 	if err != nil {
 		return err
 	}
-	disk, _, err := r.starts20(r.dir)
+	disk, _, err := r.timeStarts(r.dir)
 	if err != nil {
 		return err
 	}
@@ -35,10 +35,10 @@ func (r *limitsRun) start() error {
 		return err
 	}
 	fsync = append(fsync, again...)
-	r.say("exec to first acknowledged produce, %s: %s ms", r.memory, memory)
-	r.say("one fsync of 4 KiB, %s: %s ms", r.dir, fsync)
-	r.say("exec to first acknowledged produce, %s: %s ms", r.dir, disk)
-	r.say("resident memory, idle after the first produce: %.1f MB (%.1f to %.1f)", kb.median()/1024, kb.min()/1024, kb.max()/1024)
+	r.addNote("exec to first acknowledged produce, %s: %s ms", r.memory, memory)
+	r.addNote("one fsync of 4 KiB, %s: %s ms", r.dir, fsync)
+	r.addNote("exec to first acknowledged produce, %s: %s ms", r.dir, disk)
+	r.addNote("resident memory, idle after the first produce: %.1f MB (%.1f to %.1f)", kb.median()/1024, kb.min()/1024, kb.max()/1024)
 	return nil
 }
 
@@ -46,12 +46,12 @@ func (s series) String() string {
 	return fmt.Sprintf("%.1f (%.1f to %.1f, median of %d)", s.median(), s.min(), s.max(), len(s))
 }
 
-func (r *limitsRun) say(format string, args ...any) {
-	r.more = append(r.more, fmt.Sprintf(format, args...))
+func (r *limitsRun) addNote(format string, args ...any) {
+	r.notes = append(r.notes, fmt.Sprintf(format, args...))
 }
 
-// starts20 measures --starts broker starts, one after another.
-func (r *limitsRun) starts20(root string) (ms, residentKB series, err error) {
+// timeStarts measures --starts broker starts, one after another.
+func (r *limitsRun) timeStarts(root string) (ms, residentKB series, err error) {
 	batch, _, err := rig.Batch(1, r.recordSize)
 	if err != nil {
 		return nil, nil, err

@@ -20,14 +20,14 @@ import (
 const producerInFlight = 5
 
 func (r *limitsRun) sync() error {
-	return r.with(r.dir, func(b *rig.Broker, c *rig.Conn) error {
+	return r.withBroker(r.dir, func(b *rig.Broker, c *rig.Conn) error {
 		group, err := newSyncGroup(b.Addr, limits.WritesPerSync)
 		if err != nil {
 			return err
 		}
 		defer group.close()
 		for _, each := range []int{producerInFlight, 1} {
-			for _, size := range limitsSizes {
+			for _, size := range requestSizes {
 				if err := r.compareSync(b, c, group, size.frame, each); err != nil {
 					return err
 				}
@@ -63,7 +63,7 @@ func (r *limitsRun) compareServed() error {
 		}
 		ratio = append(ratio, served.Median()/raw.Median())
 	}
-	r.more = append(r.more, fmt.Sprintf("a server that only reads, writes, syncs and replies, 1 each, requests of %d bytes: %s of the raw loop",
+	r.notes = append(r.notes, fmt.Sprintf("a server that only reads, writes, syncs and replies, 1 each, requests of %d bytes: %s of the raw loop",
 		len(batch), spread(ratio, 2)))
 	return nil
 }
@@ -115,16 +115,16 @@ type syncGroup struct {
 
 // syncProducer is one producer of a syncGroup. Its socket bypasses the Go runtime's poller.
 type syncProducer struct {
-	fd      int
-	owed    int // bytes that wait to be written
-	sent    int // bytes of the current frame that are already written
-	blocked bool
-	replies [1024]byte
-	got     int // bytes buffered in replies
-	check   rig.ProduceReply
-	last    int64 // the base offset in the last response
-	unsent  int   // requests that are not queued yet
-	left    int   // responses still to be received
+	fd          int
+	queuedBytes int // bytes that wait to be written
+	sent        int // bytes of the current frame that are already written
+	blocked     bool
+	replies     [1024]byte
+	got         int // bytes buffered in replies
+	check       rig.ProduceReply
+	last        int64 // the base offset in the last response
+	unsent      int   // requests that are not queued yet
+	left        int   // responses still to be received
 }
 
 func newSyncGroup(addr string, n int) (g *syncGroup, err error) {
@@ -197,7 +197,7 @@ func (g *syncGroup) produce(topic string, frame []byte, n, inFlight int) error {
 			continue
 		}
 		busy++
-		p.owe(inFlight, len(frame))
+		p.enqueue(inFlight, len(frame))
 		if err := g.send(i, frames, len(frame)); err != nil {
 			return err
 		}
@@ -232,24 +232,24 @@ func (g *syncGroup) step(i int, events uint32, frames []byte, size int) (done bo
 			return false, err
 		}
 		p.left -= n
-		p.owe(n, size)
+		p.enqueue(n, size)
 		done = n > 0 && p.left == 0
 	}
 	return done, g.send(i, frames, size)
 }
 
-// owe queues up to n of the producer's remaining requests, of size bytes each.
-func (p *syncProducer) owe(n, size int) {
+// enqueue queues up to n of the producer's remaining requests, of size bytes each.
+func (p *syncProducer) enqueue(n, size int) {
 	n = min(n, p.unsent)
 	p.unsent -= n
-	p.owed += n * size
+	p.queuedBytes += n * size
 }
 
 // send writes queued bytes until the socket would block. frames holds several copies of one frame.
 func (g *syncGroup) send(i int, frames []byte, size int) error {
 	p := g.producers[i]
-	for p.owed > 0 {
-		n, err := unix.Write(p.fd, frames[p.sent:min(p.sent+p.owed, len(frames))])
+	for p.queuedBytes > 0 {
+		n, err := unix.Write(p.fd, frames[p.sent:min(p.sent+p.queuedBytes, len(frames))])
 		switch {
 		case err == unix.EINTR:
 		case err == unix.EAGAIN:
@@ -261,7 +261,7 @@ func (g *syncGroup) send(i int, frames []byte, size int) error {
 		case err != nil:
 			return fmt.Errorf("write: %w", err)
 		default:
-			p.owed -= n
+			p.queuedBytes -= n
 			p.sent = (p.sent + n) % size
 		}
 	}

@@ -80,7 +80,7 @@ func (f *benchTxnFlags) bench(c *cobra.Command) (err error) {
 	}
 	result, text := map[string]series{"transactionsPerSecond": loads[0].rates}, spread(loads[0].rates, 0)+" transactions/s"
 	if len(loads) > 1 {
-		result["baseline"], result["ratio"] = loads[1].rates, loads[0].rates.over(loads[1].rates)
+		result["baseline"], result["ratio"] = loads[1].rates, loads[0].rates.dividedBy(loads[1].rates)
 		text += fmt.Sprintf(", baseline %s, ratio %s", spread(result["baseline"], 0), spread(result["ratio"], 2))
 	}
 	return f.Print(c, result, "%s\n", text)

@@ -111,7 +111,7 @@ func Explain(err error, brokers []string) error {
 		return fmt.Errorf("a node accepted the connection and did not respond: it hangs, is starting or has no controller; look for node-waiting in its log: %w", err)
 	case !refused && (op == nil || op.Op != "dial"):
 		return err
-	case slices.ContainsFunc(addresses(brokers), answers):
+	case slices.ContainsFunc(addresses(brokers), acceptsConnections):
 		return fmt.Errorf("a broker of this cluster is down or restarting, or its advertised.listeners is wrong for this machine; try again, or run `seedlog cluster health`: %w", err)
 	case !refused:
 		return err
@@ -141,8 +141,8 @@ func isAny(err error, targets ...error) bool {
 	return slices.ContainsFunc(targets, func(target error) bool { return errors.Is(err, target) })
 }
 
-// answers reports whether something accepts connections at an address.
-func answers(addr string) bool {
+// acceptsConnections reports whether something accepts connections at an address.
+func acceptsConnections(addr string) bool {
 	c, err := net.DialTimeout("tcp", addr, time.Second)
 	if err != nil {
 		return false

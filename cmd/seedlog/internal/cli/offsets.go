@@ -39,8 +39,8 @@ func LogBounds(ctx context.Context, cl *kgo.Client, topics kadm.TopicDetails, co
 	var leaders sync.WaitGroup
 	for leader, partitions := range byLeader {
 		leaders.Go(func() {
-			first.ask(ctx, cl, leader, partitions)
-			last.ask(ctx, cl, leader, partitions)
+			first.queryLeader(ctx, cl, leader, partitions)
+			last.queryLeader(ctx, cl, leader, partitions)
 		})
 	}
 	leaders.Wait()
@@ -62,7 +62,7 @@ const (
 	listPause    = 200 * time.Millisecond
 )
 
-func (q *offsetQuery) ask(ctx context.Context, cl *kgo.Client, leader int32, partitions []kadm.PartitionDetail) {
+func (q *offsetQuery) queryLeader(ctx context.Context, cl *kgo.Client, leader int32, partitions []kadm.PartitionDetail) {
 	q.fail(partitions, kerr.LeaderNotAvailable)
 	for attempt := 0; attempt < listAttempts && leader >= 0 && len(partitions) > 0; attempt++ {
 		if attempt > 0 {
@@ -73,7 +73,7 @@ func (q *offsetQuery) ask(ctx context.Context, cl *kgo.Client, leader int32, par
 			q.fail(partitions, err)
 			return
 		}
-		partitions = q.take(resp, partitions)
+		partitions = q.store(resp, partitions)
 	}
 }
 
@@ -91,8 +91,8 @@ func (q *offsetQuery) request(partitions []kadm.PartitionDetail) *kmsg.ListOffse
 	return req
 }
 
-// take stores a response, and returns the partitions that have retriable errors.
-func (q *offsetQuery) take(resp *kmsg.ListOffsetsResponse, asked []kadm.PartitionDetail) []kadm.PartitionDetail {
+// store stores a response, and returns the partitions that have retriable errors.
+func (q *offsetQuery) store(resp *kmsg.ListOffsetsResponse, asked []kadm.PartitionDetail) []kadm.PartitionDetail {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	for _, t := range resp.Topics {

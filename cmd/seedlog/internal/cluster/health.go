@@ -113,7 +113,7 @@ func readHealth(ctx context.Context, cl *kgo.Client) (*Health, error) {
 	if s.noQuorum != nil {
 		h.QuorumError = strings.TrimPrefix(strings.TrimPrefix(s.noQuorum.Error(), errNoLeader.Error()), ": ")
 	} else {
-		h.SilentVoters = append(h.SilentVoters, s.quorum.silent(voterSilentMaxMs)...)
+		h.SilentVoters = append(h.SilentVoters, s.quorum.silentVoters(voterSilentMaxMs)...)
 		h.reports = s.quorum.reports
 	}
 	leaderless, err := h.readPartitions(ctx, cl, s)
@@ -141,7 +141,7 @@ func (h *Health) readPartitions(ctx context.Context, cl *kgo.Client, s *State) (
 	for _, topic := range s.topics.Sorted() {
 		offline := len(h.Offline)
 		for _, p := range topic.Partitions.Sorted() {
-			h.judge(p, minISR[topic.Topic], adding[topic.Topic][p.Partition])
+			h.classifyPartition(p, minISR[topic.Topic], adding[topic.Topic][p.Partition])
 		}
 		if len(h.Offline) > offline {
 			leaderless = append(leaderless, topic.Topic)
@@ -150,9 +150,9 @@ func (h *Health) readPartitions(ctx context.Context, cl *kgo.Client, s *State) (
 	return leaderless, nil
 }
 
-// judge records a partition's worst problem, if it has any. As in Kafka, replicas that a reassignment is
+// classifyPartition records a partition's worst problem, if it has any. As in Kafka, replicas that a reassignment is
 // adding do not count as missing (KIP-352).
-func (h *Health) judge(p kadm.PartitionDetail, minISR, adding int) {
+func (h *Health) classifyPartition(p kadm.PartitionDetail, minISR, adding int) {
 	name := fmt.Sprintf("%s-%d", p.Topic, p.Partition)
 	need := min(minISR, len(p.Replicas)-adding)
 	switch {

@@ -8,7 +8,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 )
 
-func TestHealthNamesTheWorst(t *testing.T) {
+func TestHealthListsOnlyAPartitionsWorstProblem(t *testing.T) {
 	var h Health
 	for i, p := range []kadm.PartitionDetail{
 		{Leader: 1, Replicas: []int32{1, 2, 3}, ISR: []int32{1, 2, 3}},
@@ -18,7 +18,7 @@ func TestHealthNamesTheWorst(t *testing.T) {
 		{Leader: 1, Replicas: []int32{1}, ISR: []int32{1}},
 	} {
 		p.Topic, p.Partition = "t", int32(i)
-		h.judge(p, 2, 0)
+		h.classifyPartition(p, 2, 0)
 	}
 	for what, lists := range map[string][2][]string{
 		"under-replicated": {h.UnderReplicated, {"t-1"}},
@@ -32,10 +32,10 @@ func TestHealthNamesTheWorst(t *testing.T) {
 	}
 }
 
-func TestHealthDoesNotMissReplicasThatAreBeingAdded(t *testing.T) {
+func TestReplicasBeingAddedDoNotCountAsMissing(t *testing.T) {
 	var h Health
-	h.judge(kadm.PartitionDetail{Topic: "growing", Leader: 1, Replicas: []int32{1, 2, 3, 4}, ISR: []int32{1, 2, 3}}, 2, 1)
-	h.judge(kadm.PartitionDetail{Topic: "short", Leader: 1, Replicas: []int32{1, 2, 3, 4}, ISR: []int32{1, 2}}, 2, 1)
+	h.classifyPartition(kadm.PartitionDetail{Topic: "growing", Leader: 1, Replicas: []int32{1, 2, 3, 4}, ISR: []int32{1, 2, 3}}, 2, 1)
+	h.classifyPartition(kadm.PartitionDetail{Topic: "short", Leader: 1, Replicas: []int32{1, 2, 3, 4}, ISR: []int32{1, 2}}, 2, 1)
 	if !slices.Equal(h.UnderReplicated, []string{"short-0"}) {
 		t.Errorf("under-replicated: %v", h.UnderReplicated)
 	}
@@ -66,7 +66,7 @@ func TestSilentVotersByTheLeadersClock(t *testing.T) {
 		{ID: 4, Status: "observer", LogEndOffset: 0, LastFetchMs: 0},
 	}}
 	q.measure()
-	if got := q.silent(voterSilentMaxMs); !slices.Equal(got, []int32{3}) {
+	if got := q.silentVoters(voterSilentMaxMs); !slices.Equal(got, []int32{3}) {
 		t.Errorf("silent: %v", got)
 	}
 	if q.Replicas[2].Lag != 2 {

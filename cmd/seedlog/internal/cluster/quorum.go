@@ -74,8 +74,8 @@ func quorumDescribe() *cobra.Command {
 // errNoLeader means that the broker found no quorum leader within the time that an election takes.
 var errNoLeader = errors.New("the metadata quorum has no leader that can be reached")
 
-// unled returns the error of a code, or errNoLeader if the code means that the quorum has no leader.
-func unled(code int16) error {
+// quorumError returns the error of a code, or errNoLeader if the code means that the quorum has no leader.
+func quorumError(code int16) error {
 	err := kerr.ErrorForCode(code)
 	for _, e := range []error{kerr.LeaderNotAvailable, kerr.NotLeaderForPartition, kerr.NotController, kerr.RequestTimedOut} {
 		if errors.Is(err, e) {
@@ -95,14 +95,14 @@ func readQuorum(ctx context.Context, cl *kgo.Client) (*quorumState, error) {
 	if err != nil {
 		return nil, err
 	}
-	if err := unled(resp.ErrorCode); err != nil {
+	if err := quorumError(resp.ErrorCode); err != nil {
 		return nil, cli.Detailed(err, cli.Text(resp.ErrorMessage))
 	}
 	if len(resp.Topics) != 1 || len(resp.Topics[0].Partitions) != 1 {
 		return nil, errors.New("the DescribeQuorum response lacks the metadata partition")
 	}
 	p := &resp.Topics[0].Partitions[0]
-	if err := unled(p.ErrorCode); err != nil {
+	if err := quorumError(p.ErrorCode); err != nil {
 		return nil, cli.Detailed(err, cli.Text(p.ErrorMessage))
 	}
 	q := &quorumState{Leader: p.LeaderID, LeaderEpoch: p.LeaderEpoch, HighWatermark: p.HighWatermark, at: time.Now().UnixMilli()}
@@ -138,8 +138,8 @@ func (q *quorumState) measure() {
 	}
 }
 
-// silent lists the voters that have not fetched for longer than the limit.
-func (q *quorumState) silent(maxMs int64) (out []int32) {
+// silentVoters lists the voters that have not fetched for longer than the limit.
+func (q *quorumState) silentVoters(maxMs int64) (out []int32) {
 	for _, r := range q.Replicas {
 		if r.Status == "follower" && q.at-r.LastFetchMs > maxMs {
 			out = append(out, r.ID)

@@ -251,8 +251,8 @@ func poll(ctx context.Context, cl *kgo.Client, warnings io.Writer) (kgo.Fetches,
 	return fetches, nil
 }
 
-// commitMax bounds the final commit.
-const commitMax = 5 * time.Second
+// commitTimeout bounds the final commit.
+const commitTimeout = 5 * time.Second
 
 // commit commits the offsets of the printed records when the command ends. The client's automatic commits are
 // periodic, and never include its last poll.
@@ -260,7 +260,7 @@ func (f *consumeFlags) commit(cl *kgo.Client) error {
 	if f.group == "" {
 		return nil
 	}
-	ctx, cancel := context.WithTimeout(context.Background(), commitMax)
+	ctx, cancel := context.WithTimeout(context.Background(), commitTimeout)
 	defer cancel()
 	if err := cl.CommitMarkedOffsets(ctx); err != nil {
 		return fmt.Errorf("committing offsets: %w", err)
@@ -307,7 +307,7 @@ func (f *consumeFlags) findEnds(ctx context.Context, cl *kgo.Client, topic strin
 			continue
 		}
 		start := b.starts[p].Offset
-		from := f.begins(start, end.Offset)
+		from := f.startOffset(start, end.Offset)
 		if at, ok := b.committed.Lookup(topic, p); ok && at.At >= start { // below the start, the client resets to --offset
 			from, resumed = at.At, true
 		}
@@ -321,8 +321,8 @@ func (f *consumeFlags) findEnds(ctx context.Context, cl *kgo.Client, topic strin
 	return left, nil
 }
 
-// begins resolves --offset for a log with the given start and end offsets.
-func (f *consumeFlags) begins(start, end int64) int64 {
+// startOffset resolves --offset for a log with the given start and end offsets.
+func (f *consumeFlags) startOffset(start, end int64) int64 {
 	n, err := strconv.ParseInt(f.offset, 10, 64)
 	switch {
 	case f.fromBeginning || err != nil && !f.startsAtEnd():

@@ -7,8 +7,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 )
 
-// consumed is one line of the output with --format json.
-type consumed struct {
+// consumedRecord is one line of the output with --format json.
+type consumedRecord struct {
 	Topic     string     `json:"topic"`
 	Partition int32      `json:"partition"`
 	Offset    int64      `json:"offset"`
@@ -40,7 +40,7 @@ func appendJSON(to []byte, r *kgo.Record) []byte {
 		}
 		return (*jsonBytes)(&b)
 	}
-	out := consumed{Topic: r.Topic, Partition: r.Partition, Offset: r.Offset, Timestamp: r.Timestamp.UnixMilli(), Key: bytes(r.Key), Value: bytes(r.Value)}
+	out := consumedRecord{Topic: r.Topic, Partition: r.Partition, Offset: r.Offset, Timestamp: r.Timestamp.UnixMilli(), Key: bytes(r.Key), Value: bytes(r.Value)}
 	for _, h := range r.Headers {
 		out.Headers = append(out.Headers, jsonPair{h.Key, bytes(h.Value)})
 	}

@@ -60,8 +60,8 @@ func ProduceCommand() *cobra.Command {
 	return c
 }
 
-// written is one line of the output with --format json.
-type written struct {
+// producedRecord is one line of the output with --format json.
+type producedRecord struct {
 	Topic     string `json:"topic"`
 	Partition int32  `json:"partition"`
 	Offset    int64  `json:"offset"`
@@ -160,7 +160,7 @@ func (p *producer) report(r *kgo.Record) {
 	switch {
 	case p.quiet:
 	case p.asJSON:
-		_ = json.NewEncoder(p.out).Encode(written{r.Topic, r.Partition, r.Offset})
+		_ = json.NewEncoder(p.out).Encode(producedRecord{r.Topic, r.Partition, r.Offset})
 	default:
 		fmt.Fprintf(p.out, "Produced to partition %d at offset %d.\n", r.Partition, r.Offset)
 	}

@@ -62,7 +62,7 @@ func (f *consumeFlags) readShared(ctx context.Context, topic string, layout func
 		err = nil
 	}
 	cl.MarkAcks(kgo.AckRelease)
-	limited, cancel := context.WithTimeout(context.Background(), commitMax)
+	limited, cancel := context.WithTimeout(context.Background(), commitTimeout)
 	defer cancel()
 	if ackErr := errors.Join(cl.FlushAcks(limited), failed.first()); ackErr != nil {
 		err = errors.Join(err, fmt.Errorf("some printed records were not acknowledged and will be delivered again: %w", ackErr))

@@ -122,7 +122,7 @@ func addTimeLag(ctx context.Context, f *cli.ClientFlags, partitions []*progress)
 	for len(waiting) > 0 && limited.Err() == nil {
 		done := map[string][]int32{}
 		cl.PollFetches(limited).EachRecord(func(r *kgo.Record) {
-			if k := (topicPartition{r.Topic, r.Partition}); waiting[k] != nil && waiting[k].dateBy(r) {
+			if k := (topicPartition{r.Topic, r.Partition}); waiting[k] != nil && waiting[k].setTimeLag(r) {
 				delete(waiting, k)
 				done[r.Topic] = append(done[r.Topic], r.Partition)
 			}
@@ -132,9 +132,9 @@ func addTimeLag(ctx context.Context, f *cli.ClientFlags, partitions []*progress)
 	return ctx.Err()
 }
 
-// dateBy sets the time lag from an unread record, and reports whether the search is over.
+// setTimeLag sets the time lag from an unread record, and reports whether the search is over.
 // Transaction markers do not count: a consumer that has read everything often stops before one.
-func (p *progress) dateBy(r *kgo.Record) bool {
+func (p *progress) setTimeLag(r *kgo.Record) bool {
 	switch {
 	case r.Attrs.IsControl() && r.Offset+1 < *p.End:
 		return false

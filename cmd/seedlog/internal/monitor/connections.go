@@ -12,9 +12,9 @@ import (
 const (
 	maxConnections = 64 // HTTP clients must not take the descriptors that logs need
 	maxScrapes     = 8
-	// scrapePatience is how long a scrape waits for a slot before it closes a connection whose client is not
+	// scrapeWaitMax is how long a scrape waits for a slot before it closes a connection whose client is not
 	// reading.
-	scrapePatience = time.Second
+	scrapeWaitMax = time.Second
 )
 
 // connList holds connections, the least recently active first.
@@ -86,7 +86,7 @@ func limitScrapes(next http.Handler) http.Handler {
 	turns := make(chan struct{}, maxScrapes)
 	var writing connList
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		patience := time.NewTicker(scrapePatience)
+		patience := time.NewTicker(scrapeWaitMax)
 		defer patience.Stop()
 		for {
 			select {

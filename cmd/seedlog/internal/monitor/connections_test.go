@@ -79,7 +79,7 @@ func TestUnreadScrapesDoNotKeepAnotherOut(t *testing.T) {
 
 func TestScrapesThatCollectSlowlyAreNotClosed(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		h := limitScrapes(http.HandlerFunc(func(http.ResponseWriter, *http.Request) { time.Sleep(3 * scrapePatience) }))
+		h := limitScrapes(http.HandlerFunc(func(http.ResponseWriter, *http.Request) { time.Sleep(3 * scrapeWaitMax) }))
 		errs := make(chan error)
 		for range 2 * maxScrapes {
 			go func() {

@@ -60,8 +60,8 @@ func (c *conn) Request(ctx context.Context, req kmsg.Request) (kmsg.Response, er
 	return resp, err
 }
 
-// persist repeats step while it fails with a retriable error, for up to outageMax.
-func (c *conn) persist(ctx context.Context, step func() error) error {
+// retry repeats step while it fails with a retriable error, for up to outageMax.
+func (c *conn) retry(ctx context.Context, step func() error) error {
 	for began, first := time.Now(), true; ; first = false {
 		err := step()
 		refusal, answered := errors.AsType[*kerr.Error](err)
@@ -98,7 +98,7 @@ func (c *conn) setBrokerConfig(ctx context.Context, broker, name string, value *
 	req.Resources = []kmsg.IncrementalAlterConfigsRequestResource{{
 		ResourceType: kmsg.ConfigResourceTypeBroker, ResourceName: broker, Configs: []kmsg.IncrementalAlterConfigsRequestResourceConfig{change},
 	}}
-	return c.persist(ctx, func() error {
+	return c.retry(ctx, func() error {
 		resp, err := req.RequestWith(ctx, c)
 		if err != nil {
 			return err

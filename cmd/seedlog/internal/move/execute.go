@@ -69,7 +69,7 @@ func (r *runner) start(ctx context.Context, batch []placement.Move) ([]placement
 		return nil, nil
 	}
 	req := reassignRequest(batch)
-	return batch, r.persist(ctx, func() error {
+	return batch, r.retry(ctx, func() error {
 		resp, err := req.RequestWith(ctx, r)
 		if err != nil {
 			return err
@@ -115,7 +115,7 @@ func (r *runner) await(ctx context.Context, moves []placement.Move, progress *pr
 		if err != nil {
 			return nil, err
 		}
-		moving, diverted := sortOut(moves, now)
+		moving, diverted := classifyMoves(moves, now)
 		if len(moving) > 0 {
 			lastMoving = time.Now()
 			progress.update(moves, moving, r.readLogDirs(ctx, setOf(moving)), now)
@@ -132,8 +132,8 @@ func (r *runner) await(ctx context.Context, moves []placement.Move, progress *pr
 	return nil, nil
 }
 
-// sortOut returns the moves in progress, and those whose partitions now have a different target.
-func sortOut(moves []placement.Move, now map[partitionKey]*partition) (moving, diverted []placement.Move) {
+// classifyMoves returns the moves in progress, and those whose partitions now have a different target.
+func classifyMoves(moves []placement.Move, now map[partitionKey]*partition) (moving, diverted []placement.Move) {
 	for _, m := range moves {
 		switch p := now[keyOf(m.Partition)]; {
 		case p == nil:

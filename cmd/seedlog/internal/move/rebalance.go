@@ -87,7 +87,7 @@ func (j *rebalance) end(ctx context.Context, r *runner, v *view) (string, error)
 		for topic, partitions := range setOf(batch) {
 			req.Topics = append(req.Topics, kmsg.ElectLeadersRequestTopic{Topic: topic, Partitions: cli.SortedKeys(partitions)})
 		}
-		err := r.persist(ctx, func() error {
+		err := r.retry(ctx, func() error {
 			resp, err := req.RequestWith(ctx, r)
 			if err != nil {
 				return err

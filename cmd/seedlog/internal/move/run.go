@@ -86,7 +86,7 @@ func (f *Flags) run(c *cobra.Command, client *cli.ClientFlags, j job, once bool)
 		case f.dryRun:
 			return printPlan(c, client, plan, len(r.awaited(v)))
 		}
-		summary, err := r.carryOut(ctx, v, plan)
+		summary, err := r.runJob(ctx, v, plan)
 		if err = errors.Join(err, r.removeThrottle(ctx, err == nil)); err != nil && ctx.Err() != nil {
 			return fmt.Errorf("%w: the moves that have started go on; run the command again to finish", cli.ErrInterrupted)
 		}
@@ -136,7 +136,7 @@ func (r *runner) replan(ctx context.Context) (*view, placement.Plan, error) {
 	return v, plan, err
 }
 
-func (r *runner) carryOut(ctx context.Context, v *view, plan placement.Plan) (summary string, err error) {
+func (r *runner) runJob(ctx context.Context, v *view, plan placement.Plan) (summary string, err error) {
 	if err := r.job.begin(ctx, r); err != nil {
 		return "", err
 	}

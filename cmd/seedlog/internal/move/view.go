@@ -57,7 +57,7 @@ func (c *conn) readView(ctx context.Context) (*view, error) {
 	}
 	v, dirs := &view{brokers: brokers}, c.readLogDirs(ctx, nil)
 	for i := range brokers {
-		brokers[i].takeDirs(dirs[brokers[i].ID])
+		brokers[i].setDirs(dirs[brokers[i].ID])
 	}
 	dirs.Each(func(d kadm.DescribedLogDir) {
 		d.Topics.Each(func(replica kadm.DescribedLogDirPartition) {
@@ -76,7 +76,7 @@ func (c *conn) readView(ctx context.Context) (*view, error) {
 func (c *conn) readBrokers(ctx context.Context) (brokers []broker, err error) {
 	req := kmsg.NewPtrDescribeClusterRequest()
 	req.IncludeFencedBrokers = true
-	err = c.persist(ctx, func() error {
+	err = c.retry(ctx, func() error {
 		resp, err := req.RequestWith(ctx, c)
 		if err != nil {
 			return err
@@ -99,8 +99,8 @@ func (c *conn) readLogDirs(ctx context.Context, partitions kadm.TopicsSet) kadm.
 	return dirs
 }
 
-// takeDirs stores a broker's log directories, and marks the broker as closed if none accepts new replicas.
-func (b *broker) takeDirs(dirs kadm.DescribedLogDirs) {
+// setDirs stores a broker's log directories, and marks the broker as closed if none accepts new replicas.
+func (b *broker) setDirs(dirs kadm.DescribedLogDirs) {
 	b.dirs = dirs
 	open := 0
 	for _, d := range dirs {
@@ -128,7 +128,7 @@ func (c *conn) readPartitions(ctx context.Context, topics []string) (byKey map[p
 	for _, topic := range topics {
 		req.Topics = append(req.Topics, kmsg.MetadataRequestTopic{Topic: &topic})
 	}
-	err = c.persist(ctx, func() error {
+	err = c.retry(ctx, func() error {
 		moving, err := c.listReassignments(ctx)
 		if err != nil {
 			return err

@@ -34,7 +34,7 @@ func (r *runner) readMinISR(ctx context.Context, topics []string) (minISR map[st
 	if r.minISRHidden {
 		return nil, nil
 	}
-	err = r.persist(ctx, func() (err error) {
+	err = r.retry(ctx, func() (err error) {
 		if pause, err := r.movesPauseWrites(ctx); err != nil || !pause {
 			return err
 		}

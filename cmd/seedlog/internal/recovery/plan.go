@@ -41,7 +41,7 @@ The plan holds secrets, such as SCRAM credentials.`,
 			}
 			plan, err := quorum.PlanRecovery(spec)
 			if err == nil {
-				err = checkSilent(plan, spec.Force)
+				err = checkFormerNodesStopped(plan, spec.Force)
 			}
 			if err == nil {
 				err = writeJSON(output, plan)
@@ -60,9 +60,9 @@ The plan holds secrets, such as SCRAM credentials.`,
 	return c
 }
 
-// checkSilent fails if the former address of a lost or moved node accepts connections. With force it removes
+// checkFormerNodesStopped fails if the former address of a lost or moved node accepts connections. With force it removes
 // such addresses from the plan, so that apply does not check them either.
-func checkSilent(p *quorum.RecoveryPlan, force bool) error {
+func checkFormerNodesStopped(p *quorum.RecoveryPlan, force bool) error {
 	found := listening(p.FormerAddresses)
 	if len(found) > 0 && !force {
 		return fmt.Errorf("the former address of a lost or moved node accepts connections (%s): stop that node, and export it if it survives, or pass --force", strings.Join(found, ", "))

@@ -101,11 +101,11 @@ func (f *DevFlags) run(c *cobra.Command) error {
 		return f.runChaos(ctx, c, nodes)
 	}
 	var running sync.WaitGroup
-	stderr := &lines{w: c.ErrOrStderr()}
+	stderr := &syncPrinter{w: c.ErrOrStderr()}
 	failures := make([]error, len(nodes))
 	for i, n := range nodes {
 		running.Go(func() {
-			if failures[i] = n.keep(ctx, stderr, f.restart); failures[i] != nil {
+			if failures[i] = n.supervise(ctx, stderr, f.restart); failures[i] != nil {
 				stop() // one failed node stops the whole cluster
 			}
 		})
@@ -212,22 +212,22 @@ func format(nodes []*devNode) error {
 	return nil
 }
 
-// keep runs the node until ctx ends, and restarts it after the pause if it dies.
-func (n *devNode) keep(ctx context.Context, stderr *lines, pause time.Duration) error {
+// supervise runs the node until ctx ends, and restarts it after the pause if it dies.
+func (n *devNode) supervise(ctx context.Context, stderr *syncPrinter, pause time.Duration) error {
 	for {
 		began := time.Now()
-		err := n.once(ctx, stderr)
+		err := n.runOnce(ctx, stderr)
 		switch {
 		case ctx.Err() != nil:
 			return err
-		case time.Since(began) < time.Second && endedBy(err) == 0:
+		case time.Since(began) < time.Second && exitSignal(err) == 0:
 			return fmt.Errorf("node %d exited during startup (%v): see %s", n.id, err, n.log())
 		case pause < 0:
-			stderr.printf("node %d ended: %s; it stays down\n", n.id, ending(err))
+			stderr.printf("node %d ended: %s; it stays down\n", n.id, describeExit(err))
 			<-ctx.Done()
 			return nil
 		}
-		stderr.printf("node %d ended: %s; it starts again in %v\n", n.id, ending(err), pause)
+		stderr.printf("node %d ended: %s; it starts again in %v\n", n.id, describeExit(err), pause)
 		select {
 		case <-ctx.Done():
 			return nil
@@ -236,15 +236,15 @@ func (n *devNode) keep(ctx context.Context, stderr *lines, pause time.Duration) 
 	}
 }
 
-func ending(err error) string {
+func describeExit(err error) string {
 	if err == nil {
 		return "stopped cleanly"
 	}
 	return err.Error()
 }
 
-// endedBy returns the signal that killed a process, or 0.
-func endedBy(err error) syscall.Signal {
+// exitSignal returns the signal that killed a process, or 0.
+func exitSignal(err error) syscall.Signal {
 	var exit *exec.ExitError
 	if !errors.As(err, &exit) {
 		return 0
@@ -257,8 +257,8 @@ func endedBy(err error) syscall.Signal {
 
 func (n *devNode) log() string { return filepath.Join(n.Dir, "log") }
 
-// once runs the node's process until it exits. When ctx ends, it stops the process cleanly.
-func (n *devNode) once(ctx context.Context, stderr *lines) error {
+// runOnce runs the node's process until it exits. When ctx ends, it stops the process cleanly.
+func (n *devNode) runOnce(ctx context.Context, stderr *syncPrinter) error {
 	cmd := exec.Command(n.self, "start", "--config", n.File)
 	// The node has its own process group, so Ctrl-C reaches only this process, which then stops it. The kernel
 	// also sends the node SIGTERM when the starting thread ends, so that thread stays locked until the node exits.
@@ -276,14 +276,14 @@ func (n *devNode) once(ctx context.Context, stderr *lines) error {
 	case <-ctx.Done():
 	}
 	_ = p.Signal(syscall.SIGTERM) // the process may have exited
-	if err = p.Wait(); endedBy(err) == syscall.SIGTERM {
+	if err = p.Wait(); exitSignal(err) == syscall.SIGTERM {
 		return nil // the node had not yet installed its signal handler or opened any data
 	}
 	return err
 }
 
 // announce waits until every broker lists all others, and prints bootstrap.servers.
-func (f *DevFlags) announce(ctx context.Context, c *cobra.Command, stderr *lines, nodes []*devNode) error {
+func (f *DevFlags) announce(ctx context.Context, c *cobra.Command, stderr *syncPrinter, nodes []*devNode) error {
 	var brokers []string
 	for _, n := range nodes {
 		brokers = append(brokers, n.Broker)
@@ -297,7 +297,7 @@ func (f *DevFlags) announce(ctx context.Context, c *cobra.Command, stderr *lines
 	began, reports := time.Now(), time.NewTicker(devReportEvery)
 	defer reports.Stop()
 	for ctx.Err() == nil {
-		if allKnow(ctx, cl, len(nodes)) {
+		if allBrokersRegistered(ctx, cl, len(nodes)) {
 			_, err = fmt.Fprintf(c.OutOrStdout(), "bootstrap.servers=%s\n", strings.Join(brokers, ","))
 			return err
 		}
@@ -311,8 +311,8 @@ func (f *DevFlags) announce(ctx context.Context, c *cobra.Command, stderr *lines
 	return ctx.Err()
 }
 
-// allKnow reports whether each seed broker lists n live brokers.
-func allKnow(ctx context.Context, cl *kgo.Client, n int) bool {
+// allBrokersRegistered reports whether each seed broker lists n live brokers.
+func allBrokersRegistered(ctx context.Context, cl *kgo.Client, n int) bool {
 	for _, b := range cl.SeedBrokers() {
 		// Send the request directly, because the client would keep returning its cached metadata.
 		req := kmsg.NewPtrMetadataRequest()
@@ -325,13 +325,13 @@ func allKnow(ctx context.Context, cl *kgo.Client, n int) bool {
 	return true
 }
 
-// lines serializes the output of several goroutines.
-type lines struct {
+// syncPrinter serializes the output of several goroutines.
+type syncPrinter struct {
 	mu sync.Mutex
 	w  io.Writer
 }
 
-func (l *lines) printf(format string, args ...any) {
+func (l *syncPrinter) printf(format string, args ...any) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	fmt.Fprintf(l.w, format, args...)

@@ -20,8 +20,8 @@ import (
 	"seedlog/cmd/seedlog/internal/cli"
 )
 
-// reportPatience is how long the report waits for partitions to get a leader.
-const reportPatience = 10 * time.Second
+// reportTimeout is how long the report waits for partitions to get a leader.
+const reportTimeout = 10 * time.Second
 
 type chaosFlags struct {
 	on     bool
@@ -66,7 +66,7 @@ func (f *chaosFlags) check(c *cobra.Command, nodes int) error {
 // runChaos runs the nodes in this process until ctx ends or one of them fails.
 func (f *DevFlags) runChaos(ctx context.Context, c *cobra.Command, nodes []*devNode) error {
 	var spec testcluster.Spec
-	stderr := &lines{w: c.ErrOrStderr()}
+	stderr := &syncPrinter{w: c.ErrOrStderr()}
 	for _, n := range nodes {
 		file, err := child.OpenLog(n.log())
 		if err != nil {
@@ -123,7 +123,7 @@ func (f *chaosFlags) injectAndReport(ctx context.Context, c *cobra.Command, clus
 // printReport returns an error if there are findings.
 func printReport(out io.Writer, cluster *testcluster.Cluster, ended time.Time) error {
 	cluster.AwaitTransactions(ended)
-	ctx, cancel := context.WithTimeout(context.Background(), reportPatience)
+	ctx, cancel := context.WithTimeout(context.Background(), reportTimeout)
 	defer cancel()
 	findings, unchecked := cluster.Report(ctx, ended)
 	for _, what := range unchecked {

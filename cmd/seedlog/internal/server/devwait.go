@@ -33,7 +33,7 @@ func checkSuperUsers(nodes []*devNode) error {
 const devReportEvery = 10 * time.Second
 
 // reportNotReady repeats the last warning of each node, which the terminal does not show otherwise.
-func reportNotReady(stderr *lines, nodes []*devNode, waited time.Duration) {
+func reportNotReady(stderr *syncPrinter, nodes []*devNode, waited time.Duration) {
 	stderr.printf("the cluster is not ready after %v\n", waited.Round(time.Second))
 	for _, n := range nodes {
 		for _, line := range lastWarnings(n.log()) {

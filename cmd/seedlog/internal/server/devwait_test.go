@@ -19,7 +19,7 @@ time=4 level=INFO msg=quorum-follower
 		t.Fatal(err)
 	}
 	var out strings.Builder
-	reportNotReady(&lines{w: &out}, []*devNode{n}, 20*time.Second)
+	reportNotReady(&syncPrinter{w: &out}, []*devNode{n}, 20*time.Second)
 	if want := "the cluster is not ready after 20s\nnode 2: level=WARN msg=node-waiting waited-ms=12000\nnode 2: level=ERROR msg=dir-full\n"; out.String() != want {
 		t.Errorf("got\n%swant\n%s", &out, want)
 	}

@@ -102,8 +102,8 @@ func addAll(ctx context.Context, a *kadm.Client, set kadm.TopicsSet) error {
 	return nil
 }
 
-// elected is one partition in the output of `topic elect-leaders`.
-type elected struct {
+// electionResult is one partition in the output of `topic elect-leaders`.
+type electionResult struct {
 	Topic     string `json:"topic"`
 	Partition int32  `json:"partition"`
 	Elected   bool   `json:"elected"`
@@ -111,12 +111,12 @@ type elected struct {
 }
 
 func printElected(f *cli.ClientFlags, c *cobra.Command, results kadm.ElectLeadersResults) error {
-	failed, out := 0, []elected{}
+	failed, out := 0, []electionResult{}
 	var text, errs strings.Builder
 	for _, topic := range cli.SortedKeys(results) {
 		for _, p := range cli.SortedKeys(results[topic]) {
 			r := results[topic][p]
-			e := elected{Topic: r.Topic, Partition: r.Partition}
+			e := electionResult{Topic: r.Topic, Partition: r.Partition}
 			switch {
 			case errors.Is(r.Err, kerr.ElectionNotNeeded):
 				fmt.Fprintf(&text, "%s-%d has that leader already.\n", r.Topic, r.Partition)

@@ -26,7 +26,7 @@ func (f *reassignFlags) runGenerate(ctx context.Context, c *cobra.Command, a *ka
 	if err != nil {
 		return err
 	}
-	brokers, err := chosen(m.Brokers, f.brokers)
+	brokers, err := selectBrokers(m.Brokers, f.brokers)
 	if err != nil {
 		return err
 	}
@@ -46,8 +46,8 @@ func (f *reassignFlags) runGenerate(ctx context.Context, c *cobra.Command, a *ka
 	return errors.Join(json.NewEncoder(c.ErrOrStderr()).Encode(now), json.NewEncoder(c.OutOrStdout()).Encode(plan))
 }
 
-// chosen returns the listed brokers with their racks.
-func chosen(all kadm.BrokerDetails, list []int32) ([]placement.Broker, error) {
+// selectBrokers returns the listed brokers with their racks.
+func selectBrokers(all kadm.BrokerDetails, list []int32) ([]placement.Broker, error) {
 	var out []placement.Broker
 	for i, id := range list {
 		at := slices.IndexFunc(all, func(b kadm.BrokerDetail) bool { return b.NodeID == id })

@@ -93,7 +93,7 @@ func startDirMoves(ctx context.Context, a *kadm.Client, moves []dirMove, bytesPe
 	for _, m := range moves {
 		if bytesPerSecond > 0 && !throttled[m.broker] {
 			rate := []kadm.AlterConfig{setConfig(logDirRate, fmt.Sprint(bytesPerSecond))}
-			if err := altered(a.AlterBrokerConfigs(ctx, rate, m.broker)); err != nil {
+			if err := alterError(a.AlterBrokerConfigs(ctx, rate, m.broker)); err != nil {
 				return err
 			}
 			throttled[m.broker] = true
@@ -118,7 +118,7 @@ func clearDirThrottle(ctx context.Context, a *kadm.Client, plan *reassignment) e
 	for _, broker := range cli.SortedKeys(brokers) {
 		dirs, err := a.DescribeBrokerLogDirs(ctx, broker, nil)
 		if err == nil && !slices.ContainsFunc(dirs.SortedPartitions(), func(p kadm.DescribedLogDirPartition) bool { return p.IsFuture }) {
-			err = altered(a.AlterBrokerConfigs(ctx, []kadm.AlterConfig{{Op: kadm.DeleteConfig, Name: logDirRate}}, broker))
+			err = alterError(a.AlterBrokerConfigs(ctx, []kadm.AlterConfig{{Op: kadm.DeleteConfig, Name: logDirRate}}, broker))
 		}
 		if err != nil {
 			return err

@@ -80,12 +80,12 @@ func topicReassign() *cobra.Command {
 	return c
 }
 
-// reassignVerb implements one action, such as --execute or --verify.
-type reassignVerb func(context.Context, *cobra.Command, *kadm.Client) error
+// reassignAction implements one action, such as --execute or --verify.
+type reassignAction func(context.Context, *cobra.Command, *kadm.Client) error
 
 func (f *reassignFlags) run(c *cobra.Command) error {
-	var verbs []reassignVerb
-	add := func(on bool, v reassignVerb) {
+	var verbs []reassignAction
+	add := func(on bool, v reassignAction) {
 		if on {
 			verbs = append(verbs, v)
 		}
@@ -176,7 +176,7 @@ func (f *reassignFlags) runExecute(ctx context.Context, c *cobra.Command, a *kad
 	if len(moving) > 0 && !f.additional {
 		c.PrintErrln("warning: other reassignments are in progress; `seedlog topic reassign --list` shows them")
 	}
-	now, err := present(ctx, a, plan)
+	now, err := currentAssignment(ctx, a, plan)
 	if err != nil {
 		return err
 	}
@@ -193,7 +193,7 @@ func (f *reassignFlags) runExecute(ctx context.Context, c *cobra.Command, a *kad
 	}
 	if f.throttle >= 0 {
 		// Set the throttle first, so that no part of the move runs unthrottled.
-		from, to := plan.concerned(now, moving)
+		from, to := plan.throttledMoves(now, moving)
 		err = setThrottle(ctx, a, from, to, f.throttle)
 	}
 	if err == nil {
@@ -204,7 +204,7 @@ func (f *reassignFlags) runExecute(ctx context.Context, c *cobra.Command, a *kad
 	}
 	if err != nil && (f.throttle >= 0 || f.dirThrottle >= 0) {
 		// Remove the throttle even if Ctrl-C has cancelled ctx.
-		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), takeBackMax)
+		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), rollbackTimeout)
 		defer cancel()
 		err = errors.Join(err, clearThrottle(ctx, a, plan))
 	}
@@ -236,8 +236,8 @@ func (r *reassignment) checkBrokers(ctx context.Context, cl *kgo.Client) error {
 	return nil
 }
 
-// present returns the current assignment of a plan's partitions.
-func present(ctx context.Context, a *kadm.Client, plan *reassignment) (*reassignment, error) {
+// currentAssignment returns the current assignment of a plan's partitions.
+func currentAssignment(ctx context.Context, a *kadm.Client, plan *reassignment) (*reassignment, error) {
 	topics, err := a.ListTopicsWithInternal(ctx, plan.set().Topics()...)
 	if err == nil {
 		err = topics.Error()
@@ -265,8 +265,8 @@ const (
 	reassignElsewhere // not moving, and not on the plan's replicas
 )
 
-// verified is one partition in the output of --verify.
-type verified struct {
+// verifyResult is one partition in the output of --verify.
+type verifyResult struct {
 	Topic     string `json:"topic"`
 	Partition int32  `json:"partition"`
 	State     string `json:"state"` // done, moving or elsewhere
@@ -277,7 +277,7 @@ func (f *reassignFlags) runVerify(ctx context.Context, c *cobra.Command, a *kadm
 	if err != nil {
 		return err
 	}
-	states, err := howFar(ctx, a, plan)
+	states, err := readProgress(ctx, a, plan)
 	if err != nil {
 		return err
 	}
@@ -293,9 +293,9 @@ func (f *reassignFlags) runVerify(ctx context.Context, c *cobra.Command, a *kadm
 		}
 	}
 	var text strings.Builder
-	moving, elsewhere, out := 0, 0, []verified{}
+	moving, elsewhere, out := 0, 0, []verifyResult{}
 	for i, p := range plan.Partitions {
-		v := verified{p.Topic, p.Partition, "done"}
+		v := verifyResult{p.Topic, p.Partition, "done"}
 		switch states[i] {
 		case reassignMoving:
 			moving++
@@ -325,13 +325,13 @@ func (f *reassignFlags) runVerify(ctx context.Context, c *cobra.Command, a *kadm
 	return err
 }
 
-// howFar returns the state of each partition of the plan.
-func howFar(ctx context.Context, a *kadm.Client, plan *reassignment) ([]progress, error) {
+// readProgress returns the state of each partition of the plan.
+func readProgress(ctx context.Context, a *kadm.Client, plan *reassignment) ([]progress, error) {
 	under, err := listMoves(ctx, a, plan.set())
 	if err != nil {
 		return nil, err
 	}
-	now, err := present(ctx, a, plan)
+	now, err := currentAssignment(ctx, a, plan)
 	if err != nil {
 		return nil, err
 	}
@@ -353,7 +353,7 @@ func (f *reassignFlags) runCancel(ctx context.Context, c *cobra.Command, a *kadm
 	if err != nil {
 		return err
 	}
-	states, err := howFar(ctx, a, plan)
+	states, err := readProgress(ctx, a, plan)
 	if err != nil {
 		return err
 	}

@@ -53,7 +53,7 @@ func TestAThrottleStaysWhileItIsNeeded(t *testing.T) {
 		{under("a"), []string{"b"}, false},
 		{under("a", "b"), nil, false},
 	} {
-		topics, brokers := plan.unneeded(c.under)
+		topics, brokers := plan.removableThrottles(c.under)
 		if !slices.Equal(topics, c.topics) || brokers != c.brokers {
 			t.Errorf("while %v: topics %v, brokers %v", c.under, topics, brokers)
 		}
@@ -62,13 +62,13 @@ func TestAThrottleStaysWhileItIsNeeded(t *testing.T) {
 
 // A topic's throttled replicas also cover its other moves in progress. A replica that is still being added
 // counts as a target, not as a source.
-func TestAThrottleNamesWhatMovesAlready(t *testing.T) {
+func TestAThrottleIncludesMovesInProgress(t *testing.T) {
 	plan := &reassignment{Partitions: []reassignPart{{Topic: "a", Partition: 0, Replicas: []int32{2, 3}}, {Topic: "a", Partition: 1, Replicas: []int32{3}}}}
 	now := &reassignment{Partitions: []reassignPart{{Topic: "a", Partition: 0, Replicas: []int32{2, 1}}, {Topic: "a", Partition: 1, Replicas: []int32{1}}}}
 	move := func(topic string, p int32, replicas, adding, removing []int32) kadm.ListPartitionReassignmentsResponse {
 		return kadm.ListPartitionReassignmentsResponse{Topic: topic, Partition: p, Replicas: replicas, AddingReplicas: adding, RemovingReplicas: removing}
 	}
-	from, to := plan.concerned(now, kadm.ListPartitionReassignmentsResponses{
+	from, to := plan.throttledMoves(now, kadm.ListPartitionReassignmentsResponses{
 		"a": {0: move("a", 0, []int32{2, 1}, []int32{2}, []int32{1}), 5: move("a", 5, []int32{4, 1}, []int32{4}, []int32{1})},
 		"b": {0: move("b", 0, []int32{4, 1}, []int32{4}, []int32{1})},
 	})
@@ -88,7 +88,7 @@ func TestAThrottleNamesWhatMovesAlready(t *testing.T) {
 
 // If all brokers of a move are down, no rate is set. A request without brokers would set the cluster-wide
 // default, which the end of the move does not remove.
-func TestAThrottleOfNobodyIsNotEverybodys(t *testing.T) {
+func TestAThrottleWithoutLiveBrokersSetsNoClusterDefault(t *testing.T) {
 	addr := serve(t)
 	cl, err := kgo.NewClient(kgo.SeedBrokers(addr))
 	if err != nil {

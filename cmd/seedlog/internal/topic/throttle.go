@@ -13,8 +13,8 @@ import (
 	"seedlog/cmd/seedlog/internal/cli"
 )
 
-// takeBackMax is the timeout for removing the throttle of a move that failed to start.
-const takeBackMax = 10 * time.Second
+// rollbackTimeout is the timeout for removing the throttle of a move that failed to start.
+const rollbackTimeout = 10 * time.Second
 
 // The settings of a throttle, in Kafka's names.
 const (
@@ -25,10 +25,10 @@ const (
 	followerReplicas = "follower.replication.throttled.replicas"
 )
 
-// concerned returns the sources and targets of the moves that the throttle must cover. These include the moves
+// throttledMoves returns the sources and targets of the moves that the throttle must cover. These include the moves
 // already in progress in the plan's topics, because those topics' settings are replaced. A replica that is
 // still being added is not a source.
-func (r *reassignment) concerned(now *reassignment, moving kadm.ListPartitionReassignmentsResponses) (from, to *reassignment) {
+func (r *reassignment) throttledMoves(now *reassignment, moving kadm.ListPartitionReassignmentsResponses) (from, to *reassignment) {
 	from, to = &reassignment{}, &reassignment{Partitions: slices.Clone(r.Partitions)}
 	without := func(all, some []int32) []int32 {
 		return slices.DeleteFunc(slices.Clone(all), func(b int32) bool { return slices.Contains(some, b) })
@@ -64,7 +64,7 @@ func setThrottle(ctx context.Context, a *kadm.Client, now, plan *reassignment, b
 		}
 		brokers = append(append(brokers, old...), p.Replicas...)
 	}
-	brokers, err := alive(ctx, a, brokers)
+	brokers, err := liveBrokers(ctx, a, brokers)
 	if err != nil {
 		return err
 	}
@@ -73,7 +73,7 @@ func setThrottle(ctx context.Context, a *kadm.Client, now, plan *reassignment, b
 		if len(targets[topic]) > 0 {
 			set = append(set, setConfig(followerReplicas, strings.Join(targets[topic], ",")))
 		}
-		if err := altered(a.AlterTopicConfigs(ctx, set, topic)); err != nil {
+		if err := alterError(a.AlterTopicConfigs(ctx, set, topic)); err != nil {
 			return err
 		}
 	}
@@ -81,12 +81,12 @@ func setThrottle(ctx context.Context, a *kadm.Client, now, plan *reassignment, b
 		return nil // an empty list of brokers would set the cluster-wide default
 	}
 	rate := fmt.Sprint(bytesPerSecond)
-	return altered(a.AlterBrokerConfigs(ctx, []kadm.AlterConfig{setConfig(leaderRate, rate), setConfig(followerRate, rate)}, brokers...))
+	return alterError(a.AlterBrokerConfigs(ctx, []kadm.AlterConfig{setConfig(leaderRate, rate), setConfig(followerRate, rate)}, brokers...))
 }
 
-// alive returns those of the brokers that are in the metadata. A broker that is down cannot accept a rate, and
+// liveBrokers returns those of the brokers that are in the metadata. A broker that is down cannot accept a rate, and
 // needs none.
-func alive(ctx context.Context, a *kadm.Client, brokers []int32) ([]int32, error) {
+func liveBrokers(ctx context.Context, a *kadm.Client, brokers []int32) ([]int32, error) {
 	m, err := a.BrokerMetadata(ctx)
 	if err != nil {
 		return nil, err
@@ -99,9 +99,9 @@ func setConfig(name, value string) kadm.AlterConfig {
 	return kadm.AlterConfig{Op: kadm.SetConfig, Name: name, Value: &value}
 }
 
-// unneeded returns the plan's topics that have no moves in progress. brokers is true if no topic has any,
+// removableThrottles returns the plan's topics that have no moves in progress. brokers is true if no topic has any,
 // because all moves share the brokers' rates.
-func (r *reassignment) unneeded(under kadm.ListPartitionReassignmentsResponses) (topics []string, brokers bool) {
+func (r *reassignment) removableThrottles(under kadm.ListPartitionReassignmentsResponses) (topics []string, brokers bool) {
 	topics = slices.DeleteFunc(r.set().Topics(), func(topic string) bool { return len(under[topic]) > 0 })
 	slices.Sort(topics)
 	return topics, len(under.Sorted()) == 0
@@ -117,7 +117,7 @@ func clearThrottle(ctx context.Context, a *kadm.Client, plan *reassignment) erro
 	if err := clearDirThrottle(ctx, a, plan); err != nil {
 		return err
 	}
-	done, brokers := plan.unneeded(under)
+	done, brokers := plan.removableThrottles(under)
 	remove := func(names ...string) (out []kadm.AlterConfig) {
 		for _, n := range names {
 			out = append(out, kadm.AlterConfig{Op: kadm.DeleteConfig, Name: n})
@@ -125,7 +125,7 @@ func clearThrottle(ctx context.Context, a *kadm.Client, plan *reassignment) erro
 		return out
 	}
 	if len(done) > 0 {
-		if err := altered(a.AlterTopicConfigs(ctx, remove(leaderReplicas, followerReplicas), done...)); err != nil {
+		if err := alterError(a.AlterTopicConfigs(ctx, remove(leaderReplicas, followerReplicas), done...)); err != nil {
 			return err
 		}
 	}
@@ -136,11 +136,11 @@ func clearThrottle(ctx context.Context, a *kadm.Client, plan *reassignment) erro
 	if err != nil {
 		return err
 	}
-	return altered(a.AlterBrokerConfigs(ctx, remove(leaderRate, followerRate), m.Brokers.NodeIDs()...))
+	return alterError(a.AlterBrokerConfigs(ctx, remove(leaderRate, followerRate), m.Brokers.NodeIDs()...))
 }
 
-// altered returns err, or else the joined errors of the results.
-func altered(results kadm.AlterConfigsResponses, err error) error {
+// alterError returns err, or else the joined errors of the results.
+func alterError(results kadm.AlterConfigsResponses, err error) error {
 	if err != nil {
 		return err
 	}

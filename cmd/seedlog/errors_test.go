@@ -13,10 +13,10 @@ import (
 	"seedlog/cmd/seedlog/internal/rig"
 )
 
-// mistake runs seedlog, and expects the exit code and a single error line that contains every string in want.
-func mistake(t *testing.T, code int, args []string, want ...string) {
+// expectError runs seedlog, and expects the exit code and a single error line that contains every string in want.
+func expectError(t *testing.T, code int, args []string, want ...string) {
 	t.Helper()
-	out, errs, got := ran(t, "", args...)
+	out, errs, got := runSeedlog(t, "", args...)
 	var lines []string
 	for line := range strings.Lines(errs) {
 		if !strings.HasPrefix(line, "time=") || strings.Contains(line, "level=ERROR") { // skips ordinary log lines
@@ -38,8 +38,8 @@ func mistake(t *testing.T, code int, args []string, want ...string) {
 	t.Logf("%s", strings.TrimSpace(lines[0]))
 }
 
-// formatted returns a formatted data directory.
-func formatted(t *testing.T) string {
+// formattedDir returns a formatted data directory.
+func formattedDir(t *testing.T) string {
 	t.Helper()
 	dir := filepath.Join(t.TempDir(), "data")
 	b, err := rig.StartBroker(dir)
@@ -66,7 +66,7 @@ func write(t *testing.T, path, text string) string {
 	return path
 }
 
-func TestALockedDirectoryAndATakenPortAreOneLine(t *testing.T) {
+func TestALockedDirectoryAndATakenPortReportOneError(t *testing.T) {
 	dir := filepath.Join(t.TempDir(), "data")
 	b, err := rig.StartBroker(dir)
 	if err != nil {
@@ -78,12 +78,12 @@ func TestALockedDirectoryAndATakenPortAreOneLine(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer c.Close()
-	mistake(t, 1, []string{"start", "--listen", "127.0.0.1:0", "--data-dir", dir}, dir, "lock")
-	mistake(t, 1, []string{"start", "--listen", b.Addr, "--data-dir", t.TempDir()}, b.Addr, "in use")
+	expectError(t, 1, []string{"start", "--listen", "127.0.0.1:0", "--data-dir", dir}, dir, "lock")
+	expectError(t, 1, []string{"start", "--listen", b.Addr, "--data-dir", t.TempDir()}, b.Addr, "in use")
 }
 
-func TestADamagedIdentityIsOneLine(t *testing.T) {
-	dir := formatted(t)
+func TestADamagedIdentityReportsOneError(t *testing.T) {
+	dir := formattedDir(t)
 	path := filepath.Join(dir, "meta.properties")
 	good, err := os.ReadFile(path)
 	if err != nil {
@@ -100,25 +100,25 @@ func TestADamagedIdentityIsOneLine(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			write(t, path, text)
-			mistake(t, 1, start, path)
+			expectError(t, 1, start, path)
 		})
 	}
 	write(t, path, string(good))
-	mistake(t, 1, append(start, "--set", "node.id=2"), path, "2")
+	expectError(t, 1, append(start, "--set", "node.id=2"), path, "2")
 
 	// A second log directory that belongs to another cluster.
-	other := formatted(t)
-	mistake(t, 1, append(start, "--set", "log.dirs="+dir+","+other), other)
+	other := formattedDir(t)
+	expectError(t, 1, append(start, "--set", "log.dirs="+dir+","+other), other)
 	// A second log directory that was never formatted.
 	empty := t.TempDir()
-	mistake(t, 1, append(start, "--set", "log.dirs="+dir+","+empty), empty, "meta.properties")
+	expectError(t, 1, append(start, "--set", "log.dirs="+dir+","+empty), empty, "meta.properties")
 }
 
-func TestDirectoriesThatCannotBeUsedAreOneLine(t *testing.T) {
+func TestDirectoriesThatCannotBeUsedReportOneError(t *testing.T) {
 	file := write(t, filepath.Join(t.TempDir(), "file"), "")
-	mistake(t, 1, []string{"start", "--listen", "127.0.0.1:0", "--data-dir", file}, file)
-	mistake(t, 1, []string{"start", "--listen", "127.0.0.1:0", "--data-dir", filepath.Join(file, "below")}, file)
-	mistake(t, 1, []string{"start", "--listen", "127.0.0.1:0", "--data-dir", "/proc/self/fdinfo"}, "/proc/self/fdinfo")
+	expectError(t, 1, []string{"start", "--listen", "127.0.0.1:0", "--data-dir", file}, file)
+	expectError(t, 1, []string{"start", "--listen", "127.0.0.1:0", "--data-dir", filepath.Join(file, "below")}, file)
+	expectError(t, 1, []string{"start", "--listen", "127.0.0.1:0", "--data-dir", "/proc/self/fdinfo"}, "/proc/self/fdinfo")
 	if os.Getuid() == 0 {
 		t.Log("NOT TESTED: a directory without permission, for root may write everywhere")
 		return
@@ -127,28 +127,28 @@ func TestDirectoriesThatCannotBeUsedAreOneLine(t *testing.T) {
 	if err := os.Chmod(dir, 0o500); err != nil {
 		t.Fatal(err)
 	}
-	mistake(t, 1, []string{"start", "--listen", "127.0.0.1:0", "--data-dir", dir}, dir, "permission denied")
+	expectError(t, 1, []string{"start", "--listen", "127.0.0.1:0", "--data-dir", dir}, dir, "permission denied")
 }
 
-func TestWrongSettingsAreOneLine(t *testing.T) {
+func TestWrongSettingsReportOneError(t *testing.T) {
 	dir := t.TempDir()
 	start := func(args ...string) []string {
 		return append([]string{"start", "--listen", "127.0.0.1:0", "--data-dir", dir}, args...)
 	}
-	mistake(t, 1, start("--set", "num.partitions=many"), "num.partitions", "many")
-	mistake(t, 1, start("--set", "num.partitions=0"), "num.partitions", "at least 1")
-	mistake(t, 1, start("--set", "log.segment.bytes=12"), "log.segment.bytes", "at least")
-	mistake(t, 1, start("--set", "listeners=nonsense"), "listeners", "nonsense")
-	mistake(t, 1, start("--set", "listeners=SSL://127.0.0.1:0"), "SSL", "ssl.keystore.location")
-	mistake(t, 1, start("--set", "authorizer.class.name=com.example.Authorizer"), "ACLs", "StandardAuthorizer")
-	mistake(t, 2, start("--set", "num.partitions"), "name=value")
-	mistake(t, 1, []string{"start", "--listen", "127.0.0.1:99999999", "--data-dir", dir}, "99999999")
-	mistake(t, 1, []string{"start", "--config", filepath.Join(dir, "nothing.properties")}, "nothing.properties")
-	mistake(t, 1, []string{"start", "--config", write(t, filepath.Join(dir, "bad.properties"), "a=1\nb=\\u00\n")}, "bad.properties", "line 2")
-	mistake(t, 2, []string{"begin"}, "unknown command", "begin")
-	mistake(t, 1, start("now"), "now", "no such file")
-	mistake(t, 2, start("a", "--config", "b"), "once")
-	mistake(t, 2, start("--port", "9"), "unknown flag", "--port")
+	expectError(t, 1, start("--set", "num.partitions=many"), "num.partitions", "many")
+	expectError(t, 1, start("--set", "num.partitions=0"), "num.partitions", "at least 1")
+	expectError(t, 1, start("--set", "log.segment.bytes=12"), "log.segment.bytes", "at least")
+	expectError(t, 1, start("--set", "listeners=nonsense"), "listeners", "nonsense")
+	expectError(t, 1, start("--set", "listeners=SSL://127.0.0.1:0"), "SSL", "ssl.keystore.location")
+	expectError(t, 1, start("--set", "authorizer.class.name=com.example.Authorizer"), "ACLs", "StandardAuthorizer")
+	expectError(t, 2, start("--set", "num.partitions"), "name=value")
+	expectError(t, 1, []string{"start", "--listen", "127.0.0.1:99999999", "--data-dir", dir}, "99999999")
+	expectError(t, 1, []string{"start", "--config", filepath.Join(dir, "nothing.properties")}, "nothing.properties")
+	expectError(t, 1, []string{"start", "--config", write(t, filepath.Join(dir, "bad.properties"), "a=1\nb=\\u00\n")}, "bad.properties", "line 2")
+	expectError(t, 2, []string{"begin"}, "unknown command", "begin")
+	expectError(t, 1, start("now"), "now", "no such file")
+	expectError(t, 2, start("a", "--config", "b"), "once")
+	expectError(t, 2, start("--port", "9"), "unknown flag", "--port")
 
 	// An unknown setting causes only a warning.
 	b, err := rig.StartBroker(filepath.Join(t.TempDir(), "data"), "zookeeper.connect=here")
@@ -171,7 +171,7 @@ func TestWrongSettingsAreOneLine(t *testing.T) {
 }
 
 // With Kafka's default replication factor of three, a single node has no group coordinator.
-func TestTooFewBrokersForGroupsIsOneLine(t *testing.T) {
+func TestTooFewBrokersForGroupsReportsOneError(t *testing.T) {
 	b, _ := runningBroker(t, "offsets.topic.replication.factor=3")
 	cl, err := kgo.NewClient(kgo.SeedBrokers(b.Addr))
 	if err != nil {
@@ -195,33 +195,33 @@ func TestTooFewBrokersForGroupsIsOneLine(t *testing.T) {
 
 // A node with a properties file needs formatted directories, so that an unmounted disk cannot become an empty
 // voter.
-func TestAFileWithUnformattedDirectoriesIsOneLine(t *testing.T) {
+func TestAFileWithUnformattedDirectoriesReportsOneError(t *testing.T) {
 	dir := t.TempDir()
 	data := filepath.Join(dir, "data")
 	if err := os.Mkdir(data, 0o755); err != nil {
 		t.Fatal(err)
 	}
 	file := write(t, filepath.Join(dir, "server.properties"), "node.id=1\nlog.dirs="+data+"\nlisteners=PLAINTEXT://127.0.0.1:0\n")
-	mistake(t, 1, []string{"start", "--config", file}, data, "meta.properties")
+	expectError(t, 1, []string{"start", "--config", file}, data, "meta.properties")
 	left, err := os.ReadDir(data)
 	for _, e := range left {
 		if name := e.Name(); err != nil || name != ".lock" && name != ".ballast" {
 			t.Errorf("it left %v (%v)", left, err)
 		}
 	}
-	program(t, "storage", "format", "--config", file)
-	mistake(t, 1, []string{"storage", "format", "--config", file}, data, "formatted")
+	mustRunSeedlog(t, "storage", "format", "--config", file)
+	expectError(t, 1, []string{"storage", "format", "--config", file}, data, "formatted")
 	ln, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer ln.Close()
 	// With formatted directories, the only error is the port in use.
-	mistake(t, 1, []string{"start", "--config", file, "--listen", ln.Addr().String()}, "in use")
+	expectError(t, 1, []string{"start", "--config", file, "--listen", ln.Addr().String()}, "in use")
 }
 
 // A cluster that was formatted with three nodes must not start with two, which would wait for the third.
-func TestDevWithOtherNodesIsOneLine(t *testing.T) {
+func TestDevWithOtherNodesReportsOneError(t *testing.T) {
 	dir := t.TempDir()
 	for i := range 3 {
 		data := filepath.Join(dir, "node-"+string(rune('1'+i)), "data")
@@ -230,18 +230,18 @@ func TestDevWithOtherNodesIsOneLine(t *testing.T) {
 		}
 		write(t, filepath.Join(data, "meta.properties"), "version=1\n")
 	}
-	mistake(t, 1, []string{"dev", "--nodes", "2", "--port", "39200", "--data-dir", dir}, "node-3", "--nodes")
-	mistake(t, 1, []string{"dev", "--nodes", "4", "--port", "39200", "--data-dir", dir}, "node-4", "not formatted")
-	mistake(t, 2, []string{"dev", "--set", "num.partitions", "--data-dir", dir}, "name=value")
+	expectError(t, 1, []string{"dev", "--nodes", "2", "--port", "39200", "--data-dir", dir}, "node-3", "--nodes")
+	expectError(t, 1, []string{"dev", "--nodes", "4", "--port", "39200", "--data-dir", dir}, "node-4", "not formatted")
+	expectError(t, 2, []string{"dev", "--set", "num.partitions", "--data-dir", dir}, "name=value")
 }
 
-func TestWordsThatNoCommandHasAreOneLine(t *testing.T) {
+func TestUnknownCommandsReportOneError(t *testing.T) {
 	for _, family := range []string{"topic", "cluster", "quorum", "storage", "log", "bench"} {
-		mistake(t, 2, []string{family, "remove", "orders"}, "unknown command", `"remove"`, family)
+		expectError(t, 2, []string{family, "remove", "orders"}, "unknown command", `"remove"`, family)
 	}
 }
 
-func TestWordsThatCobraRefusesAreTheUsersMistake(t *testing.T) {
+func TestInvalidArgumentsAreUsageErrors(t *testing.T) {
 	for want, args := range map[string][]string{
 		"unknown command":           {"frobnicate"},
 		"unknown flag":              {"cluster", "health", "--nope"},
@@ -250,30 +250,30 @@ func TestWordsThatCobraRefusesAreTheUsersMistake(t *testing.T) {
 		"accepts at most 1":         {"topic", "delete", "orders", "payments"},
 		"none of the others can be": {"storage", "format", "--standalone", "--no-initial-controllers", "--data-dir", t.TempDir()},
 	} {
-		mistake(t, 2, args, want)
+		expectError(t, 2, args, want)
 	}
 }
 
 // Commands must report a missing broker, topic or partition instead of waiting silently.
-func TestWhatIsNotThereIsOneLine(t *testing.T) {
+func TestAMissingBrokerTopicOrPartitionReportsOneError(t *testing.T) {
 	ln, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
 	}
 	nobody := ln.Addr().String()
 	ln.Close()
-	mistake(t, 1, []string{"produce", "orders", "-b", nobody}, "no broker answers at "+nobody)
-	mistake(t, 1, []string{"consume", "orders", "-b", nobody}, "no broker answers at "+nobody)
+	expectError(t, 1, []string{"produce", "orders", "-b", nobody}, "no broker answers at "+nobody)
+	expectError(t, 1, []string{"consume", "orders", "-b", nobody}, "no broker answers at "+nobody)
 
 	b, _ := runningBroker(t)
-	mistake(t, 1, []string{"consume", "orders", "-b", b.Addr}, "orders", "UNKNOWN_TOPIC_OR_PARTITION")
-	mistake(t, 1, []string{"consume", "orders", "-g", "billing", "-b", b.Addr}, "orders", "UNKNOWN_TOPIC_OR_PARTITION")
+	expectError(t, 1, []string{"consume", "orders", "-b", b.Addr}, "orders", "UNKNOWN_TOPIC_OR_PARTITION")
+	expectError(t, 1, []string{"consume", "orders", "-g", "billing", "-b", b.Addr}, "orders", "UNKNOWN_TOPIC_OR_PARTITION")
 	// An invalid --format is rejected before the topic is created.
-	mistake(t, 2, []string{"topic", "create", "orders", "--format", "yaml", "-b", b.Addr}, "--format", "yaml")
-	mistake(t, 1, []string{"topic", "describe", "orders", "-b", b.Addr}, "UNKNOWN_TOPIC_OR_PARTITION")
-	if out, errs, code := ran(t, "", "topic", "create", "orders", "-b", b.Addr); code != 0 {
+	expectError(t, 2, []string{"topic", "create", "orders", "--format", "yaml", "-b", b.Addr}, "--format", "yaml")
+	expectError(t, 1, []string{"topic", "describe", "orders", "-b", b.Addr}, "UNKNOWN_TOPIC_OR_PARTITION")
+	if out, errs, code := runSeedlog(t, "", "topic", "create", "orders", "-b", b.Addr); code != 0 {
 		t.Fatalf("%s%s", out, errs)
 	}
-	mistake(t, 1, []string{"consume", "orders", "-p", "0,7", "-b", b.Addr}, "no partition orders-7")
-	mistake(t, 1, []string{"consume", "orders", "-p", "7", "-e", "-b", b.Addr}, "no partition orders-7")
+	expectError(t, 1, []string{"consume", "orders", "-p", "0,7", "-b", b.Addr}, "no partition orders-7")
+	expectError(t, 1, []string{"consume", "orders", "-p", "7", "-e", "-b", b.Addr}, "no partition orders-7")
 }

@@ -15,8 +15,8 @@ import (
 	"seedlog/cmd/seedlog/internal/cluster"
 )
 
-// outsider writes the settings of an additional broker, and formats its directory with the given cluster ID.
-func (d *devCluster) outsider(id int, cluster string, settings ...string) (file, data string) {
+// formatExtraBroker writes the settings of an additional broker, and formats its directory with the given cluster ID.
+func (d *devCluster) formatExtraBroker(id int, cluster string, settings ...string) (file, data string) {
 	d.t.Helper()
 	dir := d.t.TempDir()
 	data = filepath.Join(dir, "data")
@@ -26,46 +26,46 @@ func (d *devCluster) outsider(id int, cluster string, settings ...string) (file,
 	}
 	lines := append([]string{
 		"process.roles=broker", fmt.Sprintf("node.id=%d", id), "log.dirs=" + data,
-		fmt.Sprintf("listeners=PLAINTEXT://127.0.0.1:%d", portRow(d.t, 1)), "controller.listener.names=CONTROLLER",
+		fmt.Sprintf("listeners=PLAINTEXT://127.0.0.1:%d", freePorts(d.t, 1)), "controller.listener.names=CONTROLLER",
 		"controller.quorum.bootstrap.servers=" + strings.Join(controllers, ","),
 		"broker.heartbeat.interval.ms=200", "initial.broker.registration.timeout.ms=500", "controller.quorum.fetch.timeout.ms=700",
 	}, settings...)
 	file = write(d.t, filepath.Join(dir, "server.properties"), strings.Join(lines, "\n")+"\n")
-	if _, errs, code := ran(d.t, "", "storage", "format", "--config", file, "--cluster-id", cluster, "--no-initial-controllers"); code != 0 {
+	if _, errs, code := runSeedlog(d.t, "", "storage", "format", "--config", file, "--cluster-id", cluster, "--no-initial-controllers"); code != 0 {
 		d.t.Fatalf("formatting: %s", errs)
 	}
 	return file, data
 }
 
 // longSession keeps a stalled machine from fencing brokers, for tests that depend on which brokers are active.
-var longSession = fmt.Sprint("broker.session.timeout.ms=", patience.Milliseconds())
+var longSession = fmt.Sprint("broker.session.timeout.ms=", waitTimeout.Milliseconds())
 
 // A node that cannot join exits with code 1 and one error line, and leaves the cluster unaffected.
-func TestAnOutsiderIsOneLine(t *testing.T) {
+func TestANodeThatCannotJoinReportsOneError(t *testing.T) {
 	t.Parallel()
 	d := startDev(t, 3, "-1s", longSession)
 	clusterID := d.info().ClusterID
 
 	const foreign = "BBBBBBBBQBCBBBBBBBBBBB"
-	file, _ := d.outsider(7, foreign)
-	mistake(t, 1, []string{"start", "--config", file}, "INCONSISTENT_CLUSTER_ID", foreign)
+	file, _ := d.formatExtraBroker(7, foreign)
+	expectError(t, 1, []string{"start", "--config", file}, "INCONSISTENT_CLUSTER_ID", foreign)
 
-	file, data := d.outsider(8, clusterID)
-	mistake(t, 1, []string{"start", "--config", file, "--set", "node.id=9"}, data, "has node.id 8, and this node is 9")
+	file, data := d.formatExtraBroker(8, clusterID)
+	expectError(t, 1, []string{"start", "--config", file, "--set", "node.id=9"}, data, "has node.id 8, and this node is 9")
 
 	for id := range 3 { // one of them leads the quorum
-		file, _ = d.outsider(id+1, clusterID)
-		mistake(t, 1, []string{"start", "--config", file}, fmt.Sprint(id+1), "give each node a node.id of its own")
+		file, _ = d.formatExtraBroker(id+1, clusterID)
+		expectError(t, 1, []string{"start", "--config", file}, fmt.Sprint(id+1), "give each node a node.id of its own")
 	}
 
-	file, data = d.outsider(11, clusterID)
+	file, data = d.formatExtraBroker(11, clusterID)
 	props, err := os.ReadFile(filepath.Join(d.node(1), "data", "meta.properties"))
 	if err != nil {
 		t.Fatal(err)
 	}
 	write(t, filepath.Join(data, "meta.properties"), strings.Replace(string(props), "node.id=1\n", "node.id=11\n", 1))
-	mistake(t, 1, []string{"start", "--config", file}, "INVALID_REGISTRATION", "check for a copied log directory")
-	mistake(t, 1, []string{"start", "--config", file, "--data-dir", t.TempDir()}, "not formatted")
+	expectError(t, 1, []string{"start", "--config", file}, "INVALID_REGISTRATION", "check for a copied log directory")
+	expectError(t, 1, []string{"start", "--config", file, "--data-dir", t.TempDir()}, "not formatted")
 
 	d.await("healthy", func(h cluster.Health) bool { return h.Healthy })
 }
@@ -78,7 +78,7 @@ func (d *devCluster) unregister(id int32) {
 		d.t.Fatal(err)
 	}
 	defer cl.Close()
-	ctx, cancel := context.WithTimeout(d.t.Context(), patience)
+	ctx, cancel := context.WithTimeout(d.t.Context(), waitTimeout)
 	defer cancel()
 	req := kmsg.NewPtrUnregisterBrokerRequest()
 	req.BrokerID = id
@@ -91,10 +91,10 @@ func (d *devCluster) unregister(id int32) {
 
 // A paused broker is unregistered, and a successor starts from a copy of its directory. When the first broker
 // resumes, it exits because its incarnation is stale.
-func TestAStaleIncarnationIsOneLine(t *testing.T) {
+func TestAStaleIncarnationReportsOneError(t *testing.T) {
 	t.Parallel()
 	d := startDev(t, 1, "-1s", longSession)
-	file, data := d.outsider(7, d.info().ClusterID)
+	file, data := d.formatExtraBroker(7, d.info().ClusterID)
 	first := startNode(t, file)
 	d.await("joined by a broker", func(cluster.Health) bool { return d.active(7) })
 	if err := first.Signal(syscall.SIGSTOP); err != nil {
@@ -105,19 +105,19 @@ func TestAStaleIncarnationIsOneLine(t *testing.T) {
 	if err := os.CopyFS(copied, os.DirFS(data)); err != nil {
 		t.Fatal(err)
 	}
-	second := startNode(t, file, "--data-dir", copied, "--listen", fmt.Sprintf("127.0.0.1:%d", portRow(t, 1)))
+	second := startNode(t, file, "--data-dir", copied, "--listen", fmt.Sprintf("127.0.0.1:%d", freePorts(t, 1)))
 	d.await("joined by its successor", func(cluster.Health) bool { return d.active(7) })
 	if err := first.Signal(syscall.SIGCONT); err != nil {
 		t.Fatal(err)
 	}
-	code, line := first.ended()
+	code, line := first.awaitExit()
 	t.Log(line)
 	if code != 1 || !strings.Contains(line, "broker 7") || !strings.Contains(line, "another running broker is registered with this node.id") {
 		t.Errorf("exit code %d, and it said %q", code, line)
 	}
 	d.await("left to its successor", func(cluster.Health) bool { return d.active(7) })
 	_ = second.Signal(syscall.SIGTERM)
-	if code, line := second.ended(); code != 0 {
+	if code, line := second.awaitExit(); code != 0 {
 		t.Errorf("the successor ended with %d: %s", code, line)
 	}
 }
