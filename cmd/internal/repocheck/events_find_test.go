@@ -23,7 +23,7 @@ type loggedEvent struct {
 	fields []string
 }
 
-// eventFamily says where a type with several names keeps what its Name and Level methods do not show.
+// eventFamily locates the names and levels of an event type that has several names.
 type eventFamily struct {
 	names       string // the declaration whose strings are the names
 	levelSwitch string // the function that switches from the index of a name to its level
@@ -82,7 +82,7 @@ func findEvents(t *testing.T) (events []loggedEvent) {
 	return events
 }
 
-// renamed returns what a wrapper makes of its package's events. Its Name method replaces a prefix.
+// renamed returns a package's events under the names of a wrapper type, whose Name method replaces a prefix.
 func renamed(t *testing.T, events []loggedEvent, newAndOld []string) (out []loggedEvent) {
 	t.Helper()
 	if len(newAndOld) != 2 {

@@ -26,7 +26,7 @@ var destructive = words(`
 	storage.Dir.Delete storage.Dir.retire storage.Inventory.removeOwnFiles space.retryDisk.Remove space.retryFile.Truncate
 `)
 
-// asksPolicy are the policy, and the functions that ask it for their callers.
+// asksPolicy lists destroy.Check, and the functions that call it on behalf of their callers.
 var asksPolicy = words(`destroy.Check storage.writer.giveUpTail storage.writer.startAfterDeletion`)
 
 // needsNoDecision are the functions that use a destructive one without destroying records, by what they remove.
@@ -112,7 +112,8 @@ func mayRemove(name string) bool {
 	return slices.Contains(destructive, name)
 }
 
-// firstUnasked returns the first use of a destructive function that no use of the policy's answer precedes, or nil.
+// firstUnasked returns the first use of a destructive function that does not follow a checked call of the
+// policy, or nil.
 func firstUnasked(info *types.Info, body *ast.BlockStmt) (use *ast.Ident) {
 	asked := false
 	ast.PreorderStack(body, nil, func(n ast.Node, stack []ast.Node) bool {

@@ -2,7 +2,7 @@ package repocheck
 
 import "strings"
 
-// pure packages decide: input in, decision out.
+// pure lists the packages of class P, which compute decisions without I/O, locks or clocks.
 var pure = []string{
 	"node/quorum/internal/lineage", "node/quorum/internal/clones",
 	"node/placement", "node/internal/retry", "node/internal/remote/remotelog", "node/internal/remote/tiering/plan",
@@ -13,7 +13,7 @@ var pure = []string{
 	"node/event", "node/config", "node/sasl", "node/internal/groups/assignor", "node/internal/groups/consumer", "node/internal/groups/membership", "node/internal/groups/streams", "checker", "checker/...",
 }
 
-// waiting packages are tasks.
+// waiting lists the packages of class T, whose code runs in tasks and may wait.
 var waiting = []string{
 	"node/internal/failure/failover", "node/internal/failure/watchdog", "node/internal/remote/tiering", "node/internal/remote/tiering/cache",
 	"storage/internal/cleanup", "storage/internal/files", "storage/internal/folder", "storage/internal/layout", "storage/internal/logview",
@@ -26,15 +26,15 @@ var waiting = []string{
 	"node/internal/remote/bucket", "node/internal/remote/backup", "node/restore", "node/internal/failure/stuck", "node/internal/logs/setaside",
 }
 
-// contracts, adapters and simulation are not walked, but what they import is checked.
+// Of contracts, adapters and the simulation, only the imports are checked.
 var (
 	contracts  = []string{"clock", "disk", "disk/objstore", "net"}
 	adapters   = []string{"clock/live", "disk/osfs", "net/tcp", "cmd/internal/adapter/dirstore", "cmd/internal/adapter/s3store"}
 	simulation = []string{"sim", "sim/...", "scenarios", "scenarios/...", "node/models/...", "storage/models/..."}
 )
 
-// forbidden is the column "must never import" of the design; a name ending in /... covers
-// what lies below. disk and net stand on tasks, so theirs says which of ours they may have.
+// forbidden lists banned imports, each with its alternative. A name that ends in /... includes its
+// subpackages.
 var forbidden = []struct{ from, to, instead string }{
 	{"clock", "seedlog/...", "clock is the bottom: pass what it needs as an argument"},
 	{"clock/task", "seedlog/node/...", "tasks know nothing of a node"},
@@ -67,12 +67,12 @@ var forbidden = []struct{ from, to, instead string }{
 	{"sim/trace", "seedlog/storage/...", "payloads are traced by their CRC"},
 }
 
-// std is what P and T packages may import of the standard library.
+// std lists the standard packages that P and T packages may import.
 var std = words(`bytes cmp container/heap container/list crypto/hmac crypto/pbkdf2 crypto/sha256 crypto/sha512 crypto/subtle
 	encoding/base64 encoding/binary encoding/hex encoding/json errors fmt hash hash/crc32 hash/fnv io iter maps math math/bits
 	math/rand/v2 net/netip path regexp regexp/syntax slices sort strconv strings time unicode unicode/utf16 unicode/utf8`)
 
-// third is what they may import of other modules, by prefix.
+// third lists the prefixes of the third-party packages that P and T packages may import.
 var third = words(`github.com/twmb/franz-go/pkg/kmsg github.com/twmb/franz-go/pkg/kbin github.com/twmb/franz-go/pkg/kerr
 	github.com/golang/snappy github.com/klauspost/compress/ github.com/pierrec/lz4/v4`)
 
@@ -123,17 +123,17 @@ var instead = map[string]string{
 	"github.com/twmb/franz-go/pkg/kgo": "kmsg: clients are for cmd and tests",
 }
 
-// names are what may be used of a package that is only partly allowed.
+// names lists the allowed identifiers of packages that are only partly allowed.
 var names = map[string][]string{
 	"time":         words("Duration ParseDuration Nanosecond Microsecond Millisecond Second Minute Hour"),
 	"math/rand/v2": words("Rand Source New PCG NewPCG"),
 	"fmt": words(`Append Appendf Appendln Errorf Sprint Sprintf Sprintln Fprint Fprintf Fprintln Sscan Sscanf Sscanln
 		Stringer GoStringer Formatter State`),
-	"maps": words("Clone Copy Equal EqualFunc Keys Values All"), // the last three are looked at
+	"maps": words("Clone Copy Equal EqualFunc Keys Values All"), // walker.name restricts the last three further
 }
 
-// varExceptions are package-level variables that are neither errors nor constant tables.
-// Nothing may change them all the same.
+// varExceptions are package-level variables that are neither errors nor constant tables. They still must not
+// be modified.
 var varExceptions = map[string]string{
 	"node/config.brokerDefs":       "a constant table of pointers, so that a definition has one identity",
 	"node/config.brokerByName":     "an index of the table",
@@ -147,8 +147,8 @@ const (
 	maxFileLines = 800
 )
 
-// lengthExceptions are the functions ("pkg.Func") and files that may be longer. What is
-// short cannot grow; an entry goes when its reason does.
+// lengthExceptions lists the functions ("pkg.Func") and files that may exceed the limits, each with its
+// reason.
 var lengthExceptions = map[string]string{}
 
 func words(s string) []string { return strings.Fields(s) }
@@ -170,7 +170,7 @@ func matches(pattern, path string) bool {
 	return pattern == path
 }
 
-// class is the letter of a package in the design: I, P, T, A, S or nothing.
+// class returns a package's class in docs/architecture.md: I, P, T, A, S or "".
 func class(path string) string {
 	switch {
 	case in(pure, path):
@@ -187,7 +187,7 @@ func class(path string) string {
 	return ""
 }
 
-// importProblem says why the package (without the module) must not import another, or "".
+// importProblem returns the reason why package from, given without the module, must not import to, or "".
 func importProblem(from, to string) string {
 	if _, ok := importExceptions[from+" "+to]; ok {
 		return ""
