@@ -1,19 +1,19 @@
 package api
 
-// Produce: one batch for each of some partitions.
+// Produce appends one batch to each requested partition.
 //
 //	3  batches of magic 2, transactional id     4  (KAFKA_STORAGE_ERROR)
 //	5  log start offset in the reply            7  zstd
-//	8  errors of single records, messages       9  flexible
-//	10 the current leader and its endpoint, where another leads
+//	8  per-record errors, error messages        9  flexible
+//	10 the current leader and its endpoint, if another broker leads
 //	11-12 transactions v2 (errors, implicit add)               13 topic ids
 //
-// Versions 0-2 are listed, because librdkafka compresses only towards a broker that lists
-// 0, and refused, as Kafka does (KAFKA-18659).
+// As in Kafka, versions 0-2 are advertised but rejected: librdkafka compresses only if the broker advertises
+// version 0 (KAFKA-18659).
 //
-// acks=0 has no reply, and an error closes the connection. acks=1 is answered after the
-// append, acks=all when the high watermark has passed it; where flush.messages makes the
-// log sync, both only after that.
+// With acks=0 there is no response, and an error closes the connection. With acks=1 the response follows the
+// append, and with acks=all it waits for the high watermark to pass the batch. If flush.messages requires a
+// sync, both also wait for the sync.
 
 import (
 	"errors"
@@ -40,10 +40,10 @@ const (
 // inflatedMaxBytes bounds the work that one compressed batch may cause.
 const inflatedMaxBytes = 1 << 30
 
-// recordErrorsMax is of how many records at most an answer says what is wrong with each.
+// recordErrorsMax limits the per-record errors in one response.
 const recordErrorsMax = 1024
 
-// adminClient may write to internal topics, as in Kafka.
+// adminClient is the client id that may write to internal topics, as in Kafka.
 const adminClient = "__admin_client"
 
 // produceOp is one Produce request from its decoding to its reply.
@@ -57,7 +57,7 @@ type produceOp struct {
 	owner    string
 	admin    bool
 	hints    leaderHints
-	told     int // errors of single records
+	told     int // the number of per-record errors in the response so far
 	held     hold
 	delayed  replica.Delayed
 	watch    []*replica.Watchers
@@ -119,7 +119,7 @@ func (op *produceOp) authorize(c *caller) {
 	}
 }
 
-// resolve finds the topic and makes its name the metadata's own, which outlives the frame.
+// resolve looks up the topic, and replaces its name with a string that outlives the request frame.
 func (op *produceOp) resolve(topic *produceTopic) *meta.Topic {
 	if op.version >= 13 {
 		return op.image.TopicByID(topic.id)
@@ -214,8 +214,8 @@ func (op *produceOp) hint(found *meta.Topic, p *producePart) {
 	}
 }
 
-// appended notes where the batch went and what the answer has to wait for. duplicate is nil or
-// producer.ErrDuplicate. Clients take that for an acknowledgement, so it waits like one.
+// appended records the batch's offset and the condition that the response must wait for. duplicate is nil or
+// producer.ErrDuplicate. Clients treat that error as an acknowledgement, so it waits for the same condition.
 func (op *produceOp) appended(p *producePart, part *replica.Partition, done *storage.AppendInfo, epoch int32, duplicate error) {
 	p.baseOffset, p.appendTimeMs, p.logStart = done.BaseOffset, done.LogAppendTimeMs, done.LogStartOffset
 	if duplicate != nil {
@@ -230,7 +230,7 @@ func (op *produceOp) appended(p *producePart, part *replica.Partition, done *sto
 	}
 }
 
-// finish replies, or parks the request until it can.
+// finish sends the response, or parks the request in the purgatory until the response is ready.
 func (op *produceOp) finish(t *task.T) {
 	if op.acks == acksNone {
 		op.finishUnacknowledged()
@@ -252,11 +252,9 @@ func (op *produceOp) finish(t *task.T) {
 	op.s.Replicas.Purgatory().Watch(&op.delayed, op, until, op.watch...)
 }
 
-// recordsDone drops the reference into the frame, which is given back.
 func (p *producePart) recordsDone() { p.records = nil }
 
-// finishUnacknowledged ends an acks=0 request: its client learns of an error by the end of
-// the connection.
+// finishUnacknowledged ends an acks=0 request. Closing the connection is the only way to report an error.
 func (op *produceOp) finishUnacknowledged() {
 	code := int16(0)
 	for i := range op.parts {
@@ -272,7 +270,7 @@ func (op *produceOp) finishUnacknowledged() {
 	op.recycle()
 }
 
-// Ready implements replica.Operation: every partition has its answer.
+// Ready implements replica.Operation. It reports whether every partition has a final result.
 func (op *produceOp) Ready() bool {
 	for i := range op.parts {
 		if _, done := op.parts[i].outcome(); !done {
@@ -282,7 +280,7 @@ func (op *produceOp) Ready() bool {
 	return true
 }
 
-// outcome is the answer of one partition, once there is one.
+// outcome returns the partition's error code. done is false while the batch awaits its commit or sync.
 func (p *producePart) outcome() (code int16, done bool) {
 	if p.part == nil {
 		return p.code, true
@@ -301,7 +299,7 @@ func (p *producePart) outcome() (code int16, done bool) {
 	return code, true
 }
 
-// Complete implements replica.Operation: it replies.
+// Complete implements replica.Operation. It sends the response.
 func (op *produceOp) Complete(expired bool) {
 	for i := range op.parts {
 		p := &op.parts[i]

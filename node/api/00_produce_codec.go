@@ -10,7 +10,8 @@ import (
 	"seedlog/storage/record"
 )
 
-// produceRequest is a decoded Produce request. Names and records lie in the frame.
+// produceRequest is a decoded Produce request, together with the results for its response. Names and records
+// point into the request frame. S is the state that the handler keeps for each partition.
 type produceRequest struct {
 	version       int16
 	transactional bool
@@ -19,34 +20,34 @@ type produceRequest struct {
 	timeoutMs     int32
 	topics        []produceTopic
 	parts         []producePart // of all topics, in order
-	throttleMs    int32         // of the response
+	throttleMs    int32         // the throttle time of the response
 }
 
 type produceTopic struct {
-	frame  []byte   // its name in the frame, 0-12
-	name   string   // its name once it is resolved or copied, 0-12
-	id     [16]byte // 13
-	count  int      // its partitions
-	denied int16    // the error code if the client may not write to it
+	frame  []byte   // the name within the request frame; up to version 12
+	name   string   // the name for the response, which the handler sets; up to version 12
+	id     [16]byte // from version 13
+	count  int      // the number of partitions
+	denied int16    // the error code if the client may not write to the topic
 }
 
 type producePart struct {
-	topic   int // index into topics
+	topic   int // an index into ProduceRequest.Topics
 	index   int32
 	records []byte
 	txn     *txnrpc.Write // of a transactional batch
 	produceResult
 }
 
-// produceResult is the answer for one partition.
+// produceResult is one partition of a Produce response.
 type produceResult struct {
 	code         int16
 	baseOffset   int64
 	appendTimeMs int64
 	logStart     int64
 	message      string               // error_message, if not empty
-	bad          []record.RecordError // the records at fault
-	leader       int32                // CurrentLeader, with leaderEpoch, if tellLeader
+	bad          []record.RecordError // the records that failed validation
+	leader       int32                // Leader and LeaderEpoch are sent as CurrentLeader if HasLeader is set
 	leaderEpoch  int32
 	tellLeader   bool
 
@@ -57,14 +58,13 @@ type produceResult struct {
 	onlySync bool               // synced will do (acks=1)
 }
 
-// partitionsMax bounds the partitions of one Produce or Fetch request: far more than a
-// client has.
+// partitionsMax limits the partitions of one Produce or Fetch request. Real clients stay far below it.
 const partitionsMax = 100_000
 
 var errTooManyPartitions = errors.New("request names too many partitions")
 
-// decode reads the body of any served version, with at most so many partitions and topics; it keeps
-// and reuses the slices.
+// decode reads a request body, reusing q's slices. It returns ErrTooManyPartitions if the topics and
+// partitions together exceed limit.
 func (q *produceRequest) decode(body []byte, version int16, most int) error {
 	r := wireReader{Reader: kbin.Reader{Src: body}, flexible: version >= 9}
 	q.version = version
@@ -103,14 +103,14 @@ func (q *produceRequest) decodeTopic(r *wireReader, most int) error {
 	return nil
 }
 
-// forget drops the references into the frame.
+// forget drops all references into the request frame.
 func (q *produceRequest) forget() {
 	q.txnID = nil
 	clear(q.topics)
 	clear(q.parts)
 }
 
-// encode appends the reply.
+// encode appends the response to buf.
 func (q *produceRequest) encode(buf []byte, endpoints []endpoint) []byte {
 	w := wireWriter{buf: buf, flexible: q.version >= 9}
 	w.array(len(q.topics))

@@ -7,7 +7,7 @@ import (
 	"seedlog/storage/record"
 )
 
-// admit is Service.admit, except for a batch that compression.validation=header accepts as it is.
+// admit calls Service.admit, unless compression.validation=header allows checking only the batch's header.
 // Batches that the broker itself will read or recompress are always validated in full.
 func (op *produceOp) admit(t *task.T, topic *meta.Topic, batch []byte, limits record.Limits, settings *config.Topic) ([]byte, record.Info, error) {
 	if settings.ValidateHeaderOnly && settings.MaxMessageBytes > 0 && !isInternal(topic.Name) {

@@ -1,16 +1,15 @@
 package api
 
-// Fetch: batches of some partitions.
+// Fetch reads batches from the requested partitions.
 //
-//	4  isolation level, aborted transactions (0-3 are gone)
+//	4  isolation level, aborted transactions (0-3 were removed)
 //	5  log start offset          7  sessions             9  current leader epoch
 //	10 zstd                      11 rack                 12 flexible; diverging epoch
 //	13 topic ids                 15 replica state in a tag
 //	16 endpoints of the leaders that the reply names     17 directory id    18 follower's HW
 //
-// A request with less than min_bytes to answer waits in the purgatory, at most for
-// max_wait_ms. The bytes of batches are file ranges, which the connection sends from the
-// page cache.
+// A request that finds fewer than min_bytes waits in the purgatory for up to max_wait_ms. Batches are passed
+// to the connection as file ranges, which it sends from the page cache.
 
 import (
 	"errors"
@@ -36,50 +35,50 @@ type fetchOp struct {
 	listener string
 	hints    leaderHints
 	session  *fetchSession
-	full     bool // the reply names every partition
+	full     bool // the response includes every partition, changed or not
 	targets  []fetchTarget
-	results  []fetchResult // of the targets
+	results  []fetchResult // one for each target
 	out      fetchReply
-	unknown  string // the last topic that nobody knows
+	unknown  string // the last unknown topic name that was copied from the frame
 	held     hold
 
 	caller       *caller
-	falseReplica bool // it has a replica id without the permission of a broker
-	overQuota    bool // it gets no records
+	falseReplica bool // the request has a replica id, but its principal lacks CLUSTER_ACTION
+	overQuota    bool // the client is so far over its quota that it gets no records
 	remote       bool // the last read found records in tiered storage
-	loading      bool // it found no records at all, and waits for a download
+	loading      bool // the last read found no records, and a download from tiered storage is pending
 
-	// While it waits.
-	rackKept []byte // what rack is then
+	// The following fields are used while the request waits.
+	rackKept []byte // a copy of the rack, which outlives the frame
 	delayed  replica.Delayed
 	watch    []*replica.Watchers
-	need     int64 // more bytes than there were at the last read
+	need     int64 // the bytes by which the last read fell short of min_bytes
 	woken    task.Signal
-	ready    bool // woken is set up
+	ready    bool
 }
 
-// fetchTarget is one partition to read, with what there was at the last read.
+// fetchTarget is one partition that a Fetch request reads, with or without a session.
 type fetchTarget struct {
 	asked *fetchPart
 	memo  *sessionPart // nil without a session
 	topic string
-	idle  bool // its session may skip it until the partition changes
+	idle  bool // the session may skip the partition until it changes
 	lastRead
 }
 
 // lastRead is the state of a partition when it was last read.
 type lastRead struct {
-	part   *replica.Partition // nil: see the result's code
+	part   *replica.Partition // nil if the partition could not be resolved
 	epoch  int32
-	leads  bool // this broker leads, or the asker reads from a follower
+	leads  bool // this broker was the leader
 	bound  storage.Bound
-	bytes  int64 // appended so far
-	end    int64 // of what may be read
-	hidden bool  // more was appended than may be read: bytes counts it already
-	muted  bool  // throttled: what is appended is no reason to answer
+	bytes  int64 // the value of Replica.BytesAppended
+	end    int64 // the offset up to which the client could read
+	hidden bool  // the log had records beyond End, which BytesAppended already includes
+	muted  bool  // replication is throttled, so new records do not end the wait
 
-	loading bool  // it waits for a download
-	loads   int64 // those that had ended before
+	loading bool  // a download from tiered storage is pending
+	loads   int64 // the value of Replica.RemoteLoads
 }
 
 func (s *Service) fetchRequest(t *task.T, r *conn.Request, reply *conn.Reply) {
@@ -114,7 +113,7 @@ func (s *Service) fetchRequest(t *task.T, r *conn.Request, reply *conn.Reply) {
 		if !op.wait(t, op.until(r.Received, deadline)) {
 			op.closeSession()
 			reply.Close("stopping")
-			return // op is still in the purgatory: it is not used again
+			return // op may still be in the purgatory, so it must not be recycled
 		}
 		if op.session.ends() {
 			deadline = t.Now()
@@ -200,7 +199,7 @@ func (op *fetchOp) selectActive(now clock.Instant) {
 	}
 }
 
-// read reads every target and reports whether the request can be answered now.
+// read reads every target and reports whether the response can be sent now.
 func (op *fetchOp) read(t *task.T) bool {
 	if op.fromReplica() && !op.falseReplica {
 		defer op.s.Replicas.BeginFollowerRead(t, op.replicaID).End(t)
@@ -299,8 +298,8 @@ func (op *fetchOp) authorize(topic *meta.Topic, name string) int16 {
 	return op.caller.authorizeData(acl.Read, name)
 }
 
-// nameOf is the metadata's own copy of a name in the frame, if it has one, or else one that the
-// partitions of the topic share.
+// nameOf returns a topic name from the frame as a string that outlives the frame. A known topic uses the
+// metadata's string. An unknown name is copied once for all of its partitions.
 func (op *fetchOp) nameOf(frame []byte) string {
 	if topic := op.image.Topic(unsafeText(frame)); topic != nil {
 		return topic.Name
@@ -352,7 +351,7 @@ func (op *fetchOp) readOne(t *task.T, target *fetchTarget, result *fetchResult, 
 	return 0
 }
 
-// bound is how far the asker reads.
+// bound returns how far in the log the client may read.
 func (op *fetchOp) bound(target *fetchTarget) storage.Bound {
 	switch {
 	case op.fromReplica():
@@ -363,7 +362,7 @@ func (op *fetchOp) bound(target *fetchTarget) storage.Bound {
 	return storage.ToHighWatermark
 }
 
-// end is the offset of the bound.
+// end returns the offset at which the bound stood during the read f.
 func end(b storage.Bound, f *storage.Fetched) int64 {
 	switch b {
 	case storage.ToLogEnd:
@@ -376,8 +375,9 @@ func end(b storage.Bound, f *storage.Fetched) int64 {
 	return f.HighWatermark
 }
 
-// outside judges a read that the log refused. Between what may be read and the end of the
-// log there is nothing yet; a follower may not have yet what its leader has.
+// outside handles a read that failed with storage.ErrOffsetOutOfRange. An offset between the client's bound
+// and the log end is valid, and yields no records yet. On a follower, an offset beyond the log end is only
+// unavailable if the leader has committed it.
 func (op *fetchOp) outside(target *fetchTarget, result *fetchResult, err error) error {
 	log := target.part.Log()
 	switch {
@@ -391,8 +391,8 @@ func (op *fetchOp) outside(target *fetchTarget, result *fetchResult, err error) 
 	return err
 }
 
-// look fills in the log's numbers without reading, for an asker whose log goes another way:
-// how far it goes does not matter.
+// look fills in the log's offsets without reading records. It accepts a fetch offset beyond the log end,
+// because a log that has diverged may be longer than this one.
 func (op *fetchOp) look(target *fetchTarget, result *fetchResult) error {
 	o := target.part.Log().Offsets()
 	result.data.Release()
@@ -415,8 +415,7 @@ func (op *fetchOp) fail(target *fetchTarget, result *fetchResult, code int16) {
 	result.leader, result.leaderEpoch, result.tellLeader = op.hints.hint(op.image, k, op.listener)
 }
 
-// choose puts the results into the reply: all, or in a session those that say something
-// new.
+// choose adds the results to the response. An incremental response gets only those that changed.
 func (op *fetchOp) choose() {
 	for i := range op.targets {
 		result := &op.results[i]
@@ -435,9 +434,9 @@ func (op *fetchOp) choose() {
 	}
 }
 
-// changed tells whether a session's client has to be told, and remembers what it is told. Of an
-// error, and of where its log parts from this one, it takes nothing else: it has to hear the high
-// watermark again, though that stands still.
+// changed remembers a result and reports whether an incremental response must include it. A client ignores the
+// high watermark that comes with an error or a diverging epoch, so the next response repeats it even if it has
+// not moved.
 func (p *sessionPart) changed(r *fetchResult) bool {
 	changed := r.data.Size > 0 || r.hw != p.hw || r.logStart != p.logStart || r.diverges || r.code != 0 || r.elsewhere
 	p.hw, p.logStart = r.hw, r.logStart
@@ -458,7 +457,7 @@ func (op *fetchOp) send(t *task.T, r *conn.Request, reply *conn.Reply) {
 	op.recycle()
 }
 
-// recycle drops the references and keeps the memory.
+// recycle clears op and returns it to its pool, unless its slices have grown too large to keep.
 func (op *fetchOp) recycle() {
 	clear(op.parts)
 	clear(op.forgotten)

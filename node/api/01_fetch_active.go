@@ -1,14 +1,5 @@
 package api
 
-// The partitions of a fetch session. A request reads only the active ones, so its cost follows the
-// traffic and not the size of the session.
-//
-//	idle ---- the partition changes, or a request names it ----> marked
-//	 ^                                                             | the next read
-//	 \---- a response leaves nothing to report or retry ---- active
-//
-// Lock order: the session cache, a partition's watch list, the session, the partition.
-
 import (
 	"cmp"
 	"slices"
@@ -18,14 +9,15 @@ import (
 	"seedlog/node/replica"
 )
 
-// sessionPart is one partition of a session: what the client requests, and what it was sent last.
+// sessionPart is one partition of a session. It holds the client's fetch parameters and the offsets last sent
+// to it.
 type sessionPart struct {
 	session      *fetchSession
 	key          sessionKey
-	asked        fetchPart // name unset
+	asked        fetchPart // without the topic name, which would point into a request frame
 	hw, logStart int64
 	at           int    // index in session.parts, -1 once the client has removed it
-	turn         uint64 // partitions are read in ascending order of turn
+	turn         uint64 // partitions are read in ascending order of this number
 	subscription replica.Subscription
 
 	// Under session.mu.
@@ -68,8 +60,8 @@ func (p *sessionPart) Changed() (keep bool) {
 	return keep
 }
 
-// mark queues a partition for the next read; mu is held. The leader has not seen the requests that
-// a follower sent while the partition was idle, and learns here when the last one was served.
+// mark queues a partition for the next read. While the partition was idle, its leader did not see the
+// follower's requests, so mark reports when the follower was last caught up. mu must be held.
 func (s *fetchSession) mark(p *sessionPart) {
 	if p.marked {
 		return
@@ -81,8 +73,8 @@ func (s *fetchSession) mark(p *sessionPart) {
 	}
 }
 
-// count adds what a partition gained to the waiting request, and reports whether that ends the
-// wait; mu is held.
+// count subtracts a partition's newly readable bytes from those that the waiting request needs. It reports
+// whether the wait is over. mu must be held.
 func (s *fetchSession) count(p *sessionPart) bool {
 	gained, now := p.last.gained()
 	s.need -= gained - p.counted
@@ -107,7 +99,7 @@ func (s *fetchSession) update(q *fetchRequest) {
 			part = s.add(sessionKey{topic, p.id, p.index})
 		}
 		if part.asked.currentEpoch != p.currentEpoch {
-			part.hw = -1 // a follower drops the answers that it asked for in an earlier epoch
+			part.hw = -1 // resend it: a follower discards responses to requests of an earlier leader epoch
 		}
 		part.asked = *p
 		part.asked.name = nil
@@ -142,7 +134,7 @@ func (s *fetchSession) moveToEnd(p *sessionPart) {
 func (s *fetchSession) remove(p *sessionPart) {
 	p.subscription.Cancel()
 	s.mu.Lock()
-	s.mark(p) // ends its idle time; activate drops it
+	s.mark(p) // reports a follower's idle time to the leader; activate then drops p
 	s.mu.Unlock()
 	last := len(s.parts) - 1
 	moved := s.parts[last]
@@ -182,8 +174,8 @@ func (s *fetchSession) activate(view sessionView, now clock.Instant) []*sessionP
 	return s.active
 }
 
-// expect has woken raised when need more bytes can be read than the targets held. It reports
-// whether they already can.
+// expect arranges for woken to be raised once need more bytes are readable than at the targets' last read. It
+// reports whether the wait is already over.
 func (s *fetchSession) expect(targets []fetchTarget, need int64) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()

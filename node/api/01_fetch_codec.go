@@ -8,7 +8,7 @@ import (
 	"seedlog/storage"
 )
 
-// fetchRequest is a decoded Fetch request. Names lie in the frame.
+// fetchRequest is a decoded Fetch request. Topic names and the rack point into the request frame.
 type fetchRequest struct {
 	version       int16
 	replicaID     int32
@@ -21,7 +21,7 @@ type fetchRequest struct {
 	sessionEpoch  int32
 	parts         []fetchPart
 	forgotten     []fetchKey
-	rack          []byte // of the consumer
+	rack          []byte // the consumer's rack
 }
 
 // fetchKey names a partition as the request does: by name, or from version 13 by id.
@@ -31,20 +31,20 @@ type fetchKey struct {
 	index int32
 }
 
-// fetchPartMin is the least that a partition takes in a request, in bytes.
+// fetchPartMin is the smallest encoded size of a partition in a Fetch request.
 const fetchPartMin = 16
 
-// fetchPart is what a request asks of one partition.
+// fetchPart is one partition of a Fetch request.
 type fetchPart struct {
 	fetchKey
-	currentEpoch     int32 // -1 if the client does not say
+	currentEpoch     int32 // -1 if absent
 	offset           int64
-	lastFetchedEpoch int32 // -1 if the client does not say
+	lastFetchedEpoch int32 // -1 if absent
 	logStart         int64
 	maxBytes         int32
 }
 
-// decode reads the body of any served version; it keeps and reuses the slices.
+// decode reads a request body, reusing q's slices.
 func (q *fetchRequest) decode(body []byte, version int16) error {
 	r := wireReader{Reader: kbin.Reader{Src: body}, flexible: version >= 12}
 	q.version = version
@@ -133,18 +133,18 @@ func (q *fetchRequest) decodeForgotten(r *wireReader) error {
 	return nil
 }
 
-// fetchResult is the answer for one partition.
+// fetchResult is one partition of a Fetch response.
 type fetchResult struct {
-	topic string   // to version 12
+	topic string   // up to version 12
 	id    [16]byte // from version 13
 	index int32
 	code  int16
 
 	hw, lso, logStart int64
 	data              storage.Fetched
-	aborted           bool // the aborted list is meant, even if empty
+	aborted           bool // the aborted transactions are encoded as a list, possibly empty, instead of null
 
-	// diverging epoch: where the asker's log parts from ours.
+	// If Diverges is set, the next two fields give the point where the client's log diverges from this broker's.
 	diverges      bool
 	divergeEpoch  int32
 	divergeOffset int64
@@ -153,7 +153,7 @@ type fetchResult struct {
 	leader, leaderEpoch int32
 	tellLeader          bool
 
-	elsewhere bool // another replica is to be read from instead (KIP-392):
+	elsewhere bool // the consumer should read from the replica Preferred instead (KIP-392)
 	preferred int32
 }
 
@@ -163,7 +163,8 @@ func (p *fetchResult) reset() {
 	*p = fetchResult{data: data, hw: -1, lso: -1, logStart: -1}
 }
 
-// preferredReplica is what the reply says of it: -1 is the asked one.
+// preferredReplica returns the PreferredReadReplica field, which is -1 if the consumer should stay with this
+// broker.
 func (p *fetchResult) preferredReplica() int32 {
 	if p.elsewhere {
 		return p.preferred
@@ -171,10 +172,10 @@ func (p *fetchResult) preferredReplica() int32 {
 	return -1
 }
 
-// sameTopic tells whether two results stand under one topic of the reply.
+// sameTopic reports whether two results belong to the same topic.
 func (p *fetchResult) sameTopic(o *fetchResult) bool { return p.topic == o.topic && p.id == o.id }
 
-// fetchReply encodes a reply around the file ranges of its results.
+// fetchReply is a Fetch response whose batches are file ranges.
 type fetchReply struct {
 	version    int16
 	code       int16
@@ -185,14 +186,14 @@ type fetchReply struct {
 	cuts       []cut
 }
 
-// cut is where the file ranges of a result come in.
+// cut is the position in the encoded response at which a result's file ranges are inserted.
 type cut struct {
 	at     int
 	result *fetchResult
 }
 
-// encode appends the reply's bytes to buf and its parts, bytes and file ranges in turn, to
-// parts. The ranges now belong to whoever sends the parts.
+// encode appends the response, without its batches, to buf. To parts it appends the whole response as
+// alternating slices of buf and file ranges. The caller takes ownership of the ranges.
 func (f *fetchReply) encode(buf []byte, parts []net.Part) ([]byte, []net.Part) {
 	w := wireWriter{buf: buf, flexible: f.version >= 12}
 	f.cuts = f.cuts[:0]
@@ -228,7 +229,7 @@ func (f *fetchReply) encode(buf []byte, parts []net.Part) ([]byte, []net.Part) {
 	return w.buf, f.assemble(w.buf, parts)
 }
 
-// topics counts the runs of results under one topic.
+// topics counts the runs of consecutive results that have the same topic.
 func (f *fetchReply) topics() int {
 	n := 0
 	for i, p := range f.results {
@@ -307,7 +308,7 @@ func (f *fetchReply) encodeTags(w *wireWriter, p *fetchResult) {
 	}
 }
 
-// assemble lays the file ranges between the bytes.
+// assemble interleaves the encoded bytes with the results' file ranges.
 func (f *fetchReply) assemble(buf []byte, parts []net.Part) []net.Part {
 	from := 0
 	for _, c := range f.cuts {

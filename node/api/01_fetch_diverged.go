@@ -2,9 +2,9 @@ package api
 
 import "math"
 
-// diverged compares the epoch of the asker's last record with the log (KIP-595). It reports
-// false if the log cannot tell where that epoch ended. A follower's end says nothing: what a
-// consumer has beyond it may be what the leader has.
+// diverged compares the epoch of the client's last record with the log, and records any divergence in result
+// (KIP-595). It returns false if the log does not know where that epoch ended. A consumer that is ahead of a
+// follower has not diverged, because the leader may have those records.
 func (op *fetchOp) diverged(target *fetchTarget, result *fetchResult) (known bool) {
 	asked := target.asked
 	if asked.lastFetchedEpoch < 0 {

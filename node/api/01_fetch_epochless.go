@@ -16,7 +16,8 @@ func (op *fetchOp) compareEpochless(t *task.T, target *fetchTarget, result *fetc
 	state := op.image.Partition(key.Topic, key.Partition)
 	unclean := state != nil && state.UncleanEpoch > max(asked.lastFetchedEpoch, 0)
 	switch {
-	// A follower that runs Kafka also names no epoch after losing its checkpoint, which is no reason to truncate.
+	// A follower that runs Kafka also sends no epoch after losing its checkpoint. That alone must not truncate its
+	// log.
 	case asked.lastFetchedEpoch < 0 && op.version >= 12 && (unclean || log.EpochAt(log.LogStartOffset()) < 0):
 		end, err := storage.EpochlessEnd(t, log, asked.offset)
 		if end < asked.offset {
@@ -25,7 +26,7 @@ func (op *fetchOp) compareEpochless(t *task.T, target *fetchTarget, result *fetc
 		return err
 	case asked.lastFetchedEpoch > 0 && unclean && log.EpochAt(asked.offset-1) < 0:
 		stored, found, err := storage.StoredEpoch(t, log, asked.offset-1)
-		if found && stored < 0 { // naming the epoch before makes the follower give up all of its last one
+		if found && stored < 0 { // returning the previous epoch makes the follower truncate its whole last epoch
 			result.diverges, result.divergeEpoch, result.divergeOffset = true, asked.lastFetchedEpoch-1, asked.offset
 		}
 		return err

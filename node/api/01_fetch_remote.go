@@ -1,8 +1,8 @@
 package api
 
-// Fetch below the local start of a tiered partition. A follower is told to start from the store. A
-// consumer is served from the cache; while a chunk is downloaded, the partition has no records and the
-// others are answered as usual.
+// This file handles a Fetch below the local log start of a tiered partition. A follower gets
+// OFFSET_MOVED_TO_TIERED_STORAGE. A consumer is served from the download cache. While a chunk is being
+// downloaded, its partition returns no records and other partitions are served as usual.
 
 import (
 	"errors"
@@ -33,8 +33,9 @@ func (op *fetchOp) readRemote(t *task.T, target *fetchTarget, result *fetchResul
 	return err
 }
 
-// until is when the request is answered. Without any records it waits for a download even beyond its
-// own deadline, as in Kafka, or a client that does not wait would never be given any.
+// until returns the time by which the response must be sent. As in Kafka, a request without any records waits
+// for a download even beyond its own deadline. Otherwise a client with a short wait would never get remote
+// records.
 func (op *fetchOp) until(received, deadline clock.Instant) clock.Instant {
 	if !op.loading || op.session.ends() {
 		return deadline

@@ -7,7 +7,7 @@ import (
 	"seedlog/node/partition"
 )
 
-// forRepair reports whether a broker asks for the target to repair its own replica.
+// forRepair reports whether the request comes from a broker that is repairing its replica of the target.
 func (op *fetchOp) forRepair(target *fetchTarget) bool {
 	return target.asked.currentEpoch == partition.RepairEpoch && op.fromReplica() && op.session == nil && op.maxWaitMs <= 0 && len(op.targets) == 1
 }

@@ -1,14 +1,14 @@
 package api
 
-// Fetch from followers, and fetch from the closest replica.
+// This file handles Fetch requests from followers, and consumers that read from the closest replica.
 //
-// A follower (replica id, and from version 15 its broker epoch, in a tag) reads to the end
-// of the leader's log. What it asks for tells the leader what it has: the high watermark
-// moves by that, and so does the ISR. Its last record's epoch tells whether the logs part.
+// A follower identifies itself by its replica id and, from version 15, its broker epoch. It reads to the end
+// of the leader's log. Its fetch offset shows the leader how much it has replicated, which drives the high
+// watermark and the ISR. The epoch of its last record shows whether the logs have diverged.
 //
-// A consumer that says its rack (version 11) is sent to a replica in it (KIP-392), if
-// replica.selector.class says so; a follower answers consumers of these versions up to what
-// it knows to be committed.
+// From version 11, a consumer that sends its rack is redirected to a replica in that rack, if
+// replica.selector.class enables this (KIP-392). A follower serves such consumers up to its own high
+// watermark.
 
 import (
 	"errors"
@@ -19,15 +19,16 @@ import (
 )
 
 var (
-	// errUnknownEpoch: the log does not know where the epoch of the asker's last record ended.
+	// errUnknownEpoch means that the log does not know where the epoch of the client's last record ended.
 	errUnknownEpoch = errors.New("the end of the last fetched epoch is not known")
-	// errOffsetNotAvailable: the leader has committed the offset, this follower has not got it.
+	// errOffsetNotAvailable means that the leader has committed the offset, but this follower has not replicated
+	// it yet.
 	errOffsetNotAvailable = errors.New("offset is not available yet")
-	// errStaleReplica: the follower restarted since; this is what the old one still asks for.
+	// errStaleReplica means that the follower has restarted since it sent the request.
 	errStaleReplica = errors.New("fetch with a stale broker epoch")
 )
 
-// fromReplica reports whether a follower asks.
+// fromReplica reports whether the request comes from a follower.
 func (op *fetchOp) fromReplica() bool { return op.replicaID >= 0 }
 
 // authorizeReplica checks that only a broker fetches as a follower.
@@ -35,11 +36,10 @@ func (op *fetchOp) authorizeReplica() {
 	op.falseReplica = op.fromReplica() && op.caller.authorizeNode() != 0
 }
 
-// anyReplica reports whether the asker may read from a follower.
+// anyReplica reports whether the client may read from a follower.
 func (op *fetchOp) anyReplica() bool { return !op.fromReplica() && op.version >= 11 }
 
-// checkReplica refuses a broker that is no follower of the partition, or not any more the one
-// that it was.
+// checkReplica rejects a broker that is not a follower of the partition, or whose broker epoch is stale.
 func (op *fetchOp) checkReplica(part *replica.Partition, target *fetchTarget) error {
 	if op.staleReplica() {
 		return errStaleReplica
@@ -62,8 +62,8 @@ func (op *fetchOp) otherRack() bool {
 	return self == nil || self.Fenced || self.Rack == nil || *self.Rack != unsafeText(op.rack)
 }
 
-// settle looks at the role again after the read: what was read under another leadership is
-// not the asker's. It tells the partition what a follower has.
+// settle checks that the replica's role and leader epoch did not change during the read, which would make the
+// records invalid for this client. It also reports a follower's progress to the partition.
 func (op *fetchOp) settle(t *task.T, target *fetchTarget, result *fetchResult) error {
 	if !op.fromReplica() || result.diverges {
 		if !target.part.ServesStill(target.epoch, target.leads) {
@@ -76,7 +76,7 @@ func (op *fetchOp) settle(t *task.T, target *fetchTarget, result *fetchResult) e
 		Offset: target.asked.offset, LogStart: target.asked.logStart,
 		LeaderEnd: end(op.bound(target), &result.data), Now: t.Now(),
 	})
-	result.data.HighWatermark = target.part.Log().HighWatermark() // it may have moved by that
+	result.data.HighWatermark = target.part.Log().HighWatermark() // the follower's progress may have advanced it
 	return err
 }
 
@@ -85,7 +85,7 @@ func (op *fetchOp) throttled(t *task.T, target *fetchTarget) bool {
 	return op.fromReplica() && target.part.Throttled(t, op.replicaID)
 }
 
-// count tells the throttles what a follower is sent.
+// count charges the bytes sent to a follower to the replication throttles.
 func (op *fetchOp) count(t *task.T) {
 	if !op.fromReplica() {
 		return
@@ -97,7 +97,8 @@ func (op *fetchOp) count(t *task.T) {
 	}
 }
 
-// sendElsewhere tells a consumer which replica is closer to it, if one is, instead of reading.
+// sendElsewhere sets the result's preferred read replica if another replica is closer to the consumer. It
+// reports whether it did so.
 func (op *fetchOp) sendElsewhere(target *fetchTarget, result *fetchResult) bool {
 	if !target.leads || !op.otherRack() {
 		return false

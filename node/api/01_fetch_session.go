@@ -10,64 +10,63 @@ import (
 	"seedlog/clock/task"
 )
 
-// Fetch sessions (KIP-227): the broker remembers what a client fetches, requests name only
-// what changed, and replies carry only partitions that have something new.
-//
-// epoch 0 with id 0 asks for a session, -1 asks for none, and n goes on with one. Each
-// request that a session accepts moves its epoch on, so that a lost reply is noticed.
+// The session epochs with a special meaning, and the limits of the cache.
 const (
 	sessionEpochInitial = 0
 	sessionEpochFinal   = -1
-	// sessionIdleMs is after how long without use, or of life, a session may give way.
-	sessionIdleMs = 120_000
-	// sessionNameMax is the longest name that a session keeps: no topic has a longer one.
+	// sessionIdleMs is how long a session must be unused, or how old a small one must be, before it can be
+	// evicted.
+	sessionIdleMs  = 120_000
 	sessionNameMax = 249
 	// sessionPartitions bounds the partitions of all sessions, on average per slot.
 	sessionPartitions = 1000
-	// sessionSearchPause is how long a full cache refuses similar newcomers without another search.
-	// Consumers without a session ask for one in every request.
+	// sessionSearchPause is how long a full cache rejects similar new sessions without searching for a victim
+	// again. Searches would otherwise be frequent, because a consumer without a session requests one in every
+	// Fetch.
 	sessionSearchPause = 10 * time.Millisecond
 )
 
-// sessionKey names a partition in a session, by name or by id as its client does.
+// sessionKey identifies a partition by topic name or topic id, whichever the session's client uses.
 type sessionKey struct {
 	topic string
 	id    [16]byte
 	index int32
 }
 
-// fetchSession belongs to the connection that serves its current request; the cache only
-// looks at its counters. Lock order: the cache, then the session.
+// fetchSession is one fetch session. At most one request uses it at a time, from [Cache.Open] to
+// [Cache.Release]. That request's task owns parts, index, active and lastOrder. Without a request, the task
+// that evicts the session owns them. mu guards the fields below it.
 type fetchSession struct {
 	id      int32
 	byID    bool
 	owner   string // see conn.OwnerOf
 	parts   []*sessionPart
 	index   map[sessionKey]*sessionPart
-	size    int // partitions accounted for; its request changes it under the cache's mu
+	size    int // the partitions counted in Cache.parts; changed under Cache.mu
 	created clock.Instant
-	replica bool // of a follower: no consumer takes its place
+	replica bool // the session is a follower's, so a consumer cannot displace it while it is in regular use
 
 	active []*sessionPart // read by every request
-	turns  uint64         // the largest turn of a partition
+	turns  uint64         // the largest Partition.order so far
 	woken  task.Signal    // ends the wait of the request
 
 	mu       task.Mutex
 	epoch    int32
 	lastUsed clock.Instant
 	busy     bool // a request is being served
-	evicted  bool // set under the cache's mu too
+	evicted  bool // written under both mu and Cache.mu
 
 	// Partitions report their changes under mu.
 	marked  []*sessionPart // changed since the last read
-	view    sessionView    // of the last read
+	view    sessionView    // the parameters of the last read
 	readAt  clock.Instant
 	serving bool  // a request has begun to read
 	need    int64 // bytes that the request waits for, if positive
 }
 
-// sessionCache holds at most max.incremental.fetch.session.cache.slots sessions. A request takes its mu
-// only to begin, resize or end a session.
+// sessionCache holds at most max.incremental.fetch.session.cache.slots sessions. mu guards it, and is taken
+// only to create, resize or remove a session. byID and list hold the same sessions. parts is the sum of their
+// sizes, and never exceeds partsMax.
 type sessionCache struct {
 	rt       task.Runtime
 	mu       task.Mutex
@@ -80,11 +79,11 @@ type sessionCache struct {
 	refusal  sessionRefusal
 }
 
-// sessionRefusal is the last search that found no session to evict for a consumer.
+// sessionRefusal remembers the last search that found no session to evict for a consumer.
 type sessionRefusal struct {
 	until clock.Instant
-	size  int    // of the newcomer
-	owner string // of the newcomer
+	size  int    // the partitions of the rejected session
+	owner string // the owner of the rejected session
 	fair  bool   // no owner had more than half of the cache, so the result holds for all owners
 }
 
@@ -99,8 +98,8 @@ func (c *sessionCache) init(rt task.Runtime, rand *rand.Rand, slots int) {
 	c.byID.Init(rt, "api.sessionCache.byID", func(id int32) uint32 { return uint32(id) })
 }
 
-// begin makes a session for n partitions, or returns nil if the cache has no room. replica
-// tells that a follower asks.
+// begin creates a session for n partitions, or returns nil if the cache has no room. replica is set for a
+// follower.
 func (c *sessionCache) begin(n int, replica bool, owner string, now clock.Instant) *fetchSession {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -132,7 +131,7 @@ func (c *sessionCache) newID() int32 {
 	}
 }
 
-// victim returns the session that gives way to a newcomer, or nil.
+// victim returns the session to evict for a new one of n partitions, or nil.
 func (c *sessionCache) victim(n int, replica bool, owner string, now clock.Instant) *fetchSession {
 	if !replica && c.refusal.covers(n, owner, now) {
 		return nil
@@ -147,15 +146,16 @@ func (c *sessionCache) victim(n int, replica bool, owner string, now clock.Insta
 	return s
 }
 
-// use returns when the session's last request began, and whether that is still being served.
+// use returns when the session's last request began, and whether that request is still being served.
 func (s *fetchSession) use() (last clock.Instant, busy bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return s.lastUsed, s.busy
 }
 
-// outdated returns the least recently used session if it was idle for long enough, or else the
-// smallest of those old enough that are smaller than the newcomer and of its kind.
+// outdated returns the least recently used session if it has been idle for evictionAge. Otherwise it returns
+// the smallest session that is older than evictionAge, has fewer than n partitions, and is of the same kind
+// (follower or consumer) as the new one. It returns nil if there is none.
 func (c *sessionCache) outdated(n int, replica bool, now clock.Instant) *fetchSession {
 	idle := millis(sessionIdleMs)
 	var stalest, smallest *fetchSession
@@ -176,11 +176,11 @@ func (c *sessionCache) outdated(n int, replica bool, now clock.Instant) *fetchSe
 	return cmp.Or(stalest, smallest)
 }
 
-// outranked returns a consumer's session that gives way whatever its age, even while its request
-// waits. Any does for a follower. For another consumer, those of an owner with more than half of the
-// cache do, while the newcomer's owner stays within half. fair reports that there is no such owner.
+// outranked returns a consumer's session that can be evicted at any age, even during a request. A follower may
+// evict any consumer's session. A consumer may evict only those of an owner with more than half of the cache,
+// and only if its own owner stays within half. fair reports that no owner has more than half.
 func (c *sessionCache) outranked(n int, replica bool, owner string) (victim *fetchSession, fair bool) {
-	// A session weighs the larger of its parts of the slots and of the partitions.
+	// A session counts as its share of the slots or its share of the partitions, whichever is larger.
 	weights := map[string]int{}
 	for _, s := range c.list {
 		if !s.replica {
@@ -202,7 +202,7 @@ func (c *sessionCache) outranked(n int, replica bool, owner string) (victim *fet
 	return nil, fair
 }
 
-// remove evicts a session. If a request is using it, that one stops waiting and closes it.
+// remove evicts a session. A request that is using the session is woken, and closes it on release.
 func (c *sessionCache) remove(s *fetchSession) {
 	c.byID.Delete(s.id)
 	c.list = slices.DeleteFunc(c.list, func(o *fetchSession) bool { return o == s })
@@ -239,8 +239,8 @@ func (c *sessionCache) end(id int32) {
 	}
 }
 
-// resume returns the session for the next request in order. stale tells that the epoch is
-// not the one that comes next, or that another request of the session is being served.
+// resume claims a session for an incremental request. stale reports that the epoch is not the expected one, or
+// that another request is using the session.
 func (c *sessionCache) resume(id, epoch int32, now clock.Instant) (s *fetchSession, stale bool) {
 	if s = c.byID.Get(id); s == nil {
 		return nil, false
@@ -259,7 +259,7 @@ func (c *sessionCache) resume(id, epoch int32, now clock.Instant) (s *fetchSessi
 	return s, false
 }
 
-// release ends the serving of a request.
+// release makes the session available to its next request, or closes it if it has been evicted.
 func (c *sessionCache) release(s *fetchSession) {
 	if len(s.parts) != s.size {
 		c.resize(s)
@@ -273,7 +273,8 @@ func (c *sessionCache) release(s *fetchSession) {
 	}
 }
 
-// resize accounts for the new size of a busy session. A session without partitions is over.
+// resize accounts for the new size of a busy session. It evicts a session that is empty or overfills the
+// cache.
 func (c *sessionCache) resize(s *fetchSession) {
 	c.mu.Lock()
 	defer c.mu.Unlock()

@@ -1,7 +1,6 @@
 package api
 
-// A Fetch that waits: for bytes that the asker may read, for a change of leadership, or for
-// its time to be up.
+// This file handles a delayed Fetch, which waits for readable bytes, a leadership change or its deadline.
 
 import (
 	"seedlog/clock"
@@ -10,15 +9,15 @@ import (
 	"seedlog/storage"
 )
 
-// release gives the pins of a read back that is not answered with.
+// release unpins the file ranges of a read that will not be sent.
 func (op *fetchOp) release() {
 	for i := range op.targets {
 		op.results[i].data.Release()
 	}
 }
 
-// leaveFrame lets go of the frame before the first wait: others wait for its memory. The names in it
-// were looked up already.
+// leaveFrame frees the request frame before the first wait, because other requests may need its memory. The
+// topic names in the frame have already been resolved.
 func (op *fetchOp) leaveFrame(r *conn.Request, reply *conn.Reply) {
 	if r.Body == nil {
 		return
@@ -55,8 +54,8 @@ func (op *fetchOp) wait(t *task.T, deadline clock.Instant) bool {
 	return op.woken.Wait(t, seen, clock.Never) != task.Stopping
 }
 
-// Ready implements replica.Operation: enough was appended since the last read, as far as
-// it can be read, or a partition is not led any more.
+// Ready implements replica.Operation. It reports whether enough bytes have become readable since the last
+// read, or a partition must be read again for another reason.
 func (op *fetchOp) Ready() bool {
 	more := int64(0)
 	for i := range op.targets {
@@ -69,8 +68,8 @@ func (op *fetchOp) Ready() bool {
 	return more >= op.need
 }
 
-// gained returns how many bytes have become readable since the read. now means that the partition
-// must be read again whatever that number is.
+// gained returns how many bytes have become readable since the read. If now is true, the partition must be
+// read again regardless of that number.
 func (r *lastRead) gained() (bytes int64, now bool) {
 	switch {
 	case r.part == nil:
@@ -80,12 +79,12 @@ func (r *lastRead) gained() (bytes int64, now bool) {
 	case r.readable() <= r.end, r.muted:
 		return 0, false
 	case r.hidden:
-		return 0, true // how much of it became readable is not counted
+		return 0, true // BytesAppended cannot show how much became readable
 	}
 	return r.part.BytesAppended() - r.bytes, false
 }
 
-// readable is the end of what the client may read now.
+// readable returns the offset up to which the client may read now.
 func (r *lastRead) readable() int64 {
 	log := r.part.Log()
 	switch r.bound {
@@ -99,5 +98,5 @@ func (r *lastRead) readable() int64 {
 	return log.HighWatermark()
 }
 
-// Complete implements replica.Operation: it lets the request's task go on.
+// Complete implements replica.Operation. It wakes the request's task.
 func (op *fetchOp) Complete(expired bool) { op.woken.Raise() }

@@ -1,15 +1,15 @@
 package api
 
-// ListOffsets: where a partition begins and ends, and which record has a timestamp.
+// ListOffsets returns a partition's first or last offset, or the offset of a timestamp.
 //
 //	1  one offset with its timestamp     2  isolation level, throttle time
 //	3  (quotas)       4  leader epochs   5  OFFSET_NOT_AVAILABLE
 //	6  flexible       7  -3 is the record with the largest timestamp
 //	8  -4 is the start of the local log  9  -5 is the end of the tiered log
-//	10 timeout        11 -6 is the start of what is not tiered yet
+//	10 timeout        11 -6 is the first offset that awaits upload
 //
-// Look-ups in tiered partitions may wait for the object store, side by side, until the timeout. In other
-// partitions -5 and -6 find nothing.
+// Lookups in tiered partitions run concurrently, and may wait for the object store until the timeout. In other
+// partitions, the timestamps -5 and -6 find no offset.
 
 import (
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -25,7 +25,7 @@ import (
 	"seedlog/storage"
 )
 
-// The special timestamps, with the version from which each is known.
+// The special timestamps. specialTimeSupported has the first version of each.
 const (
 	timeLatest        = -1
 	timeEarliest      = -2
@@ -35,7 +35,7 @@ const (
 	timeFirstUntiered = -6
 )
 
-// Replica ids of those who are not replicas.
+// The replica ids that clients other than followers send.
 const (
 	consumerReplica  = -1
 	debuggingReplica = -2
@@ -66,7 +66,7 @@ func (s *Service) listOffsets(t *task.T, r *conn.Request, req *kmsg.ListOffsetsR
 		out := kmsg.NewListOffsetsResponseTopic()
 		out.Topic = topic.Topic
 		var denied int16
-		if !producersync.Only(&topic) { // that needs CLUSTER_ACTION instead
+		if !producersync.Only(&topic) { // a query for producer state needs CLUSTER_ACTION instead
 			denied = callerOf(r).Authorize(acl.Describe, acl.Topic(topic.Topic))
 		}
 		for i := range topic.Partitions {
@@ -105,7 +105,7 @@ func (s *Service) listOffsets(t *task.T, r *conn.Request, req *kmsg.ListOffsetsR
 // remoteLookUps is how many look-ups of one request wait for the object store at once.
 const remoteLookUps = 16
 
-// answerTogether puts the answers of queries into their places in the response.
+// answerTogether runs the queries concurrently and stores each result at its position in the response.
 func answerTogether(t *task.T, queries []offsetQuery, until clock.Instant, resp *kmsg.ListOffsetsResponse) {
 	g := t.Group().Sub("list offsets")
 	defer g.Stop()
@@ -130,12 +130,12 @@ type offsetQuery struct {
 	req   *kmsg.ListOffsetsRequest
 	p     *kmsg.ListOffsetsRequestTopicPartition
 
-	// Of a query that may wait: its deadline, and its place in the response.
+	// The deadline and the position in the response are set only for a query that may wait.
 	until                clock.Instant
 	topicAt, partitionAt int
 }
 
-// mayWait reports whether the answer may need the object store.
+// mayWait reports whether the query may need the object store.
 func (q *offsetQuery) mayWait() bool {
 	if at := q.p.Timestamp; !q.s.Config().Tiering.Enabled || at == timeLatest || at == timeEarliest || at == timeEarliestLocal {
 		return false
@@ -193,7 +193,8 @@ func (q *offsetQuery) answer(t *task.T) kmsg.ListOffsetsResponseTopicPartition {
 	return found
 }
 
-// producers answers another replica that asks for producer state. room is what the response may still take.
+// producers serves another replica's query for producer state. room is the number of bytes left in the
+// response.
 func (q *offsetQuery) producers(t *task.T, c *caller, sync producersync.Query, room *int) kmsg.ListOffsetsResponseTopicPartition {
 	if code := c.authorizeNode(); code != 0 {
 		return q.failed(code)
@@ -215,7 +216,7 @@ func (q *offsetQuery) at(part *replica.Partition, offset int64) kmsg.ListOffsets
 	return q.found(storage.TimeOffset{Timestamp: -1, Offset: offset, LeaderEpoch: part.Log().EpochAt(offset)})
 }
 
-// uploaded answers with the last uploaded offset (KIP-1005), or with the first that is still to be uploaded (KIP-1023).
+// uploaded returns the last uploaded offset (KIP-1005), or the first offset that awaits upload (KIP-1023).
 func (q *offsetQuery) uploaded(t *task.T, part *replica.Partition) kmsg.ListOffsetsResponseTopicPartition {
 	end, err := part.UploadedEnd(t, q.until)
 	switch {
@@ -260,7 +261,7 @@ func (q *offsetQuery) byTime(t *task.T, part *replica.Partition) kmsg.ListOffset
 	return q.found(o)
 }
 
-// lastFetchable is the end of what the asker may read.
+// lastFetchable returns the offset up to which the client may read.
 func (q *offsetQuery) lastFetchable(part *replica.Partition) int64 {
 	switch {
 	case q.req.ReplicaID != consumerReplica:

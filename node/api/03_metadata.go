@@ -1,6 +1,6 @@
 package api
 
-// Metadata: brokers, topics and who leads their partitions.
+// Metadata returns the brokers, the topics and the leaders of their partitions.
 //
 //	0   topics by name, an empty list is all; a broker that cannot be reached is an error
 //	1   controller, racks, is_internal; null is all, empty is none
@@ -24,8 +24,8 @@ import (
 	"seedlog/node/meta"
 )
 
-// autoCreateMaxMs is how long a metadata request waits for the topics it creates. After it
-// the client is told that they are unknown, and asks again.
+// autoCreateMaxMs is how long a Metadata request waits for the topics that it creates. After that they are
+// reported as unknown, and the client retries.
 const autoCreateMaxMs = 2000
 
 func (s *Service) metadata(t *task.T, r *conn.Request, req *kmsg.MetadataRequest) kmsg.Response {
@@ -65,7 +65,7 @@ func (s *Service) metadata(t *task.T, r *conn.Request, req *kmsg.MetadataRequest
 		null bool
 		id   meta.UUID
 	}
-	seen := make(map[topic]bool) // as in Kafka a topic that is named again is answered once
+	seen := make(map[topic]bool) // as in Kafka, a repeated topic gets one result
 	for i := range req.Topics {
 		asked := &req.Topics[i]
 		k := topic{null: asked.Topic == nil, id: asked.TopicID}
@@ -84,11 +84,12 @@ func (s *Service) shouldCreate(req *kmsg.MetadataRequest) bool {
 	return s.Config().AutoCreateTopics && (req.Version < 4 || req.AllowAutoTopicCreation) && len(req.Topics) > 0
 }
 
-// autoCreateMax is how many topics one request creates by asking for them; its client asks again.
+// autoCreateMax limits the topics that one request creates automatically. The client's retries create the
+// rest.
 const autoCreateMax = 1000
 
-// autoCreate creates the topics that are asked for and missing, and waits for them: a
-// client that is answered at once would only come back.
+// autoCreate creates the requested topics that do not exist. It waits for them, which saves the client a
+// retry.
 func (s *Service) autoCreate(t *task.T, r *conn.Request, req *kmsg.MetadataRequest) {
 	image := s.Image()
 	var missing []string

@@ -1,10 +1,10 @@
 package api
 
-// OffsetCommit: where members, or anyone for a group without members, will read on.
+// OffsetCommit stores a group's offsets. Only members may commit, unless the group is empty.
 //
-//	2-4  retention time        3  throttle time       5  retention gone
+//	2-4  retention time        3  throttle time       5  no retention time
 //	6    leader epoch          7  static membership   8  flexible
-//	9    GROUP_ID_NOT_FOUND, member epochs of the new protocol
+//	9    GROUP_ID_NOT_FOUND, member epochs (KIP-848)
 //	10   topics by id
 //
 // A topic or partition that does not exist gets its own error; the rest is committed.
@@ -77,7 +77,7 @@ func commitTopic(image *meta.Image, version int16, rt *kmsg.OffsetCommitRequestT
 	return image.Topic(rt.Topic), kerr.UnknownTopicOrPartition.Code
 }
 
-// commitValid has the coordinator commit what exists, and fills the codes in.
+// commitValid sends the valid partitions to the coordinator, and stores their error codes in slots.
 func (s *Service) commitValid(t *task.T, req *kmsg.OffsetCommitRequest, slots []*int16) {
 	msg, code := s.Groups.Do(t, req.Group, func(k group.Ticket) group.Command { return group.Commit{Ticket: k, Req: req} })
 	if code != 0 {

@@ -1,15 +1,14 @@
 package api
 
-// OffsetFetch: what groups have committed; -1 for what they have not.
+// OffsetFetch returns the committed offsets of groups, with -1 for a partition that has none.
 //
 //	1  from the coordinator's topic    2  null topics are all; top-level error
 //	3  throttle time                   5  leader epoch      6  flexible
 //	7  require stable                  8  several groups    9  member id and epoch
 //	10 topics by id
 //
-// Member ids and epochs are of the new protocol; classic groups do not look at them. A group
-// or partition that is named again is answered once: a few bytes of a request would become
-// all offsets of the group, and its metadata.
+// Classic groups ignore the member id and epoch. A repeated group or partition gets one result. Otherwise
+// every few bytes of a request could expand into all offsets and metadata of a group.
 
 import (
 	"slices"
@@ -70,7 +69,8 @@ func (s *Service) offsetFetch(t *task.T, r *conn.Request, req *kmsg.OffsetFetchR
 	return resp
 }
 
-// failedTopics is how versions before 2 are told of an error: at every partition.
+// failedTopics returns the error code for every requested partition. Versions before 2 have no top-level
+// error.
 func failedTopics(topics []kmsg.OffsetFetchRequestGroupTopic, code int16) []kmsg.OffsetFetchResponseGroupTopic {
 	var out []kmsg.OffsetFetchResponseGroupTopic
 	for _, rt := range topics {
@@ -128,7 +128,7 @@ func (s *Service) fetchGroup(t *task.T, c *caller, rg *kmsg.OffsetFetchRequestGr
 	return g
 }
 
-// onceEach drops partitions that were named before.
+// onceEach removes repeated partitions.
 func onceEach(topics []kmsg.OffsetFetchRequestGroupTopic) []kmsg.OffsetFetchRequestGroupTopic {
 	type partition struct {
 		topic string
@@ -148,7 +148,7 @@ func onceEach(topics []kmsg.OffsetFetchRequestGroupTopic) []kmsg.OffsetFetchRequ
 	return topics
 }
 
-// resolveTopics fills the names of topics in, and sets those aside that do not exist.
+// resolveTopics looks up topics by id and fills in their names. It returns the unknown ones separately.
 func resolveTopics(image *meta.Image, asked []kmsg.OffsetFetchRequestGroupTopic) (known, unknown []kmsg.OffsetFetchRequestGroupTopic) {
 	known = []kmsg.OffsetFetchRequestGroupTopic{}
 	for _, rt := range asked {
@@ -163,8 +163,7 @@ func resolveTopics(image *meta.Image, asked []kmsg.OffsetFetchRequestGroupTopic)
 	return known, unknown
 }
 
-// withIDs fills the ids of topics in. What has none any more cannot be told by id, and is
-// left out.
+// withIDs fills in the topic ids. It omits deleted topics, which no longer have an id.
 func withIDs(image *meta.Image, topics []kmsg.OffsetFetchResponseGroupTopic) []kmsg.OffsetFetchResponseGroupTopic {
 	var out []kmsg.OffsetFetchResponseGroupTopic
 	for _, gt := range topics {

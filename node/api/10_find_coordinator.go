@@ -36,7 +36,7 @@ func (s *Service) findCoordinator(t *task.T, r *conn.Request, req *kmsg.FindCoor
 		return callerOf(r).Can(coordinated(req.CoordinatorType, key)) && validCoordinatorKey(req, key)
 	}
 	wanted := req.Version < findCoordinatorKeys && allowed(req.CoordinatorKey) || slices.ContainsFunc(req.CoordinatorKeys, allowed)
-	// Once, however many groups are asked for: it may take seconds, and fail.
+	// Try to create the topic once per request, not per key: an attempt may take seconds and still fail.
 	if wanted && req.CoordinatorType == coordinatorGroup {
 		s.ensureTopic(t, coord.Topic)
 	} else if wanted && req.CoordinatorType == coordinatorTransaction && s.Txns != nil {
@@ -50,7 +50,7 @@ func (s *Service) findCoordinator(t *task.T, r *conn.Request, req *kmsg.FindCoor
 		resp.NodeID, resp.Host, resp.Port = c.NodeID, c.Host, c.Port
 		return resp
 	}
-	seen := make(map[string]bool) // a key that is named again is answered once
+	seen := make(map[string]bool) // a repeated key gets one result
 	for _, key := range req.CoordinatorKeys {
 		if seen[key] {
 			continue

@@ -2,12 +2,12 @@ package api
 
 // JoinGroup: a member takes part in the next generation of its group.
 //
-//	1  rebalance time-out     2  throttle time      4  MEMBER_ID_REQUIRED (KIP-394)
+//	1  rebalance timeout      2  throttle time      4  MEMBER_ID_REQUIRED (KIP-394)
 //	5  static membership      6  flexible           7  protocol type
 //	8  reason                 9  skip assignment
 //
-// The reply comes when the generation is made, which may take as long as the group's
-// longest rebalance time-out.
+// The response is sent when the new generation is formed, which may take as long as the group's longest
+// rebalance timeout.
 
 import (
 	"strings"

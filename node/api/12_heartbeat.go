@@ -1,11 +1,10 @@
 package api
 
-// Heartbeat: a member is alive, and learns of a rebalance.
+// Heartbeat renews a member's session and notifies the member of a rebalance.
 //
 //	1  throttle time    3  static membership    4  flexible
 //
-// While the coordinator loads it answers without an error: the member's session begins
-// anew when it has loaded.
+// A coordinator that is loading returns no error, because every session restarts after the load.
 
 import (
 	"github.com/twmb/franz-go/pkg/kerr"

@@ -1,9 +1,9 @@
 package api
 
-// SyncGroup: the leader hands the assignment over, the others fetch theirs.
+// SyncGroup stores the leader's assignment and returns each member's part of it.
 //
 //	1  throttle time    3  static membership    4  flexible
-//	5  protocol type and name, which must be there
+//	5  protocol type and name, which are required
 
 import (
 	"github.com/twmb/franz-go/pkg/kmsg"

@@ -3,9 +3,9 @@ package api
 // DescribeGroups: state, members and assignments of groups.
 //
 //	1  throttle time    3  authorized operations    4  static membership    5  flexible
-//	6  GROUP_ID_NOT_FOUND with a message, where earlier versions say Dead
+//	6  GROUP_ID_NOT_FOUND with a message, where earlier versions return the state Dead
 //
-// A group that is named again is answered once: three bytes would become a whole group.
+// A repeated group gets one result. Otherwise every three bytes of a request could expand into a whole group.
 
 import (
 	"fmt"

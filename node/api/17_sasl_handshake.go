@@ -4,7 +4,8 @@ package api
 //
 //	0  bare SASL messages follow     1  SaslAuthenticate requests follow
 //
-// node/conn authenticates. A request arrives here only if its connection expects none.
+// Package conn handles authentication. A request reaches this handler only if the connection does not expect
+// one.
 
 import (
 	"github.com/twmb/franz-go/pkg/kerr"

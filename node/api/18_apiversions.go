@@ -1,14 +1,13 @@
 package api
 
-// ApiVersions: what is served.
+// ApiVersions lists the supported APIs and features.
 //
 //	0  keys and versions     1  throttle time     3  flexible; client software; features
 //	4  the lowest version of a supported feature may be 0
 //	5  the cluster and the broker that the client means to reach (KIP-1242)
 //
-// The reply's header is never flexible. A version that is not served is answered with
-// version 0, UNSUPPORTED_VERSION and this key alone, from which a client knows what to ask
-// again with.
+// The response header is never flexible. An unsupported version gets a version 0 response with
+// UNSUPPORTED_VERSION and the version range of ApiVersions, so that the client can retry with a supported one.
 
 import (
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -33,7 +32,7 @@ func (s *Service) apiVersions(t *task.T, r *conn.Request, req *kmsg.ApiVersionsR
 	return resp
 }
 
-// checkClient validates what a client says of itself and of the broker that it expects.
+// checkClient validates the client's software name and version, and the cluster and node ids that it expects.
 func (s *Service) checkClient(req *kmsg.ApiVersionsRequest) (code int16) {
 	switch {
 	case req.Version >= 3 && (!validSoftware(req.ClientSoftwareName) || !validSoftware(req.ClientSoftwareVersion)):
@@ -57,7 +56,7 @@ func (e *entry) listed() kmsg.ApiVersionsResponseApiKey {
 func (s *Service) addFeatures(version int16, resp *kmsg.ApiVersionsResponse) {
 	for _, f := range s.Config().Features {
 		if version < 4 && f.Min == 0 {
-			// Clients of version 3 take 0 for malformed (KAFKA-17011).
+			// Clients of version 3 reject a minimum of 0 as malformed (KAFKA-17011).
 			continue
 		}
 		sf := kmsg.NewApiVersionsResponseSupportedFeature()
@@ -82,8 +81,8 @@ func finalized(name string, level int16) kmsg.ApiVersionsResponseFinalizedFeatur
 	return f
 }
 
-// validSoftware is KIP-511's pattern: letters, digits, '-' and '.', neither of them at the
-// ends.
+// validSoftware reports whether s matches the pattern of KIP-511: letters, digits, '-' and '.', with a letter
+// or digit at each end.
 func validSoftware(s string) bool {
 	if s == "" {
 		return false
@@ -100,8 +99,8 @@ func validSoftware(s string) bool {
 	return true
 }
 
-// refuse answers an ApiVersions in a version that is not served, in version 0. Of anything else
-// that is not served the connection is closed before it comes here.
+// refuse responds in version 0 to an unsupported version of ApiVersions. Package conn closes the connection of
+// any other unsupported request.
 func (s *Service) refuse(reply *conn.Reply) {
 	resp := kmsg.NewPtrApiVersionsResponse()
 	resp.Version = 0

@@ -1,9 +1,9 @@
 package api
 
-// CreateTopics.
+// CreateTopics is decided by the controller.
 //
-//	2  throttle time (1 added messages and validate_only)     4  -1 takes the defaults
-//	5  flexible; what was created comes back                  7  topic ids
+//	2  throttle time (1 added messages and validate_only)     4  -1 selects the defaults
+//	5  flexible; returns the topic settings                   7  topic ids
 
 import (
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -28,7 +28,7 @@ func (s *Service) createTopics(t *task.T, r *conn.Request, req *kmsg.CreateTopic
 	return out
 }
 
-// offsetsTopicConfig is what __consumer_offsets is created with.
+// offsetsTopicConfig returns the topic settings for creating __consumer_offsets.
 func offsetsTopicConfig(cfg *config.Config) []kmsg.CreateTopicsRequestTopicConfig {
 	entry := func(name, value string) kmsg.CreateTopicsRequestTopicConfig {
 		c := kmsg.NewCreateTopicsRequestTopicConfig()

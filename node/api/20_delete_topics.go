@@ -1,6 +1,6 @@
 package api
 
-// DeleteTopics.
+// DeleteTopics is decided by the controller.
 //
 //	1  throttle time     4  flexible     5  error messages     6  topics by id
 

@@ -1,9 +1,9 @@
 package api
 
-// DeleteRecords: moves a partition's start; -1 moves it to the high watermark. The answer
-// comes when the metadata log has it and every living replica's log starts there, or when the time is up.
+// DeleteRecords advances a partition's log start offset; -1 stands for the high watermark. The response waits,
+// up to the timeout, until the metadata log has recorded the deletion and every live replica has applied it.
 //
-//	0-1  the same     2  flexible
+//	0-1  identical     2  flexible
 
 import (
 	"cmp"
@@ -21,19 +21,19 @@ import (
 	"seedlog/storage"
 )
 
-// recordMinMs is the least time that the controller gets. Kafka does not ask it, and acknowledges the deletion
-// from a sole replica whatever the request's timeout.
+// recordMinMs is the minimum time allowed for the controller to record a deletion. Kafka does not involve the
+// controller, so it acknowledges a deletion on a sole replica however short the request's timeout is.
 const recordMinMs = 1000
 
 // deleteOp is one DeleteRecords request. It waits for the low watermarks.
 type deleteOp struct {
 	parts   []*deletePart
-	awaited task.Int64 // the index of the part that last had no answer
+	awaited task.Int64 // the index of the part that Ready last found incomplete
 	delayed replica.Delayed
 	woken   task.Signal
 }
 
-// deletePart is one partition's share.
+// deletePart is one partition of a DeleteRecords request.
 type deletePart struct {
 	part   *replica.Partition // nil: nothing to wait for
 	move   *storage.StartMove // nil if the log start stays
@@ -72,8 +72,8 @@ func (s *Service) deleteRecords(t *task.T, r *conn.Request, req *kmsg.DeleteReco
 	return resp
 }
 
-// deleteAll moves the start of every log that is named. Of one that is named again the last offset
-// counts, as in Kafka, and once.
+// deleteAll advances the log start of every requested partition. As in Kafka, a repeated partition is handled
+// once, with its last offset.
 func (s *Service) deleteAll(t *task.T, c *caller, image *meta.Image, topics []kmsg.DeleteRecordsRequestTopic) (parts []*deletePart) {
 	type place struct {
 		topic string
@@ -172,7 +172,7 @@ func (op *deleteOp) record(t *task.T, s *Service, until clock.Instant) {
 	}
 }
 
-// look finds out whether the partition has its answer.
+// look returns the partition's low watermark and error code, and whether they are final.
 func (p *deletePart) look() (low int64, code int16, done bool) {
 	if p.part == nil {
 		return p.low, p.code, true
@@ -205,7 +205,8 @@ func (op *deleteOp) wait(t *task.T, s *Service, until clock.Instant) {
 	op.woken.Wait(t, seen, clock.Never)
 }
 
-// Ready implements replica.Operation. Each partition calls it, so it begins where it last found no answer.
+// Ready implements replica.Operation. Every partition's progress triggers a call, so the scan resumes at the
+// part that was last incomplete.
 func (op *deleteOp) Ready() bool {
 	first, count := op.awaited.Load(), int64(len(op.parts))
 	for n := range count {

@@ -2,7 +2,7 @@ package api
 
 // InitProducerId: an id for an idempotent or transactional producer.
 //
-//	0-1  the same     2  flexible     3  a producer that goes on names its id and epoch
+//	0-1  identical     2  flexible     3  an existing producer sends its id and epoch
 //	4    PRODUCER_FENCED              5  transactions v2
 //
 // With a transactional id it fences earlier producers and aborts their open transaction. Without

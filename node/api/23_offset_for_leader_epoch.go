@@ -1,9 +1,9 @@
 package api
 
-// OffsetForLeaderEpoch: where the leader's log ends for an epoch, so that a consumer, or a
-// follower, sees whether its own log parts from it.
+// OffsetForLeaderEpoch returns the end offset of a leader epoch, from which a consumer or follower can detect
+// that its log has diverged.
 //
-//	2  current leader epoch (0-1 are gone)     3  replica id     4  flexible
+//	2  current leader epoch (0-1 were removed)     3  replica id     4  flexible
 
 import (
 	"github.com/twmb/franz-go/pkg/kmsg"

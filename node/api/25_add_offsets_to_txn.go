@@ -2,7 +2,7 @@ package api
 
 // AddOffsetsToTxn: adds a group's partition of __consumer_offsets to a transaction of version 1.
 //
-//	0-1  the same     2  PRODUCER_FENCED     3  flexible     4  TRANSACTION_ABORTABLE
+//	0-1  identical     2  PRODUCER_FENCED     3  flexible     4  TRANSACTION_ABORTABLE
 
 import (
 	"github.com/twmb/franz-go/pkg/kerr"

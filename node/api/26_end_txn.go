@@ -2,10 +2,10 @@ package api
 
 // EndTxn: commits or aborts a transaction.
 //
-//	0-1  the same     2  PRODUCER_FENCED     3  flexible     4  TRANSACTION_ABORTABLE
+//	0-1  identical     2  PRODUCER_FENCED     3  flexible     4  TRANSACTION_ABORTABLE
 //	5    version 2 of the protocol: the response has the producer's next id and epoch
 //
-// The response leaves when the decision is committed. The markers follow.
+// The response is sent once the decision is committed. The markers are written afterwards.
 
 import (
 	"github.com/twmb/franz-go/pkg/kmsg"

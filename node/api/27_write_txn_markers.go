@@ -3,7 +3,7 @@ package api
 // WriteTxnMarkers: a coordinator ends transactions on this broker's partitions, or an operator
 // aborts a hanging one.
 //
-//	1  flexible (0 is gone)     2  the transaction's protocol version (KIP-1228)
+//	1  flexible (0 was removed)     2  the transaction's protocol version (KIP-1228)
 
 import (
 	"github.com/twmb/franz-go/pkg/kerr"

@@ -4,9 +4,9 @@ package api
 //
 //	1  source and synonyms     3  type and documentation     4  flexible
 //
-// Topics, groups, this broker, and the defaults of all brokers have tables of settings. Of client
-// metrics what is set on them is shown, and of loggers their levels. A resource that
-// is named again is answered once: six bytes of a request would become thirty thousand.
+// Topics, groups and brokers have tables of known settings. Client metrics resources return only the values
+// set on them, and loggers return their levels. A repeated resource gets one result. Otherwise every six bytes
+// of a request could expand into 30 kB.
 
 import (
 	"slices"
@@ -24,7 +24,7 @@ import (
 	"seedlog/node/meta"
 )
 
-// sourceClientMetrics is the source that config.Source has no value for.
+// sourceClientMetrics is Kafka's config source for client metrics, which config.Source does not define.
 const sourceClientMetrics = 7
 
 func (s *Service) describeConfigs(t *task.T, r *conn.Request, req *kmsg.DescribeConfigsRequest) kmsg.Response {
@@ -66,7 +66,7 @@ func (s *Service) describeConfigs(t *task.T, r *conn.Request, req *kmsg.Describe
 	return resp
 }
 
-// configsOf lists the settings of a resource, or says why it cannot.
+// configsOf returns the settings of a resource, or an error code and message.
 func (s *Service) configsOf(image *meta.Image, asked *kmsg.DescribeConfigsRequestResource) (entries []config.Entry, code int16, message string) {
 	cfg := s.Config()
 	name := asked.ResourceName
@@ -134,7 +134,7 @@ func configEntry(e *config.Entry, req *kmsg.DescribeConfigsRequest) kmsg.Describ
 	return out
 }
 
-// configValue is null for what has no value and for what must not be seen.
+// configValue returns nil for a null or sensitive value.
 func configValue(v string, null, sensitive bool) *string {
 	if null || sensitive {
 		return nil

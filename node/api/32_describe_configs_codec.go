@@ -31,13 +31,13 @@ func (c *configsResponse) overflow() (int16, string) {
 	return kerr.PolicyViolation.Code, "The response exceeds 64 MiB. Describe fewer resources per request."
 }
 
-// add has kmsg encode a response of one resource, and keeps the resource's bytes.
+// add encodes one resource. kmsg encodes only whole responses, so the resource's bytes are cut out of one.
 func (c *configsResponse) add(resource kmsg.DescribeConfigsResponseResource) {
 	one := kmsg.DescribeConfigsResponse{Version: c.Version, Resources: []kmsg.DescribeConfigsResponseResource{resource}}
 	c.scratch = one.AppendTo(c.scratch[:0])
 	encoded := c.scratch[4+4:] // after the throttle time and the count
 	if c.IsFlexible() {
-		encoded = c.scratch[4+1 : len(c.scratch)-1] // and before the tags
+		encoded = c.scratch[4+1 : len(c.scratch)-1] // a flexible response also ends with tags
 	}
 	c.resources = append(c.resources, slices.Clone(encoded))
 	c.bytes += len(encoded)

@@ -2,7 +2,7 @@ package api
 
 // AlterConfigs: replaces all overrides of a resource.
 //
-//	0-1  the same     2  flexible
+//	0-1  identical     2  flexible
 
 import (
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -11,8 +11,8 @@ import (
 	"seedlog/node/conn"
 )
 
-// alterConfigsMaxMs is how long the requests wait for the controller that carry no time-out
-// of their own.
+// alterConfigsMaxMs is how long a config change waits for the controller. These requests have no timeout
+// field.
 const alterConfigsMaxMs = 30_000
 
 func (s *Service) alterConfigs(t *task.T, r *conn.Request, req *kmsg.AlterConfigsRequest) kmsg.Response {

@@ -1,9 +1,9 @@
 package api
 
-// AlterReplicaLogDirs: this broker's replicas are moved to others of its log directories
-// (KIP-113). Only the move is begun here; DescribeLogDirs shows how far it is.
+// AlterReplicaLogDirs moves replicas between this broker's log directories (KIP-113). The request only starts
+// the moves; DescribeLogDirs shows their progress.
 //
-//	1  as 0, which is gone     2  flexible
+//	1  same as the removed version 0     2  flexible
 
 import (
 	"errors"
@@ -20,7 +20,7 @@ import (
 
 func (s *Service) alterReplicaLogDirs(t *task.T, r *conn.Request, req *kmsg.AlterReplicaLogDirsRequest) kmsg.Response {
 	resp := kmsg.NewPtrAlterReplicaLogDirsResponse()
-	// As in Kafka a partition is moved once, to the directory that names it last.
+	// As in Kafka, a repeated partition is moved once, to the last directory requested.
 	last := map[namedLog]int{}
 	for i, d := range req.Dirs {
 		for _, topic := range d.Topics {

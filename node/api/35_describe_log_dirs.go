@@ -1,6 +1,6 @@
 package api
 
-// DescribeLogDirs: what lies in each log directory, and how large it is.
+// DescribeLogDirs lists the replicas in each log directory, with their sizes.
 //
 //	1  throttle time     2  flexible     3  top-level error
 //	4  size of the file system           5  cordoned directories (KIP-1066)
@@ -42,7 +42,7 @@ func (s *Service) describeLogDirs(t *task.T, r *conn.Request, req *kmsg.Describe
 		}
 		dir.IsCordoned = s.Config().Cordoned(d.Dir.Path())
 		dir.Topics = s.logsOf(d, asked)
-		if !impairment.DiskStalled { // the call could hang as well
+		if !impairment.DiskStalled { // on a stalled disk, Usage could hang too
 			if usage, err := s.Disk.Usage(t, d.Dir.Path()); err == nil {
 				dir.TotalBytes, dir.UsableBytes = usage.Total, usage.Free
 			}
@@ -52,13 +52,13 @@ func (s *Service) describeLogDirs(t *task.T, r *conn.Request, req *kmsg.Describe
 	return resp
 }
 
-// namedLog is a partition by its topic's name.
+// namedLog identifies a partition by topic name and index.
 type namedLog struct {
 	topic string
 	index int32
 }
 
-// askedLogs are the partitions that a request names; nil for all.
+// askedLogs returns the set of requested partitions, or nil if all are requested.
 func askedLogs(req *kmsg.DescribeLogDirsRequest) map[namedLog]bool {
 	if req.Topics == nil {
 		return nil
@@ -72,7 +72,8 @@ func askedLogs(req *kmsg.DescribeLogDirsRequest) map[namedLog]bool {
 	return asked
 }
 
-// remoteOf reports false unless the partition is tiered and this broker is its leader.
+// remoteOf returns the partition's tiered storage status. ok is true only if it is tiered and this broker
+// leads it.
 func (s *Service) remoteOf(p *replica.Partition) (r partition.Remote, ok bool) {
 	stats := p.Tiering()
 	if !stats.Tiered {
@@ -89,7 +90,7 @@ func (s *Service) remoteOf(p *replica.Partition) (r partition.Remote, ok bool) {
 	return r, leader == s.NodeID
 }
 
-// logsOf lists the directory's partitions by name, those that are asked for.
+// logsOf describes the requested partitions in a directory, sorted by name.
 func (s *Service) logsOf(d replica.Dir, asked map[namedLog]bool) []kmsg.DescribeLogDirsResponseDirTopic {
 	var topics []kmsg.DescribeLogDirsResponseDirTopic
 	for _, h := range s.hostedIn(d) {
@@ -104,7 +105,7 @@ func (s *Service) logsOf(d replica.Dir, asked map[namedLog]bool) []kmsg.Describe
 		}
 		out := kmsg.NewDescribeLogDirsResponseDirTopicPartition()
 		out.Partition, out.Size, out.IsFuture = index, h.log.Size(), h.future
-		if h.future { // against the replica that it becomes
+		if h.future { // a future replica's lag is relative to the current replica
 			out.OffsetLag = max(p.Log().LogEndOffset()-h.log.LogEndOffset(), 0)
 		} else {
 			out.OffsetLag = max(p.Log().HighWatermark()-p.Log().LogEndOffset(), 0)
@@ -125,7 +126,7 @@ func (s *Service) logsOf(d replica.Dir, asked map[namedLog]bool) []kmsg.Describe
 	return topics
 }
 
-// hosted is a log in a directory: a partition's, or the copy that is to become it (KIP-113).
+// hosted is a log in a directory: a current replica, or the future replica that will replace it (KIP-113).
 type hosted struct {
 	p      *replica.Partition
 	log    *storage.Log

@@ -1,8 +1,8 @@
 package api
 
-// CreatePartitions: makes a topic wider.
+// CreatePartitions adds partitions to topics.
 //
-//	0-1  the same     2  flexible     3  THROTTLING_QUOTA_EXCEEDED
+//	0-1  identical     2  flexible     3  THROTTLING_QUOTA_EXCEEDED
 
 import (
 	"github.com/twmb/franz-go/pkg/kmsg"

@@ -4,7 +4,7 @@ package api
 //
 //	2  flexible    3  error message
 //
-// A group that is named again is answered once.
+// A repeated group gets one result.
 
 import (
 	"github.com/twmb/franz-go/pkg/kmsg"

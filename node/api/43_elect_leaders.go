@@ -1,6 +1,6 @@
 package api
 
-// ElectLeaders: the preferred leaders, or any where there is none.
+// ElectLeaders elects preferred leaders, or holds unclean elections for partitions without a leader.
 //
 //	0  preferred leaders     1  unclean elections (KIP-460), top-level error     2  flexible
 

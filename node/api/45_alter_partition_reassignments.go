@@ -1,6 +1,6 @@
 package api
 
-// AlterPartitionReassignments: moves partitions to other brokers, or stops that (KIP-455).
+// AlterPartitionReassignments starts or cancels moves of partitions to other brokers (KIP-455).
 //
 //	0  flexible     1  whether a replication factor may change (KIP-860)
 

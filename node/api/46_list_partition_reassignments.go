@@ -1,7 +1,7 @@
 package api
 
-// ListPartitionReassignments: what is being moved (KIP-455). The controller answers it, so
-// that who just began a reassignment finds it.
+// ListPartitionReassignments lists the reassignments in progress (KIP-455). The controller serves it, so that
+// a client sees a reassignment that it has just started.
 //
 //	0  flexible
 

@@ -2,7 +2,7 @@ package api
 
 // Vote: a candidate of the metadata quorum asks for a vote.
 //
-//	0  flexible     1  which voter it is for, directories; the leader's endpoint (KIP-853)
+//	0  flexible     1  the recipient's voter id, directories; the leader's endpoint (KIP-853)
 //	2  pre-vote (KIP-996)
 
 import (

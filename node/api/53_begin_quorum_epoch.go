@@ -1,8 +1,8 @@
 package api
 
-// BeginQuorumEpoch: the new leader of the metadata quorum says so.
+// BeginQuorumEpoch announces the new leader of the metadata quorum.
 //
-//	0  leader and epoch     1  flexible; which voter it is for, directories, endpoints (KIP-853)
+//	0  leader and epoch     1  flexible; the recipient's voter id, directories, endpoints (KIP-853)
 
 import (
 	"github.com/twmb/franz-go/pkg/kmsg"

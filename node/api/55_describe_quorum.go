@@ -1,9 +1,9 @@
 package api
 
-// DescribeQuorum: who leads the metadata quorum, and how far everybody is.
+// DescribeQuorum returns the leader of the metadata quorum and the progress of each replica.
 //
-//	0  flexible     1  when replicas fetched (KIP-836)
-//	2  directories, where the voters listen, messages (KIP-853)
+//	0  flexible     1  fetch timestamps (KIP-836)
+//	2  directories, voters' endpoints, messages (KIP-853)
 
 import (
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -14,8 +14,8 @@ import (
 	"seedlog/node/internal/security/acl"
 )
 
-// describeMaxMs is how long DescribeQuorum waits for a leader. That there is none is what the one
-// who asks wants to know, and before the client gives up.
+// describeMaxMs is how long DescribeQuorum waits for a leader. It is short, so that the client learns that
+// there is no leader before it times out.
 const describeMaxMs = 5000
 
 func (s *Service) describeQuorum(t *task.T, r *conn.Request, req *kmsg.DescribeQuorumRequest) kmsg.Response {

@@ -1,7 +1,7 @@
 package api
 
-// AlterPartition: a partition's leader proposes its ISR, or says that it recovered. Only on
-// the controller's listener.
+// AlterPartition: a partition's leader proposes a new ISR, or reports that it has recovered. Only controller
+// listeners serve it.
 //
 //	2  topics by id (KIP-841); flexible     3  the epochs of the ISR's brokers (KIP-903)
 

@@ -30,7 +30,7 @@ func (s *Service) envelope(t *task.T, r *conn.Request, req *kmsg.EnvelopeRequest
 	if !s.prepare(c, e, opened.From.ID) {
 		return fail(kerr.NotController.Code)
 	}
-	inner := *r // keeps the broker's client id, which numbers the attempt
+	inner := *r // keeps the forwarding broker's client id, which identifies the attempt
 	inner.Key, inner.Version, inner.Body, inner.Caller = opened.Key, opened.Version, opened.Body, c
 	decoded, held, err := s.decode(t, e, &inner)
 	if errors.Is(err, errBusy) || errors.Is(err, errStopping) {

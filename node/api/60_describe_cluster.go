@@ -66,7 +66,7 @@ func (s *Service) describeCluster(t *task.T, r *conn.Request, req *kmsg.Describe
 	return resp
 }
 
-// wrongEndpoints tells a client that it asks the wrong kind of node.
+// wrongEndpoints returns an error unless the requested endpoint type matches this listener's role.
 func (s *Service) wrongEndpoints(asked int8) (err *kerr.Error, why string) {
 	own, name, other := int8(brokerEndpoints), "BROKER", "CONTROLLER"
 	if s.role == Controller {

@@ -4,7 +4,7 @@ package api
 //
 //	0  flexible
 //
-// Followers answer too. A partition that is named again is answered once.
+// Followers serve it too. A repeated partition gets one result.
 
 import (
 	"github.com/twmb/franz-go/pkg/kerr"

@@ -1,10 +1,10 @@
 package api
 
-// BrokerRegistration: an incarnation of a broker asks for its epoch. Only on the
-// controller's listener.
+// BrokerRegistration registers an incarnation of a broker and returns its epoch. Only controller listeners
+// serve it.
 //
-//	0  flexible     1  whether it comes from ZooKeeper     2  log directories (KIP-858)
-//	3  the epoch before a clean stop (KIP-966)             4  levels of a feature from 0 on
+//	0  flexible     1  ZooKeeper migration flag     2  log directories (KIP-858)
+//	3  the epoch before a clean stop (KIP-966)             4  feature ranges may start at 0
 
 import (
 	"github.com/twmb/franz-go/pkg/kmsg"

@@ -1,7 +1,7 @@
 package api
 
-// BrokerHeartbeat: a broker is there, and says what it wants. Only on the controller's
-// listener.
+// BrokerHeartbeat renews a broker's session, and carries its requests to be fenced, unfenced or shut down.
+// Only controller listeners serve it.
 //
 //	0  flexible     1  directories that failed (KIP-858)     2  cordoned directories (KIP-1066)
 

@@ -4,7 +4,7 @@ package api
 //
 //	0  flexible
 //
-// An id that is named again is answered once.
+// A repeated id gets one result.
 
 import (
 	"slices"

@@ -4,7 +4,7 @@ package api
 //
 //	1  the protocol of each member (KIP-1099)
 //
-// A group that is named again is answered once.
+// A repeated group gets one result.
 
 import (
 	"slices"

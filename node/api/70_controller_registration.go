@@ -1,7 +1,7 @@
 package api
 
-// ControllerRegistration: where a controller listens and what it supports (KIP-919). Only
-// on the controller's listener.
+// ControllerRegistration registers a controller's endpoints and supported features (KIP-919). Only controller
+// listeners serve it.
 //
 //	0  flexible
 

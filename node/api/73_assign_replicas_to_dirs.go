@@ -1,7 +1,7 @@
 package api
 
-// AssignReplicasToDirs: a broker says in which of its directories replicas are (KIP-858).
-// Only on the controller's listener.
+// AssignReplicasToDirs reports which log directory holds each of a broker's replicas (KIP-858). Only
+// controller listeners serve it.
 //
 //	0  flexible
 

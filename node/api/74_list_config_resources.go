@@ -2,10 +2,10 @@ package api
 
 // ListConfigResources: which resources can have a configuration.
 //
-//	0  client metrics only     1  any resource types; none given is all
+//	0  client metrics only     1  any resource types; an empty list selects all
 //
-// Client metrics and groups are listed where a configuration is set on them; topics and
-// brokers always.
+// All topics and brokers are listed. Client metrics resources and groups are listed only if they have a
+// configuration.
 
 import (
 	"slices"

@@ -4,8 +4,8 @@ package api
 //
 //	0  flexible
 //
-// A page ends after response_partition_limit partitions, or max.request.partition.size.limit
-// if that is less; the cursor names what the next page begins with.
+// A page holds at most response_partition_limit or max.request.partition.size.limit partitions, whichever is
+// less. The cursor is the first partition of the next page.
 
 import (
 	"slices"
@@ -80,8 +80,8 @@ func validCursor(req *kmsg.DescribeTopicPartitionsRequest) bool {
 	return req.Cursor == nil || req.Cursor.Partition >= 0 && (len(req.Topics) == 0 || slices.ContainsFunc(req.Topics, atCursor))
 }
 
-// pageTopics lists the topics to describe, sorted, from the cursor on. An empty request is
-// for all.
+// pageTopics returns the sorted topics to describe, starting at the cursor. A request without topics selects
+// all.
 func pageTopics(image *meta.Image, req *kmsg.DescribeTopicPartitionsRequest) (names []string, all bool) {
 	if len(req.Topics) == 0 {
 		all = true

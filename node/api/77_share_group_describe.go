@@ -4,7 +4,7 @@ package api
 //
 //	1  the first stable version
 //
-// A group that is named again is answered once.
+// A repeated group gets one result.
 
 import (
 	"github.com/twmb/franz-go/pkg/kerr"

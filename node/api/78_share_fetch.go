@@ -34,7 +34,7 @@ func (s *Service) shareFetch(t *task.T, r *conn.Request, reply *conn.Reply) {
 	reply.ReleaseBody()
 	held.end()
 	if op == nil {
-		if failure.Code == kerr.ShareSessionLimitReached.Code { // or the client would ask again at once
+		if failure.Code == kerr.ShareSessionLimitReached.Code { // delay the response, or the client would retry at once
 			t.Sleep(limits.Deadline)
 		}
 		s.respond(t, r, reply, &kmsg.ShareFetchResponse{ErrorCode: failure.Code, ErrorMessage: textOrNil(failure.Message)})
@@ -120,7 +120,7 @@ func (w *wireWriter) failure(f sharefetch.Failure) {
 	w.nullableText(f.Message, f.Message == "")
 }
 
-// sharePartition writes a result without its batches, and returns where they belong.
+// encodeSharePartition writes a result without its batches, and returns the position at which they belong.
 func (w *wireWriter) sharePartition(result *sharefetch.Result, leader, epoch int32) (cut int) {
 	w.int32(result.Key.Partition)
 	w.failure(result.Failure)
@@ -141,7 +141,7 @@ func (w *wireWriter) sharePartition(result *sharefetch.Result, leader, epoch int
 	return cut
 }
 
-// insertRecords lays each result's file ranges into buf at its cut.
+// insertRecords splits buf at the cuts, and inserts each result's file ranges there.
 func insertRecords(parts []net.Part, buf []byte, cuts []int, results []*sharefetch.Result) []net.Part {
 	from := 0
 	for i, result := range results {

@@ -15,7 +15,7 @@ import (
 	"seedlog/node/replica"
 )
 
-// shareAcknowledge calls read before it waits for the share coordinator.
+// shareAcknowledge calls read to release the request's memory before it waits for the share coordinator.
 func (s *Service) shareAcknowledge(t *task.T, r *conn.Request, req *kmsg.ShareAcknowledgeRequest, read func()) kmsg.Response {
 	op, failure := s.beginShareAcknowledge(t, r, req)
 	if op == nil {

@@ -2,7 +2,7 @@ package api
 
 // AddRaftVoter: an observer of the metadata quorum becomes a voter (KIP-853).
 //
-//	0  flexible     1  the answer need not wait for the commit
+//	0  flexible     1  the response need not wait for the commit
 
 import (
 	"github.com/twmb/franz-go/pkg/kerr"

@@ -1,6 +1,6 @@
 package api
 
-// UpdateRaftVoter: a voter tells the leader where it listens and what it supports (KIP-853).
+// UpdateRaftVoter reports a voter's endpoints and supported KRaft versions to the leader (KIP-853).
 //
 //	0  flexible
 

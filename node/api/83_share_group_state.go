@@ -43,7 +43,8 @@ func shareStateTopicConfig(cfg config.ShareCoordinator) []kmsg.CreateTopicsReque
 		{Name: "compression.type", Value: ptr("producer")},
 		{Name: "min.insync.replicas", Value: ptr(decimal(int64(cfg.TopicMinISR)))},
 		{Name: "retention.ms", Value: ptr("-1")},
-		// Kafka leaves this out, so that a broker's log.retention.bytes deletes snapshots that are needed.
+		// Kafka omits this setting. Without it, the broker's log.retention.bytes could delete snapshots that are still
+		// needed.
 		{Name: "retention.bytes", Value: ptr("-1")},
 		{Name: "segment.bytes", Value: ptr(decimal(int64(cfg.TopicSegmentBytes)))},
 	}

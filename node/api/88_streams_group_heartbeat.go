@@ -95,8 +95,9 @@ func checkTopologyTopics(c *caller, topology *kmsg.StreamsGroupHeartbeatRequestT
 	return nil
 }
 
-// createStreamsTopics creates internal topics for the client of r. It returns what went wrong, to be added
-// to the status, or "". After a failure, heartbeats repeat its reason for the pause, and then try again.
+// createStreamsTopics creates internal topics on behalf of r's client. It returns a description of any failure
+// for the status detail, or "". After a failure it returns the same description, without retrying, until pause
+// has passed.
 func (s *Service) createStreamsTopics(t *task.T, r *conn.Request, topics []kmsg.CreateTopicsRequestTopic, pause time.Duration) string {
 	var problems []string
 	for _, topic := range topics {

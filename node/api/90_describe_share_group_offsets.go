@@ -4,7 +4,7 @@ package api
 //
 //	1  lag (KIP-1226)
 //
-// A group that is named again is answered once. The lag is -1 while the partition's leader does not answer.
+// A repeated group gets one result. The lag is -1 if the partition's leader does not respond.
 
 import (
 	"time"
@@ -66,7 +66,8 @@ func (s *Service) initializedSharePartitions(t *task.T, c *caller, id string) (t
 	return topics, code
 }
 
-// namedSharePartitions gives an id only to the topics that exist and that the caller may see.
+// namedSharePartitions returns an empty result for each requested partition. It sets the topic id only if the
+// topic exists and the caller may describe it.
 func (s *Service) namedSharePartitions(c *caller, named []kmsg.DescribeShareGroupOffsetsRequestGroupTopic) (topics []shareOffsetsTopic) {
 	for _, asked := range named {
 		out, denied := shareOffsetsTopic{Topic: asked.Topic}, c.Authorize(acl.Describe, acl.Topic(asked.Topic))
@@ -81,7 +82,7 @@ func (s *Service) namedSharePartitions(c *caller, named []kmsg.DescribeShareGrou
 	return topics
 }
 
-// addShareOffsets fills in the partitions that exist.
+// addShareOffsets fills in the start offset and lag of each partition that exists.
 func (s *Service) addShareOffsets(t *task.T, groups []kmsg.DescribeShareGroupOffsetsResponseGroup, until clock.Instant) {
 	var keys []sharestate.Key
 	var places []*shareOffsetsPartition
@@ -95,7 +96,7 @@ func (s *Service) addShareOffsets(t *task.T, groups []kmsg.DescribeShareGroupOff
 			}
 		}
 	}
-	if len(keys) == 0 || s.ShareLag == nil || image.Topic(sharestate.Topic) == nil { // a description must not create that topic
+	if len(keys) == 0 || s.ShareLag == nil || image.Topic(sharestate.Topic) == nil { // describing offsets must not create the share state topic
 		return
 	}
 	for i, progress := range s.ShareLag.Read(t, keys, until) {

@@ -20,7 +20,7 @@ import (
 	"seedlog/node/internal/share/sharestate"
 )
 
-// shareChangeTimeout is for how long a change of share offsets is repeated while the group has other work.
+// shareChangeTimeout is how long a change of share offsets is retried while the group is busy with other work.
 const shareChangeTimeout = 15 * time.Second
 
 func (s *Service) alterShareGroupOffsets(t *task.T, r *conn.Request, req *kmsg.AlterShareGroupOffsetsRequest) kmsg.Response {
@@ -42,7 +42,8 @@ func (s *Service) alterShareGroupOffsets(t *task.T, r *conn.Request, req *kmsg.A
 
 type alteredPartition = kmsg.AlterShareGroupOffsetsResponseTopicPartition
 
-// checkShareStarts returns a response with the refused partitions, and the others with their places in it.
+// checkShareStarts validates the requested start offsets. It returns a response that holds the errors, the
+// valid offsets, and a pointer into the response for each valid offset.
 func (s *Service) checkShareStarts(c *caller, topics []kmsg.AlterShareGroupOffsetsRequestTopic) (resp *kmsg.AlterShareGroupOffsetsResponse, starts []sharegroup.Start, places []*alteredPartition) {
 	type named struct {
 		topic     string

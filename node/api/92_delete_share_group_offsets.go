@@ -2,7 +2,7 @@ package api
 
 // DeleteShareGroupOffsets: deletes the state of whole topics from a share group without members (KIP-932).
 //
-// A topic that is named again is answered once.
+// A repeated topic gets one result.
 
 import (
 	"github.com/twmb/franz-go/pkg/kerr"

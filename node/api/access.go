@@ -12,7 +12,7 @@ import (
 // access declares how the requests of a key are authorized. Every entry of the table has one.
 type access struct {
 	by enforcer
-	// op is what the whole request needs, or 0 if that depends on its contents.
+	// op is the permission that the whole request needs, or 0 if that depends on its contents.
 	op acl.Operation
 }
 
@@ -81,7 +81,8 @@ func resourceOf(req kmsg.Request) acl.Resource {
 	return acl.Cluster()
 }
 
-// denial returns a response with only an error code. It knows every request whose access is [needs].
+// denial returns a response with only an error code. It must handle every API whose access is declared with
+// [needs].
 func denial(req kmsg.Request, code int16) kmsg.Response {
 	resp := req.ResponseKind()
 	switch r := resp.(type) {

@@ -1,22 +1,21 @@
-// Package api answers the requests of clients: one file per API key, whose header lists
-// the versions and what each added.
+// Package api handles Kafka requests. Each API key has a file, whose header lists the versions and what each
+// added.
 //
-// It owns the table of what is served ([table]), the decoding of requests within a memory
-// budget, and the translation between Kafka's wire and the parts of the node that decide:
-// partitions (node/replica), metadata (node/control), groups and transactions (node/coord). It
-// keeps no state of its own but fetch sessions, and what became of the requests that brokers pass on.
+// The package owns the table of supported APIs ([table]) and the memory budgets of requests. It translates
+// between Kafka's messages and the parts of the node that decide: partitions (node/replica), metadata
+// (node/control), and groups and transactions (node/coord). Hand-written codecs are in internal/wire, and
+// fetch sessions in internal/fetchsession.
 //
-// A request takes this way:
+// A request follows this path:
 //
 //	node/conn --> Serve --> table[key] --> raw(...)                       Produce, Fetch
 //	                                  \--> decode --> handle(...) --> encode   all others
 //
-// Each entry of the table declares who authorizes its requests ([access]).
+// Each entry of the table declares how its requests are authorized ([access]).
 //
-// A handler runs in the connection's task and may wait: no other request of that
-// connection is served meanwhile (Produce is the exception, and replies from elsewhere).
-// What it returns leaves as the reply. A body that does not decode closes the connection
-// with an event, as Kafka does.
+// A handler runs in the connection's task and may wait. The connection serves no other request meanwhile. The
+// exception is Produce, which parks in the purgatory and responds from another task. As in Kafka, a body that
+// does not decode closes the connection; an event reports it.
 package api
 
 import (
@@ -34,11 +33,11 @@ import (
 type Service struct {
 	Deps
 	role                      Role
-	entries                   []*entry // by key; nil where nothing is served
-	budget                    budget   // of requests being decoded and answered, but for the following
-	slow                      budget   // of those that wait for the controller, for replicas or for disks
+	entries                   []*entry // indexed by API key; nil for unsupported keys
+	budget                    budget   // memory for requests that use none of the budgets below
+	slow                      budget   // memory for requests that wait for the controller, replicas or disks
 	wideProduces, wideFetches budget
-	nodes                     budget // of the requests of other nodes, of any kind
+	nodes                     budget // memory for requests from other nodes
 
 	sessions    sessionCache
 	once        once
@@ -47,19 +46,19 @@ type Service struct {
 	produces    task.Shards[free[produceOp]]
 	fetches     task.Shards[free[fetchOp]]
 	codecs      codecs
-	tooFewAgain task.Int64 // a clock.Instant: see tooFewBrokers
+	tooFewAgain task.Int64 // the clock.Instant from which the next TooFewBrokers event may be emitted
 
 	streamsFailures creationFailures
 }
 
-// New returns the service of the listeners of one role, which is one of the constants.
+// New returns the service for the listeners of one role, Broker or Controller.
 func New(d Deps, role Role) *Service {
 	s := &Service{Deps: d, role: role}
 	s.budget.init(d.RT, d.DecodeBytesMax, -1)
 	s.nodes.init(d.RT, d.DecodeBytesMax, -1)
 	s.slow.init(d.RT, d.DecodeBytesMax, waitingShares*d.DecodeBytesMax)
 	s.wideFetches.init(d.RT, d.DecodeBytesMax, waitingShares*d.DecodeBytesMax)
-	s.wideProduces.init(d.RT, d.DecodeBytesMax, 0) // a frame may be all that followers could send theirs in
+	s.wideProduces.init(d.RT, d.DecodeBytesMax, 0) // never waits: its frame may hold memory that followers' fetches need
 	s.sessions.init(d.RT, d.Rand, d.Config().FetchSessionSlots)
 	s.once.mu.Init(d.RT, "api.once")
 	s.denials.mu.Init(d.RT, "api.denials")
@@ -90,8 +89,7 @@ func (s *Service) entry(key int16) *entry {
 	return s.entries[key]
 }
 
-// Supports tells whether the version of the key is served, and whether its header is
-// flexible.
+// Supports reports whether an API version is served, and whether its header is flexible.
 func (s *Service) Supports(key, version int16) (ok, flexible bool) {
 	e := s.entry(key)
 	if e == nil {
@@ -100,11 +98,11 @@ func (s *Service) Supports(key, version int16) (ok, flexible bool) {
 	return version >= e.min && version <= e.max, version >= e.flexible
 }
 
-// waitingShares is how many times the memory may be waited for of requests whose answers take their
-// time. Their frames take at most 64 MiB, which is that divided by growthText.
+// waitingShares limits the memory that queued slow requests may wait for, as a multiple of their budget.
+// Divided by growthText, this bounds their frames to 64 MiB.
 const waitingShares = 6
 
-// passedOnBytes is by how much a frame may grow that a broker passes on, with a header of its own.
+// passedOnBytes is the allowance for the header that a broker adds when it forwards a request.
 const passedOnBytes = 1 << 10
 
 // MaxFrame is the largest frame that is read for the key, in bytes.
@@ -120,7 +118,7 @@ func (s *Service) MaxFrame(key, version int16) int32 {
 	return min(most, s.Config().SocketRequestMaxBytes)
 }
 
-// Serve answers one request.
+// Serve handles one request.
 func (s *Service) Serve(t *task.T, r *conn.Request, reply *conn.Reply) {
 	e := s.entry(r.Key)
 	if e == nil || r.Version < e.min || r.Version > e.max {
@@ -144,7 +142,7 @@ func (s *Service) Serve(t *task.T, r *conn.Request, reply *conn.Reply) {
 		return
 	}
 	if e.slow {
-		reply.DetachBody() // s.slow bounds it, also while it waits
+		reply.DetachBody() // s.slow bounds the frame's memory instead, even while the request is queued
 	}
 	req, held, err := s.decode(t, e, r)
 	if err != nil {
@@ -169,7 +167,7 @@ func (s *Service) malformed(r *conn.Request, reply *conn.Reply, err error) {
 	reply.Close(err.Error())
 }
 
-// handler answers a decoded request; a nil response sends nothing.
+// handler returns the response to a decoded request, or nil to send none.
 type handler func(s *Service, t *task.T, r *conn.Request, req kmsg.Request) kmsg.Response
 
 // on adapts a handler of one request type to the table.

@@ -15,8 +15,8 @@ import (
 	"seedlog/node/meta"
 )
 
-// CreateMissing creates topics with the settings that automatic creation gives them, and
-// waits a little until they can be used. Whether it worked is seen in the image.
+// CreateMissing creates topics with the settings for automatic creation, and waits briefly for them to become
+// usable. Callers check the metadata image for the result.
 func (s *Service) CreateMissing(t *task.T, names []string) { s.createMissing(t, nil, names) }
 
 // createMissing acts for the client of r, or for the broker if r is nil.
@@ -74,11 +74,11 @@ func txnTopicConfig(cfg *config.Config) []kmsg.CreateTopicsRequestTopicConfig {
 	}
 }
 
-// tooFewEvery is how often the operator is told of too few brokers: clients ask many times a second.
+// tooFewEvery limits the rate of TooFewBrokers events, because clients retry many times a second.
 const tooFewEvery = time.Minute
 
-// tooFewBrokers tells the operator what clients are not told: they hear that the topic, or their
-// coordinator, is not there yet, and wait for ever.
+// tooFewBrokers warns the operator that a topic's replication factor cannot be met. Clients do not learn the
+// cause: they only see that the topic or coordinator is not available yet, and retry forever.
 func (s *Service) tooFewBrokers(now clock.Instant, topic string) {
 	if now < clock.Instant(s.tooFewAgain.Load()) {
 		return

@@ -7,14 +7,13 @@ import (
 	"seedlog/clock/task"
 )
 
-// budget is a number of bytes that requests being decoded and handled share.
-//
-// An owner (see conn.OwnerOf) that holds half of it waits before it takes more. One request may
-// take all of it, so small requests have a reserve on top, of which an owner may use half.
+// budget limits the memory of requests that are being decoded and handled. An owner (see conn.OwnerOf) that
+// holds more than half of the budget must wait before it takes more. Because one request may take the whole
+// budget, small requests have an extra reserve. Each owner may use half of the reserve.
 type budget struct {
 	mu     task.Mutex
 	total  int64
-	most   int64 // how much the waiting requests may want, since each keeps its frame; negative is no limit
+	most   int64 // limits the bytes that requests wait for, since each keeps its frame meanwhile; negative is unlimited
 	all    demand
 	owners map[string]demand
 	freed  task.Signal
@@ -24,9 +23,9 @@ type budget struct {
 type demand struct{ held, wanted int64 }
 
 const (
-	// A request is small if it takes at most one of smallParts parts of a budget.
+	// A request is small if it needs at most 1/smallParts of the budget.
 	smallParts = 256
-	// The reserve is one of reserveParts parts of a budget.
+	// The reserve is 1/reserveParts of the budget.
 	reserveParts = 8
 )
 
@@ -44,8 +43,8 @@ func (b *budget) fits(own demand, n int64) bool {
 	return b.all.held+n <= b.total && own.held <= b.total/2
 }
 
-// mayWait reports whether the queue has room for a request, of which an owner may fill three
-// quarters; mu is held.
+// mayWait reports whether the queue has room for a request. One owner may fill three quarters of the queue. mu
+// must be held.
 func (b *budget) mayWait(own demand, n int64) bool {
 	return b.most < 0 || b.all.wanted+n <= b.most && own.wanted <= b.most/4*3
 }
@@ -88,7 +87,7 @@ func (b *budget) reserve(t *task.T, owner string, n int64) error {
 	}
 }
 
-// wanted tells whether somebody waits.
+// wanted reports whether any request is waiting for memory.
 func (b *budget) wanted() bool {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -105,15 +104,15 @@ func (b *budget) release(owner string, n int64) {
 	}
 }
 
-// hold is what a request has reserved of a budget.
+// hold is the memory that one request has reserved from a budget.
 type hold struct {
 	budget *budget
 	owner  string
 	bytes  int64
 }
 
-// take waits until so many bytes are free. What was held is given back before, or two that want more
-// could wait for each other.
+// take reserves bytes from b, waiting if necessary. It first releases the previous reservation, because two
+// requests that both need more could otherwise deadlock.
 func (h *hold) take(t *task.T, b *budget, owner string, bytes int64) error {
 	h.end()
 	if err := b.reserve(t, owner, bytes); err != nil {
@@ -123,7 +122,7 @@ func (h *hold) take(t *task.T, b *budget, owner string, bytes int64) error {
 	return nil
 }
 
-// keep gives back all but so many bytes.
+// keep reduces the reservation to at most bytes.
 func (h *hold) keep(bytes int64) {
 	if bytes < h.bytes {
 		h.budget.release(h.owner, h.bytes-bytes)
@@ -131,7 +130,7 @@ func (h *hold) keep(bytes int64) {
 	}
 }
 
-// end gives back what is held, if anything is.
+// end releases the reservation, which may be empty.
 func (h *hold) end() {
 	if h.bytes > 0 {
 		h.budget.release(h.owner, h.bytes)

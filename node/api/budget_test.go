@@ -8,7 +8,8 @@ import (
 	"seedlog/clock/task"
 )
 
-// Who waits for memory waits with a frame that others wait for: only so much may.
+// A request that waits for memory keeps its frame, which blocks other requests. The queue is therefore
+// bounded.
 func TestOnlySoMuchMayWaitForMemory(t *testing.T) {
 	rt := live.New(live.Options{})
 	live.Main(rt, func(tk *task.T) {

@@ -15,9 +15,9 @@ import (
 )
 
 const (
-	// cachedTopicsMax bounds the decisions that a connection remembers.
+	// cachedTopicsMax limits the ACL decisions that a connection caches.
 	cachedTopicsMax = 1024
-	// denialsPerSecond bounds the log: one request can name many thousands of resources.
+	// denialsPerSecond limits the rate of logged denials, because one request can name thousands of resources.
 	denialsPerSecond = 100
 )
 
@@ -26,13 +26,13 @@ const (
 type caller struct {
 	acl.Subject
 	owner  string                    // see conn.OwnerOf
-	topics map[string]acl.Operations // decisions under Subject.ACLs
+	topics map[string]acl.Operations // the permitted operations by topic, cached until Subject.ACLs changes
 	shares *sharefetch.Connection    // nil until its first request as a share consumer
 
 	clientID string
 	quotas   *meta.Quotas
-	limits   quota.Limits                       // of clientID under quotas
-	buckets  [len(quota.Limits{})]throttle.Memo // of limits
+	limits   quota.Limits                       // resolved from quotas for clientID
+	buckets  [len(quota.Limits{})]throttle.Memo // the cached token bucket of each limit
 	exempt   bool                               // the current request does not count against request_percentage
 }
 
@@ -79,7 +79,7 @@ func (s *Service) refreshACLs(c *caller) bool {
 	return image.MetadataVersion() != 0
 }
 
-// authorizeData is Authorize for Produce and Fetch. The name may lie in a frame.
+// authorizeData is a caching Authorize for Produce and Fetch. topic may point into a request frame.
 func (c *caller) authorizeData(op acl.Operation, topic string) int16 {
 	if !c.Restricted() {
 		return 0

@@ -14,7 +14,7 @@ import (
 // noTags compares messages that have no unknown tags.
 var noTags = cmp.Comparer(func(a, b kmsg.Tags) bool { return a.Len() == b.Len() })
 
-// someTags are tags that nobody knows.
+// someTags returns tagged fields that no schema defines.
 func someTags() (tags kmsg.Tags) {
 	tags.Set(90, []byte("one"))
 	tags.Set(200, make([]byte, 300))
@@ -57,7 +57,7 @@ func TestProduceRequestsDecodeAsKmsgEncodesThem(t *testing.T) {
 	}
 }
 
-// refusesPrefixes checks that no part of a request passes for a whole one.
+// refusesPrefixes checks that decode fails for every truncation of body.
 func refusesPrefixes(t *testing.T, body []byte, decode func([]byte) error) {
 	t.Helper()
 	for n := range len(body) {

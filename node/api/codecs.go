@@ -10,7 +10,7 @@ import (
 	"seedlog/storage/record"
 )
 
-// codecs are the compressors and decompressors, which are dear to make.
+// codecs pools compressors and decompressors, which are expensive to create.
 type codecs struct {
 	mu       task.Mutex
 	decoders record.Decoders
@@ -23,7 +23,7 @@ func (c *codecs) init(rt task.Runtime) {
 	c.decoders.Keep = max(4, 2*task.Cores(rt)) // with fewer, busy cores would keep making new ones
 }
 
-// decoder returns a decompressor with at least the window.
+// decoder returns a decompressor that supports a window of windowMaxBytes.
 func (c *codecs) decoder(windowMaxBytes int) *record.Decompressor {
 	if windowMaxBytes > record.SmallWindowBytes {
 		return &record.Decompressor{WindowMaxBytes: windowMaxBytes}
@@ -62,11 +62,11 @@ func (c *codecs) putEncoder(e *record.Compressor) {
 	}
 }
 
-// admit validates a batch and makes it what the topic stores: with the largest timestamp
-// right, and in the topic's codec. What inflating takes is reserved like the memory of
-// requests, or a thousand clients could have a window each at the same time.
+// admit validates a batch and converts it for storage: it corrects the maximum timestamp and applies the
+// topic's codec. Memory for decompression comes from the request budget. Otherwise every client could hold a
+// decompression window at once.
 func (s *Service) admit(t *task.T, owner string, batch []byte, limits record.Limits, settings *config.Topic) ([]byte, record.Info, error) {
-	if settings.MaxMessageBytes == 0 { // record.Limits takes 0 for no limit
+	if settings.MaxMessageBytes == 0 { // record.Limits treats 0 as unlimited
 		return nil, record.Info{}, fmt.Errorf("%w: %d bytes, max.message.bytes is 0", record.ErrTooLarge, len(batch))
 	}
 	info, err := s.validate(t, owner, batch, limits)
@@ -99,13 +99,13 @@ func (s *Service) validate(t *task.T, owner string, batch []byte, limits record.
 	return info, err
 }
 
-// recompress holds all records of the batch inflated, and may make about as much of them
-// again: a batch that is too large for that is refused.
+// recompress converts a batch to another codec. It reserves memory for the decompressed records and as much
+// again for the output, and rejects a batch for which that exceeds the budget.
 func (s *Service) recompress(t *task.T, owner string, batch []byte, codec record.Codec, inflated int64, settings *config.Topic) ([]byte, error) {
 	needs, window := record.InflateNeeds(batch)
 	held := needs + 2*inflated
 	if codec == record.None {
-		held = needs + 2*min(inflated, int64(settings.MaxMessageBytes)) // what comes out may not be larger
+		held = needs + 2*min(inflated, int64(settings.MaxMessageBytes)) // the output cannot exceed max.message.bytes
 	}
 	if err := s.budget.reserve(t, owner, held); errors.Is(err, errOverBudget) {
 		return nil, fmt.Errorf("%w: inflates to %d bytes, which is too much to be compressed as %v", record.ErrTooLarge, inflated, codec)
@@ -120,7 +120,7 @@ func (s *Service) recompress(t *task.T, owner string, batch []byte, codec record
 	return out, err
 }
 
-// topicCodec is the codec that a topic stores batches in, which came in the producer's.
+// topicCodec returns the codec in which the topic stores a batch that arrived in the producer's codec.
 func topicCodec(settings *config.Topic, producers record.Codec) record.Codec {
 	switch settings.CompressionType {
 	case "producer":

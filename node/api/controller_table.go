@@ -8,8 +8,8 @@ import (
 	"seedlog/node/internal/security/acl"
 )
 
-// controllerEntries lists the keys that only a controller decides, on its own listener and,
-// passed on, on those of brokers. Their handlers stand in the files of their keys.
+// controllerEntries lists APIs that the controller decides. Brokers forward those that are served on both
+// kinds of listener.
 func controllerEntries() []entry {
 	return []entry{
 		{key: 43, access: forwarded(acl.Alter), slow: true, at: both, min: 0, max: 2, maxFrame: mediumFrame, handle: on((*Service).electLeaders)},
@@ -27,12 +27,11 @@ func controllerEntries() []entry {
 	}
 }
 
-// decideMaxMs is how long a request waits for the controller that carries no time-out of its
-// own.
+// decideMaxMs is how long a request without a timeout field waits for the controller.
 const decideMaxMs = 30_000
 
-// decide has this node's controller decide what a broker asks. Without a decision the answer
-// is refuse's, with a code that sends the broker to whoever leads the quorum now.
+// decide passes a broker's request to this node's controller. If no decision is reached, it returns
+// refuse(code), whose code makes the broker retry with the current quorum leader.
 func (s *Service) decide(t *task.T, r *conn.Request, req kmsg.Request, refuse func(code int16) kmsg.Response) kmsg.Response {
 	resp, _, err := s.ask(t, r, req, t.Now().Add(millis(decideMaxMs)))
 	if err != nil {

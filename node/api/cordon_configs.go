@@ -10,9 +10,9 @@ import (
 	"seedlog/node/meta"
 )
 
-// cordonProblem says why a broker cannot have the overrides' cordoned.log.dirs, or returns 0. Only a
-// broker knows its own directories. Another broker accepts * and the entries that are set already, so
-// that one which is down can be cordoned and uncordoned. A controller trusts the broker that forwards.
+// cordonProblem validates cordoned.log.dirs in a broker's overrides, and returns an error code and message, or
+// 0. Only that broker knows its directories. Other brokers accept only * and entries that are already set,
+// which lets operators cordon and uncordon a broker that is down. A controller trusts the forwarding broker.
 func (s *Service) cordonProblem(from *caller, broker string, overrides map[string]string) (code int16, message *string) {
 	stored, _ := s.Image().Config(meta.BrokerResource, broker).Get(config.CordonedLogDirs)
 	for _, dir := range config.SplitList(overrides[config.CordonedLogDirs]) {

@@ -11,11 +11,10 @@ import (
 	"seedlog/node/conn"
 )
 
-// A decoded request is larger than its frame: an empty element of two or three bytes
-// becomes a struct of sixty, and one with a tag a map of four hundred; its answer may be as
-// large again. These factors bound that from above, and the estimate is reserved before
-// anything is decoded, until the answer is given. Keys whose answers are larger than that
-// have a factor of their own in the table.
+// The growth factors are upper bounds on the memory that a request takes per byte of its frame. An empty
+// element of two or three bytes decodes to a struct of 60 bytes, a tag adds a map of 400, and the response may
+// be as large again. The estimate is reserved from before decoding until the response is ready. APIs with
+// larger responses set entry.growth.
 const (
 	growthPlain    = 64
 	growthFlexible = 128
@@ -28,7 +27,7 @@ var (
 	errLongText   = errors.New("a string is longer than 32767 bytes")
 )
 
-// decode reserves memory and decodes the body. What is held is to be ended.
+// decode reserves memory and decodes the body. The caller must release held.
 func (s *Service) decode(t *task.T, e *entry, r *conn.Request) (req kmsg.Request, held hold, err error) {
 	needs, err := e.cost(r)
 	if err != nil {

@@ -24,19 +24,18 @@ import (
 	"seedlog/node/replica"
 )
 
-// Proposer decides what clients and brokers ask of the controller. It is a
-// *control.Router on the listeners of brokers, which finds the active controller wherever
-// it is, and a *control.Host on those of controllers, which answers that it is not the one.
+// Proposer submits requests to the controller. On broker listeners it is a *control.Router, which finds the
+// active controller. On controller listeners it is a *control.Host, which fails unless it is the active
+// controller itself.
 type Proposer interface {
-	// Propose has req (with its Version set, and not changed any more) decided and
-	// committed. offset is what quorum.Host.WaitPublished is to wait for, or -1 if that is
-	// not known: the decision was made elsewhere.
+	// Propose waits until req is decided and committed. req must have its Version set, and must not be modified
+	// afterwards. offset is the value to pass to quorum.Host.WaitPublished, or -1 if another node decided and the
+	// offset is unknown.
 	Propose(t *task.T, req kmsg.Request, until clock.Instant) (resp kmsg.Response, offset int64, err error)
 }
 
-// Deps are the parts of the node that requests are answered from. All are set, but for a
-// node that is no broker: there Replicas and Groups are nil, and only a Service of the
-// controller role may be made.
+// Deps holds the parts of the node that handlers use. Fields are required unless noted. On a node that is not
+// a broker, Replicas and Groups are nil, and only a Service with the Controller role may be created.
 type Deps struct {
 	RT        task.Runtime
 	Disk      disk.Disk
@@ -51,7 +50,7 @@ type Deps struct {
 	Replicas *replica.Manager
 	Groups   *coord.Coordinator
 	Events   event.Sink
-	// Loggers may be nil; then the node has none.
+	// Loggers controls the node's log levels. It may be nil.
 	Loggers event.Loggers
 	// Txns may be nil; then transactions are not served.
 	Txns *txnrpc.Broker
@@ -69,7 +68,7 @@ type Deps struct {
 	StoreProblem func() error
 	// Watchdog knows the broker's partial failures. It may be nil.
 	Watchdog *watchdog.Watchdog
-	// Reports has what this node and others are stuck in. It may be nil.
+	// Reports holds the stuck conditions of this node and others. It may be nil.
 	Reports *stuck.Exchange
 	// SetAside lists and removes stray folders and backups. It may be nil.
 	SetAside *setaside.Keeper
@@ -79,6 +78,6 @@ type Deps struct {
 	Rand *rand.Rand
 	// BrokerEpoch is the epoch of this broker's registration.
 	BrokerEpoch func() int64
-	// DecodeBytesMax bounds what requests being decoded may take together.
+	// DecodeBytesMax limits the total memory of the requests being decoded.
 	DecodeBytesMax int64
 }

@@ -2,7 +2,7 @@ package api
 
 import "iter"
 
-// firstOfEach yields the elements of a request's list, without those whose key came before.
+// firstOfEach yields the first element of list for each distinct key.
 func firstOfEach[E any, K comparable](list []E, key func(E) K) iter.Seq[E] {
 	return func(yield func(E) bool) {
 		seen := make(map[K]bool)

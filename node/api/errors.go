@@ -62,8 +62,8 @@ var codes = []struct {
 	{errStopping, kerr.NotLeaderForPartition.Code},
 }
 
-// errorCode is the code that a client is told for err; what nobody expected is a storage
-// error, for anything else here came out of a disk call.
+// errorCode returns the Kafka error code for err. An unlisted error can only come from a disk call, so it maps
+// to KAFKA_STORAGE_ERROR.
 func errorCode(err error) int16 {
 	if err == nil {
 		return 0

@@ -15,7 +15,7 @@ import (
 	"seedlog/node/meta"
 )
 
-// nobodyDecides is a cluster without a controller.
+// nobodyDecides is a Proposer that always times out.
 type nobodyDecides struct{ asked int }
 
 func (n *nobodyDecides) Propose(*task.T, kmsg.Request, clock.Instant) (kmsg.Response, int64, error) {
@@ -23,8 +23,7 @@ func (n *nobodyDecides) Propose(*task.T, kmsg.Request, clock.Instant) (kmsg.Resp
 	return nil, -1, control.ErrTimeout
 }
 
-// Each attempt to create __consumer_offsets may take seconds: a client that asks for the
-// coordinators of a hundred groups waits for one.
+// An attempt to create __consumer_offsets may take seconds, so a request for many groups must make only one.
 func TestCoordinatorsOfManyGroupsTakeOneAttempt(t *testing.T) {
 	rt := live.New(live.Options{})
 	cfg, _, err := config.Parse(nil)

@@ -7,10 +7,10 @@ import (
 // freeMax bounds how many unused objects a list keeps. There are two lists for each core.
 const freeMax = 16
 
-// keepParts is the most partitions that a request may have had whose memory is kept.
+// keepParts is the largest number of partitions for which a request's slices are kept for reuse.
 const keepParts = 1024
 
-// free is a list of objects that are used again.
+// free holds objects for reuse.
 type free[V any] struct {
 	mu   task.Mutex
 	list []*V

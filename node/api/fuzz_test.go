@@ -6,8 +6,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// What kmsg takes for a request we must not take for garbage, and whatever comes, decoding
-// neither panics nor makes more of it than there is.
+// The fuzz targets check that decoding never panics, never yields more data than the body holds, and agrees
+// with kmsg whenever both accept the body.
 
 func FuzzProduceRequest(f *testing.F) {
 	for version := int16(3); version <= 13; version++ {

@@ -8,8 +8,7 @@ import (
 	"seedlog/node/internal/security/acl"
 )
 
-// groupEntries lists the keys of the group coordinator. Their handlers stand in the files
-// of their keys.
+// groupEntries lists the APIs of the group coordinator.
 func groupEntries() []entry {
 	return []entry{
 		{key: 8, access: perResource(), measure: measureOffsetCommit, min: 2, max: 10, maxFrame: largeFrame, handle: on((*Service).offsetCommit)},
@@ -31,9 +30,9 @@ func groupEntries() []entry {
 	}
 }
 
-// reading adapts a handler that waits for the other members of a group, minutes maybe. It calls read
-// when the group has read the request, which holds neither its frame from then on nor what was
-// reserved to decode it: other clients wait for both.
+// reading adapts a handler that may wait for minutes, such as for the other members of a group. The handler
+// calls read once the request has been consumed. That releases the frame and the memory reserved for decoding,
+// which other clients may be waiting for.
 func reading[R kmsg.Request](fn func(s *Service, t *task.T, r *conn.Request, req R, read func()) kmsg.Response) func(*Service, *task.T, *conn.Request, *conn.Reply) {
 	return func(s *Service, t *task.T, r *conn.Request, reply *conn.Reply) {
 		req, held, err := s.decode(t, s.entry(r.Key), r)

@@ -13,7 +13,8 @@ const (
 	shortTextBytes = 4
 )
 
-// A layout reads one field and returns how many of its bytes are charged at growthText.
+// A Layout locates the strings of a request without decoding it. It reads one field and returns the number of
+// string bytes in it, not counting the first shortTextBytes of each string.
 type layout func(r *wireReader, version int16) int
 
 func textField(r *wireReader, _ int16) int {

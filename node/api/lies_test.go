@@ -12,8 +12,8 @@ import (
 	"seedlog/node/conn"
 )
 
-// lies are bodies of about size bytes that begin like a real one and then, wherever a count
-// could stand, claim that all the rest is elements, each as small as it can get.
+// lies yields bodies of about size bytes. Each is a prefix of body followed by an array length that claims the
+// rest as minimal elements. Every position is tried.
 func lies(body []byte, flexible bool, size int, yield func([]byte)) {
 	for at := range body {
 		for _, element := range []int{1, 2, 3, 4, 6, 8, 10, 13, 18, 22} {
@@ -31,18 +31,18 @@ func lies(body []byte, flexible bool, size int, yield func([]byte)) {
 	}
 }
 
-// A frame that lies about its counts, or really is full of tiny elements, is decoded in the
-// memory that is reserved for it.
+// Decoding stays within the reserved memory, even if a frame has false array lengths or is full of tiny
+// elements.
 func TestDecodingTakesNoMoreThanIsReserved(t *testing.T) {
 	const size = 4 << 10
 	for _, e := range table() {
 		if e.key <= 1 {
-			continue // decoded by hand
+			continue // Produce and Fetch have their own decoders
 		}
 		worst, at := 0.0, int16(0)
 		for version := e.min; version <= e.max; version++ {
 			if version > e.min+1 && version < e.max && version != e.flexible {
-				continue // the same arrays
+				continue // these versions add no arrays
 			}
 			body := apitest.Filled(e.key, version, 1).AppendTo(nil)
 			lies(body, version >= e.flexible, size, func(b []byte) {

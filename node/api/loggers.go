@@ -49,7 +49,7 @@ func (s *Service) notMyLoggers(node string) (code int16, message string) {
 	return 0, ""
 }
 
-// alterLoggers answers the logger resources of a request, and removes them from it.
+// alterLoggers applies the logger resources of a request, removes them from it, and returns their results.
 func (s *Service) alterLoggers(from *caller, req *kmsg.IncrementalAlterConfigsRequest) (results []kmsg.IncrementalAlterConfigsResponseResource) {
 	isLogger := func(res kmsg.IncrementalAlterConfigsRequestResource) bool {
 		return res.ResourceType == kmsg.ConfigResourceTypeBrokerLogger

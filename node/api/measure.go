@@ -4,15 +4,14 @@ import (
 	"github.com/twmb/franz-go/pkg/kbin"
 )
 
-// Group requests carry bytes that the broker only passes on, megabytes of them in a large
-// group, and may wait for minutes. What they take is counted before they are decoded
-// instead of being bounded by the worst case.
+// Group requests can carry megabytes of opaque bytes, and may wait for minutes. A worst-case estimate would
+// reserve too much, so their elements and tags are counted before decoding. These are the costs in bytes.
 const (
-	costElement = 128 // a struct with its strings' headers, and its place in the reply
+	costElement = 128 // a struct with its string headers, and its entry in the response
 	costTag     = 448 // a map with one entry
 )
 
-// meter walks a body and counts.
+// meter counts the array elements and tagged fields of a request body.
 type meter struct {
 	wireReader
 	elements, tagged int64
@@ -101,7 +100,7 @@ func measureSyncGroup(body []byte, version int16) (int64, error) {
 	return m.cost(body)
 }
 
-// pairs walks an array of a string with bytes.
+// pairs counts an array whose elements are a string followed by bytes.
 func (m *meter) pairs() {
 	for n := m.array(2); n > 0 && m.err() == nil; n-- {
 		m.elements++

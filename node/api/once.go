@@ -9,26 +9,26 @@ import (
 	"seedlog/node/control"
 )
 
-// once has what brokers pass on to the controller done once, however often they send it and
-// whenever that arrives: control.Ledger knows the attempts by the numbers in their client ids.
+// once ensures that the controller runs a forwarded request at most once, however often a broker sends it and
+// however late it arrives. control.Ledger identifies attempts by the numbers in their client ids.
 type once struct {
 	mu     task.Mutex // guards what follows
 	ledger control.Ledger[*outcome]
 }
 
-// outcome is what became of a request.
+// outcome is the response to the first attempt of a forwarded request.
 type outcome struct {
 	key, version int16
 	done         task.Event
 	body         []byte // set before done; nil if it is too large to keep
 }
 
-// outcomeBytesMax is the largest answer that is kept for repetitions, for as long as its line
-// says nothing else.
+// outcomeBytesMax is the size of the largest response that is cached for retries. It stays cached until the
+// same router connection sends its next request.
 const outcomeBytesMax = 16 << 10
 
-// attempt is what a request of a broker's router is numbered with. On brokers' listeners, and
-// for anybody else's requests, there is none.
+// attempt parses the attempt number that a broker's router puts in its client id. It returns false on broker
+// listeners and for other clients.
 func (s *Service) attempt(r *conn.Request) (control.Attempt, bool) {
 	if s.role != Controller || r.ClientID == nil {
 		return control.Attempt{}, false
@@ -36,9 +36,9 @@ func (s *Service) attempt(r *conn.Request) (control.Attempt, bool) {
 	return control.ParseAttempt(*r.ClientID)
 }
 
-// handleOnce has a request handled if it is the first attempt, and answers what became of the
-// first if it is another. Between the look in the ledger and the handler's first step nothing
-// waits: what is not run now never will be.
+// handleOnce runs the first attempt of a request, and sends the cached response to later attempts. Nothing
+// waits between the ledger lookup and the start of the handler, so an attempt that does not run now never
+// will.
 func (s *Service) handleOnce(t *task.T, e *entry, r *conn.Request, req kmsg.Request, reply *conn.Reply, a control.Attempt) {
 	o := &outcome{key: r.Key, version: r.Version}
 	o.done.Init(t.Runtime(), "api.outcome")
@@ -62,7 +62,7 @@ func (s *Service) handleOnce(t *task.T, e *entry, r *conn.Request, req kmsg.Requ
 	}
 }
 
-// repeat answers with the outcome of an earlier attempt.
+// repeat waits for the first attempt and sends its response again.
 func (s *Service) repeat(t *task.T, r *conn.Request, reply *conn.Reply, first *outcome) {
 	switch {
 	case first.key != r.Key || first.version != r.Version:
@@ -76,13 +76,13 @@ func (s *Service) repeat(t *task.T, r *conn.Request, reply *conn.Reply, first *o
 	}
 }
 
-// inTerm is a Proposer that can be held to one term: the *control.Host of a controller.
+// inTerm is a Proposer that can restrict a proposal to one controller epoch. *control.Host implements it.
 type inTerm interface {
 	ProposeIn(t *task.T, epoch int32, req kmsg.Request, until clock.Instant) (resp kmsg.Response, offset int64, err error)
 }
 
-// ask has the controller decide; what was meant for the controller of an epoch, in that epoch
-// only.
+// ask submits req to the controller. A forwarded attempt is accepted only in the controller epoch that it was
+// sent to.
 func (s *Service) ask(t *task.T, r *conn.Request, req kmsg.Request, until clock.Instant) (kmsg.Response, int64, error) {
 	if a, ok := s.attempt(r); ok {
 		if host, ok := s.Control.(inTerm); ok {

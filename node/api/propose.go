@@ -11,12 +11,12 @@ import (
 	"seedlog/node/meta"
 )
 
-// visibleMaxMs is how long a change that is committed may take to reach this broker's own
-// replicas before the client is answered without waiting for that.
+// visibleMaxMs is how long a response waits for a committed change to reach this broker's metadata and
+// replicas.
 const visibleMaxMs = 5000
 
-// proposeMaxMs is the longest that a client may have the controller or replicas waited for: the memory
-// of its request is held meanwhile.
+// proposeMaxMs caps a client's timeout for waiting on the controller or on replicas, because the request holds
+// its memory meanwhile.
 const proposeMaxMs = 600_000
 
 // propose has the controller decide req, waits until the change is committed, and then
@@ -40,9 +40,9 @@ func (s *Service) propose(t *task.T, r *conn.Request, req kmsg.Request, timeoutM
 	return resp, nil
 }
 
-// visibleDeadline is until when a change is awaited in this broker's metadata: visibleMaxMs, or half of the request's
-// timeout if that is longer. A request without a timeout does not say how long its client waits, and franz-go
-// repeats it after 10 s.
+// visibleDeadline returns how long to wait for a change to appear in this broker's metadata: visibleMaxMs
+// after the commit, or half of the request's timeout if that is later. Requests without a timeout get no
+// extension, because franz-go retries them after 10 s.
 func visibleDeadline(req kmsg.Request, began, committed clock.Instant) clock.Instant {
 	until := committed.Add(millis(visibleMaxMs))
 	if r, ok := req.(kmsg.TimeoutRequest); ok {
@@ -51,7 +51,7 @@ func visibleDeadline(req kmsg.Request, began, committed clock.Instant) clock.Ins
 	return until
 }
 
-// awaitLogs waits for this broker's logs of the partitions that the response says were created.
+// awaitLogs waits until this broker has its logs for the partitions that resp reports as created.
 func (s *Service) awaitLogs(t *task.T, resp kmsg.Response, until clock.Instant) {
 	await := func(name string, code int16) {
 		if code != 0 || s.Replicas == nil {
@@ -78,8 +78,8 @@ func (s *Service) forClient(c *caller, req kmsg.Request) *control.ClientRequest 
 	return &control.ClientRequest{Request: req, Caller: c.Subject, ClientID: c.clientID, Needs: s.entry(req.Key()).access.op}
 }
 
-// askForClient is ask under the ACLs and the quota of r's client. If r is nil, the broker asks
-// for itself.
+// askForClient calls submit with the ACLs and the quota of r's client. If r is nil, the request is the
+// broker's own.
 func (s *Service) askForClient(t *task.T, r *conn.Request, req kmsg.Request, until clock.Instant) (kmsg.Response, int64, error) {
 	_, isRouter := s.Control.(forwarder)
 	_, isHost := s.Control.(inTerm)
@@ -94,7 +94,7 @@ func (s *Service) askForClient(t *task.T, r *conn.Request, req kmsg.Request, unt
 	return resp, offset, err
 }
 
-// optionalTimeout is for the requests that Kafka serves even with a timeout of 0 or less.
+// optionalTimeout replaces a timeout of 0 or less with the default, for requests that Kafka serves even then.
 func optionalTimeout(timeoutMs int32) int32 {
 	if timeoutMs <= 0 {
 		return decideMaxMs
@@ -102,8 +102,8 @@ func optionalTimeout(timeoutMs int32) int32 {
 	return timeoutMs
 }
 
-// awaitEffect waits until this broker's metadata shows what another node decided. Where that
-// ends in the log is not in the answer.
+// awaitEffect waits until this broker's metadata satisfies shows. It is for decisions of another node, whose
+// response does not carry a metadata offset.
 func (s *Service) awaitEffect(t *task.T, shows func(*meta.Image) bool, until clock.Instant) {
 	for {
 		image := s.Image()
@@ -113,9 +113,8 @@ func (s *Service) awaitEffect(t *task.T, shows func(*meta.Image) bool, until clo
 	}
 }
 
-// visible reports whether the image has the topics and partitions that were answered to be
-// created, and not those that were answered to be deleted. What else was decided is not
-// waited for: nobody who asks for it next would get an error.
+// visible reports whether the image reflects the successful changes in resp. It returns true for other kinds
+// of change, because a delay in those does not make the client's next request fail.
 func visible(image *meta.Image, req kmsg.Request, resp kmsg.Response) bool {
 	switch r := resp.(type) {
 	case *kmsg.CreateTopicsResponse:

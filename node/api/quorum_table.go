@@ -13,8 +13,7 @@ import (
 	"seedlog/node/internal/security/acl"
 )
 
-// quorumEntries lists the keys of the metadata quorum. Their handlers stand in the files of
-// their keys; what they decide is decided in node/quorum.
+// quorumEntries lists the APIs of the metadata quorum, which node/quorum implements.
 func quorumEntries() []entry {
 	return []entry{
 		{key: 52, access: needs(acl.ClusterAction), at: Controller, min: 0, max: 2, maxFrame: smallFrame, handle: on((*Service).vote)},
@@ -28,14 +27,14 @@ func quorumEntries() []entry {
 	}
 }
 
-// forwarder sends requests to whoever leads the quorum: *control.Router.
+// forwarder sends requests to the quorum leader. *control.Router implements it.
 type forwarder interface {
 	Forward(t *task.T, req kmsg.Request, until clock.Instant, local func() (kmsg.Response, error)) (kmsg.Response, error)
 }
 
-// byLeader has the quorum's leader answer a request. On a controller's listener that is this
-// node, or nobody; on a broker's the request goes to where the leader is. refuse is the answer
-// if it could not be reached.
+// byLeader returns the quorum leader's response to a request. A controller listener handles the request
+// locally, and a broker listener forwards it. refuse builds the response if the request is denied or the
+// leader cannot be reached.
 func (s *Service) byLeader(t *task.T, r *conn.Request, req kmsg.Request, timeoutMs int64, local func() (resp kmsg.Response, leads bool), refuse func(code int16) kmsg.Response) kmsg.Response {
 	client := s.forClient(callerOf(r), req)
 	authorized := func() (kmsg.Response, bool) {
@@ -67,8 +66,8 @@ func (s *Service) byLeader(t *task.T, r *conn.Request, req kmsg.Request, timeout
 	return resp
 }
 
-// fetchByRole answers a Fetch: on a broker's listener of partitions, on a controller's of the
-// metadata log.
+// fetchByRole serves a Fetch from topic partitions on a broker listener, and from the metadata log on a
+// controller listener.
 func (s *Service) fetchByRole(t *task.T, r *conn.Request, reply *conn.Reply) {
 	if s.role == Broker {
 		s.fetchRequest(t, r, reply)
@@ -77,8 +76,8 @@ func (s *Service) fetchByRole(t *task.T, r *conn.Request, reply *conn.Reply) {
 	s.fetchMetadata(t, r, reply)
 }
 
-// fetchMetadata answers a Fetch of the metadata log; while it waits for news it holds neither
-// the frame nor what was reserved to decode it.
+// fetchMetadata serves a Fetch of the metadata log. It releases the frame and the memory reserved for decoding
+// before it waits for new records.
 func (s *Service) fetchMetadata(t *task.T, r *conn.Request, reply *conn.Reply) {
 	req, held, err := s.decode(t, s.entry(r.Key), r)
 	if err != nil {

@@ -22,8 +22,7 @@ func serviceOf(t *testing.T, role Role) *Service {
 	}, role)
 }
 
-// What is listed on a listener is served there, and nothing else is: a key of the other
-// listeners is as unknown as one that does not exist.
+// A listener serves exactly the APIs of its role, and treats those of the other role as unknown.
 func TestEachListenerServesItsOwnKeys(t *testing.T) {
 	broker, controller := serviceOf(t, Broker), serviceOf(t, Controller)
 	for _, e := range table() {

@@ -69,7 +69,7 @@ func (s *Service) screenConfigs(t *task.T, from *caller, req *kmsg.AlterConfigsR
 	return refused
 }
 
-// brokerProblem says why a broker cannot have the overrides, or returns 0.
+// brokerProblem validates a broker's overrides, and returns an error code and message, or 0.
 func (s *Service) brokerProblem(t *task.T, from *caller, broker string, overrides map[string]string, checkSecurity bool) (code int16, message *string) {
 	if code, message = s.cordonProblem(from, broker, overrides); code != 0 || !checkSecurity {
 		return code, message
@@ -77,8 +77,8 @@ func (s *Service) brokerProblem(t *task.T, from *caller, broker string, override
 	return s.securityProblem(t, from, broker, overrides)
 }
 
-// securityProblem says why a broker cannot have the overrides, or returns 0. It reads the files and
-// URLs in them, so it authorizes the caller first.
+// securityProblem validates the TLS and SASL settings in a broker's overrides, and returns an error code and
+// message, or 0. This reads the files and URLs that they name, so it authorizes the caller first.
 func (s *Service) securityProblem(t *task.T, from *caller, broker string, overrides map[string]string) (code int16, message *string) {
 	own := broker == decimal(int64(s.NodeID))
 	if broker == "" || !own && !slices.ContainsFunc(slices.Sorted(maps.Keys(overrides)), config.IsSecurity) {

@@ -7,7 +7,8 @@ import (
 	"seedlog/clock/task"
 )
 
-// BenchmarkSerialCompressedBatch is what the validation of a compressed batch does under locks of the node.
+// BenchmarkSerialCompressedBatch measures the work that validating a compressed batch does under node-wide
+// locks.
 func BenchmarkSerialCompressedBatch(b *testing.B) {
 	const owner, needs = "192.0.2.1", 256 << 10
 	rt, s := live.New(live.Options{}), new(Service)

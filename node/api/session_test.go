@@ -16,7 +16,7 @@ func newCache(slots int) *sessionCache {
 	return c
 }
 
-// asks is a request for partitions 0 ... n-1 of a topic.
+// asks returns a request for the first n partitions of a topic.
 func asks(topic string, n int) *fetchRequest {
 	q := new(fetchRequest)
 	for i := range n {
@@ -25,7 +25,7 @@ func asks(topic string, n int) *fetchRequest {
 	return q
 }
 
-// begun is a session over n partitions that no request uses.
+// begun creates a session of n partitions and releases it.
 func begun(t *testing.T, c *sessionCache, n int, now clock.Instant) *fetchSession {
 	t.Helper()
 	s := c.begin(n, false, "a", now)
@@ -74,7 +74,7 @@ func TestASessionTakesChangesAndForgets(t *testing.T) {
 		forgotten: []fetchKey{{name: []byte("orders"), index: 0}, {name: []byte("nothing"), index: 5}},
 	}
 	s.update(q)
-	q.parts[0].name[0] = 'X' // the frame is used again
+	q.parts[0].name[0] = 'X' // simulate reuse of the frame
 	if len(s.parts) != 3 || len(s.index) != 3 {
 		t.Fatalf("%d partitions, %d indexed", len(s.parts), len(s.index))
 	}
@@ -136,7 +136,7 @@ func TestAPartitionIsReportedWhenSomethingChanged(t *testing.T) {
 	}
 }
 
-// Who asks in another leader epoch has dropped the answer that was on its way.
+// A follower that moves to a new leader epoch has discarded the response that was in flight.
 func TestAnotherEpochIsToldAnew(t *testing.T) {
 	c := newCache(10)
 	s := begun(t, c, 1, 0)
@@ -168,7 +168,7 @@ func TestPartitionsWithDataGoToTheEnd(t *testing.T) {
 	wantActive(t, s, sessionView{}, 1, 3, 0, 2)
 }
 
-// wantActive serves a request that reads these partitions and finds all but partition 3 idle.
+// wantActive serves one request and checks which partitions it reads. All but partition 3 are idle afterwards.
 func wantActive(t *testing.T, s *fetchSession, view sessionView, want ...int32) {
 	t.Helper()
 	var got []int32

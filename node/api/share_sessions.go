@@ -24,7 +24,7 @@ func invalidShareRequest(message string) sharefetch.Failure {
 	return sharefetch.Failure{Code: kerr.InvalidRequest.Code, Message: message}
 }
 
-// prepareShareRequest checks and authorizes the member, and fills in who it is.
+// prepareShareRequest validates and authorizes the group and member, and stores them in share.
 func (s *Service) prepareShareRequest(r *conn.Request, group, member *string, share *sharefetch.Request) sharefetch.Failure {
 	c := callerOf(r)
 	if s.ShareFetches == nil || !s.Image().ShareGroupsEnabled() {
@@ -67,7 +67,8 @@ func (s *Service) ledForShares(c *caller, k replica.Key) (led *replica.Partition
 	return led, epoch, errorCode(err)
 }
 
-// shareLeader returns CurrentLeader for a partition's error. Like Kafka, it is zeros where no leader is named.
+// shareLeader returns CurrentLeader for a partition's error code. As in Kafka, it is zero for codes that carry
+// no leader.
 func (s *Service) shareLeader(r *conn.Request, hints *leaderHints, k replica.Key, code int16) (leader, epoch int32) {
 	if !wantsHint(code) {
 		return 0, 0

@@ -7,8 +7,8 @@ import (
 
 const creationFailuresMax = 1000
 
-// creationFailures remembers why the internal topics of streams groups could not be created, by the
-// first missing topic. If it is full it starts again, which costs each group one more attempt.
+// creationFailures remembers why the internal topics of streams groups could not be created, keyed by the
+// first missing topic. It is cleared when full, which costs each group one more attempt.
 type creationFailures struct {
 	mu      task.Mutex
 	byTopic map[string]creationFailure

@@ -12,18 +12,18 @@ import (
 const (
 	smallFrame  = 64 << 10
 	mediumFrame = 2 << 20
-	namesFrame  = 8 << 20 // the least for a request that has a layout
+	namesFrame  = 8 << 20 // the minimum limit for an API that has a layout
 	largeFrame  = 16 << 20
 )
 
-// Role is whose connections a Service answers.
+// Role is the kind of listener that a Service serves.
 type Role uint8
 
 // The roles. A listener has one of them; an entry is served on one or on both.
 const (
-	// Broker: clients and other brokers.
+	// Broker listeners serve clients and other brokers.
 	Broker Role = 1 << iota
-	// Controller: the members of the quorum, and brokers that talk to the active controller.
+	// Controller listeners serve quorum members, and brokers that contact the active controller.
 	Controller
 
 	both = Broker | Controller
@@ -34,39 +34,34 @@ type entry struct {
 	key      int16
 	min, max int16
 	access   access
-	// at is where the key is served; the zero Role is Broker alone. Anywhere else it is as
-	// unknown as a key that does not exist.
+	// at is the set of roles that serve the API; zero means Broker. Other listeners treat the key as unknown.
 	at Role
 	// listedMin is the lowest version that ApiVersions lists.
 	listedMin int16
 	// flexible is the first version with compact types and tags.
 	flexible int16
 	maxFrame int32
-	// growth is how many bytes of memory one of the body can take, with the answer, where the
-	// general bounds are too small.
+	// growth is the memory that request and response take per byte of the body, if the default factors are too
+	// small.
 	growth int64
-	// slow tells that the answer may wait for the controller, for replicas or for disks, as long as
-	// the client says: what such requests take in memory is counted apart, and nobody else waits for
-	// it.
+	// slow means that the response may wait for the controller, replicas or disks, for a time that the client
+	// chooses. Such requests have their own memory budget, so that they block no others.
 	slow bool
-	// txn tells that the key is served only with Deps.Txns.
+	// txn means that the API is served only if Deps.Txns is set.
 	txn bool
-	// measure estimates what a body takes when it is decoded, where the general bound is too
-	// rough.
+	// measure estimates the memory of a decoded body, for APIs where the growth factors are too coarse.
 	measure func(body []byte, version int16) (int64, error)
-	// layout locates the names in a body; see layoutOf.
+	// layout locates the strings in a body; see wire.LayoutOf.
 	layout layout
-	// handle answers a request decoded by kmsg; raw does its own decoding and replying.
+	// handle serves a request that kmsg has decoded. If raw is set instead, it decodes and responds itself.
 	handle handler
 	raw    func(s *Service, t *task.T, r *conn.Request, reply *conn.Reply)
 }
 
-// table lists what is served on any listener. What the quorum and the controller are asked
-// stands in quorumEntries and controllerEntries.
+// table lists the APIs of all listeners.
 func table() []entry {
 	es := []entry{
-		// Produce is served from 3 and listed from 0: librdkafka compresses only towards a
-		// broker that lists Produce 0 (KAFKA-18659).
+		// Produce is served from version 3 but advertised from 0, or librdkafka would not compress (KAFKA-18659).
 		{key: 0, access: perResource(), min: 3, max: 13, maxFrame: 1<<31 - 1, raw: (*Service).produce},
 		{key: 1, access: perResource(), at: both, min: 4, max: 18, maxFrame: namesFrame, raw: (*Service).fetchByRole},
 		{key: 2, access: perResource(), min: 1, max: 11, maxFrame: mediumFrame, handle: on((*Service).listOffsets)},

@@ -6,12 +6,12 @@ import (
 	"github.com/twmb/franz-go/pkg/kbin"
 )
 
-// unsafeText is b as a string without a copy, for look-ups only: b lies in a frame.
+// unsafeText returns b as a string without copying it. Use it only for lookups, because b points into a
+// request frame.
 func unsafeText(b []byte) string { return kbin.UnsafeString(b) }
 
 func millis(ms int64) time.Duration { return time.Duration(ms) * time.Millisecond }
 
-// textMax is the longest string of the protocol, in bytes. What is not compact has two bytes for
-// its length; a compact string could be longer, and would then fit into no record and no answer
-// of an older version.
+// textMax is the maximum length of a protocol string, in bytes. A compact string could be longer, but would
+// not fit the two-byte length in records and in older response versions.
 const textMax = 1<<15 - 1

@@ -10,8 +10,8 @@ import (
 	"seedlog/node/conn"
 )
 
-// A compact string says its length in as many bytes as it takes, a record's in two. What would
-// not fit is refused wherever it stands in a request of which something gets into records.
+// A compact string has a variable-size length, but a string in a coordinator record has a two-byte one.
+// Requests that produce records must reject a longer string in any field.
 func TestStringsThatFitIntoNoRecordAreRefused(t *testing.T) {
 	commit := func(group, metadata string) kmsg.Request {
 		req := kmsg.NewPtrOffsetCommitRequest()

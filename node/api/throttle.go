@@ -53,9 +53,8 @@ func setThrottle(resp kmsg.Response, ms int32) {
 	}
 }
 
-// fetchAllowance shrinks a consumer's request to one window of its quota, which keeps its pauses short.
-// A client that is more than all windows in debt has avoided its pauses by reconnecting, and gets
-// no records.
+// fetchAllowance limits a consumer's request to one quota window of bytes, which keeps its throttle times
+// short. A client whose debt exceeds all windows has evaded throttling by reconnecting, and gets no records.
 func (s *Service) fetchAllowance(t *task.T, c *caller, maxBytes int32) (allowed int32, overQuota bool) {
 	rate := c.limits[quota.Fetch].Rate
 	if rate == 0 {

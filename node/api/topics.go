@@ -52,9 +52,9 @@ func brokerEndpoint(b *meta.Broker, e meta.Endpoint) endpoint {
 	return p
 }
 
-// controllerID is the broker that clients send what is for the controller to. Any will do,
-// for each passes it on: the active controller if it is a broker, for then nobody has to, or
-// else this one as long as it is alive.
+// controllerID returns the broker to which clients should send controller requests. Any broker can forward
+// them. The active controller is preferred if it is a broker, since that saves the forwarding. The next choice
+// is this broker, if it is alive.
 func (s *Service) controllerID(brokers []endpoint) int32 {
 	leader, _ := s.Quorum.Leader()
 	best := int32(-1)
@@ -81,13 +81,12 @@ func offlineReplicas(image *meta.Image, p *meta.Partition, listener string) []in
 	return offline
 }
 
-// leaderHints collects CurrentLeader and NodeEndpoints for the partitions that a client
-// asked the wrong broker for.
+// leaderHints collects NodeEndpoints for partitions whose requests reached a broker that is not their leader.
 type leaderHints struct {
 	endpoints []endpoint
 }
 
-// hint looks the leader up and reports it, remembering where it can be reached.
+// hint returns a partition's current leader and leader epoch, and remembers the leader's endpoint.
 func (h *leaderHints) hint(image *meta.Image, k replica.Key, listener string) (leader, epoch int32, ok bool) {
 	p := image.Partition(k.Topic, k.Partition)
 	if p == nil {
@@ -100,13 +99,13 @@ func (h *leaderHints) hint(image *meta.Image, k replica.Key, listener string) (l
 	return p.Leader, p.LeaderEpoch, true
 }
 
-// wantsHint tells which errors come with the current leader (KIP-951).
+// wantsHint reports whether a response with this error code includes the current leader (KIP-951).
 func wantsHint(code int16) bool {
 	return code == kerr.NotLeaderForPartition.Code || code == kerr.FencedLeaderEpoch.Code
 }
 
-// hosted finds the replica of a partition that the metadata knows. A partition of another
-// broker is one that this broker does not lead.
+// hosted returns the local replica of a partition. The error is NOT_LEADER_OR_FOLLOWER if the partition exists
+// only on other brokers.
 func (s *Service) hosted(image *meta.Image, k replica.Key) (*replica.Partition, int16) {
 	p, err := s.Replicas.Partition(k)
 	if err == nil {
@@ -140,8 +139,8 @@ func clientID(r *conn.Request) string {
 
 func ptr[V any](v V) *V { return &v }
 
-// textOrNil is nil for an empty text. It cuts one that no response can hold, as may be the case if
-// it quotes the request.
+// textOrNil returns nil for an empty string. It truncates a string that is too long for a response, which can
+// happen when a message quotes the request.
 func textOrNil(s string) *string {
 	if s == "" {
 		return nil

@@ -7,7 +7,7 @@ import (
 	"seedlog/node/meta"
 )
 
-// A replica cannot be reached if its broker cannot, or has lost the directory that it is in.
+// A replica is offline if its broker is unreachable or has lost the replica's log directory.
 func TestReplicasThatAreOffline(t *testing.T) {
 	const listener = "PLAINTEXT"
 	topic, here, gone := meta.UUID{1}, meta.UUID{7}, meta.UUID{8}

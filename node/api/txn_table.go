@@ -25,8 +25,8 @@ func txnEntries() []entry {
 // validTxnID reports whether a record can have the transactional id as its key.
 func validTxnID(id string) bool { return id != "" && len(id) <= textMax }
 
-// decideTxn has the transaction coordinator decide a command. knowsFenced tells that the client
-// knows PRODUCER_FENCED.
+// decideTxn passes a command to the transaction coordinator. knowsFenced is set if the client understands
+// PRODUCER_FENCED.
 func (s *Service) decideTxn(t *task.T, id string, c txn.Command, knowsFenced bool) txn.Result {
 	if !validTxnID(id) || s.Txns == nil {
 		return txn.Failed(kerr.InvalidRequest.Code)

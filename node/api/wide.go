@@ -7,23 +7,23 @@ import (
 	"seedlog/node/conn"
 )
 
-// A Produce or Fetch of thousands of partitions takes tens of megabytes, and holds them while it
-// waits for others. Such wide requests share memory of their own, each kind for itself: a Produce
-// waits for the fetches of followers. What fetch sessions hold is bounded by their number.
+// A wide request is a Produce or Fetch of thousands of partitions. It takes tens of megabytes and holds them
+// while it waits. Wide Produces and wide Fetches have separate budgets, because a Produce waits for followers'
+// Fetches. The memory of fetch sessions is bounded by their cache instead.
 
 const (
-	// wideFetchBytes is from which size on a Fetch is wide, and wideFetchGrowth what one byte of it
-	// takes in memory, with the answer and what growing slices leave behind.
+	// A Fetch of more than wideFetchBytes is wide. wideFetchGrowth is its memory per byte, including the response
+	// and the garbage from growing slices.
 	wideFetchBytes  = keepParts * fetchPartMin
 	wideFetchGrowth = 48
-	// wideFetchWaitMs is how long a wide Fetch may wait for news, and a tenth of that while another one
-	// waits for memory, with its frame. Clients do not ask for more by default (fetch.max.wait.ms).
+	// wideFetchWaitMs is how long a wide Fetch may wait for records; it equals the default fetch.max.wait.ms. The
+	// limit drops to a tenth while another request holds its frame and waits for the same budget.
 	wideFetchWaitMs = 500
-	// wideProducePart is what a partition of a wide Produce takes, in bytes, besides its records.
+	// wideProducePart is the memory per partition of a wide Produce, in bytes, without the records.
 	wideProducePart = 512
 )
 
-// decodeHeld decodes a request, with the memory held that a wide one takes.
+// decodeHeld decodes the request, first reserving memory if it is wide.
 func (op *fetchOp) decodeHeld(t *task.T, r *conn.Request) error {
 	if len(r.Body) > wideFetchBytes {
 		b := &op.s.wideFetches
@@ -37,8 +37,7 @@ func (op *fetchOp) decodeHeld(t *task.T, r *conn.Request) error {
 	return op.decode(r.Body, r.Version)
 }
 
-// waitMaxMs is the longest that the request may wait for news: its client may be gone meanwhile, which
-// nobody sees.
+// waitMaxMs caps how long the request waits for records, because a disconnect goes unnoticed during the wait.
 func (op *fetchOp) waitMaxMs() int64 {
 	switch {
 	case op.held.bytes == 0:
@@ -49,8 +48,8 @@ func (op *fetchOp) waitMaxMs() int64 {
 	return wideFetchWaitMs
 }
 
-// decodeHeld decodes a request, with the memory held that a wide one takes. How many partitions there
-// are does not show in the size of the frame: ten times as many are tried as proved too few.
+// decodeHeld decodes the request, reserving memory if it is wide. The frame size does not reveal the number of
+// partitions, so it retries with ten times the limit until they fit.
 func (op *produceOp) decodeHeld(t *task.T, body []byte, version int16) error {
 	err := op.decode(body, version, keepParts)
 	for most := keepParts; errors.Is(err, errTooManyPartitions) && most < partitionsMax; {

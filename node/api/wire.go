@@ -4,13 +4,13 @@ import (
 	"github.com/twmb/franz-go/pkg/kbin"
 )
 
-// wireReader reads the fields of a request whose encoding is compact or not. Reading past
-// the end gives zeros and makes err fail.
+// wireReader reads the fields of a request in the flexible or the classic encoding. Reading past the end
+// yields zeros and makes err return an error.
 type wireReader struct {
 	kbin.Reader
 	flexible bool
 	bad      bool
-	long     bool // a string is longer than textMax
+	long     bool // a string was longer than TextMax
 }
 
 // length reads the length of bytes and arrays; -1 is null.
@@ -56,8 +56,8 @@ func (r *wireReader) nullableBytes() []byte {
 	return r.Span(n)
 }
 
-// array reads the length of an array whose elements take at least elementSize bytes each.
-// Null is 0.
+// array reads the length of an array whose elements take at least elementSize bytes each. A null array has
+// length 0.
 func (r *wireReader) array(elementSize int) int {
 	n := r.length()
 	if n > len(r.Src)/elementSize {
@@ -73,7 +73,7 @@ func (r *wireReader) tags(field func(tag uint32, v *wireReader)) {
 	if !r.flexible {
 		return
 	}
-	n := int(r.Uvarint()) // not n+1, as for arrays
+	n := int(r.Uvarint()) // unlike an array length, this count is not offset by one
 	if n > len(r.Src)/2 {
 		r.bad = true
 		r.Src = nil
@@ -100,7 +100,7 @@ func (r *wireReader) err() error {
 	return r.Complete()
 }
 
-// wireWriter appends the fields of a reply.
+// wireWriter appends the fields of a response to Buf, in the flexible or the classic encoding.
 type wireWriter struct {
 	buf      []byte
 	flexible bool
@@ -120,7 +120,7 @@ func (w *wireWriter) array(n int) {
 	}
 }
 
-// bytesLen writes the length of bytes that follow elsewhere.
+// bytesLen writes the length of a bytes field whose contents are sent separately.
 func (w *wireWriter) bytesLen(n int) { w.array(n) }
 
 func (w *wireWriter) text(s string) {
@@ -151,7 +151,7 @@ func (w *wireWriter) noTags() {
 
 func (w *wireWriter) uvarint(v uint32) { w.buf = kbin.AppendUvarint(w.buf, v) }
 
-// leaderTag is a tagged CurrentLeader: leader id and epoch, and their own empty tags.
+// leaderTag writes CurrentLeader as a tagged field: the leader id, the epoch and an empty set of tags.
 func (w *wireWriter) leaderTag(tag uint32, leader, epoch int32) {
 	w.uvarint(tag)
 	w.uvarint(9)
@@ -160,7 +160,7 @@ func (w *wireWriter) leaderTag(tag uint32, leader, epoch int32) {
 	w.buf = append(w.buf, 0)
 }
 
-// endpoint is one broker that a reply tells the client to turn to.
+// endpoint is a broker's address in a response.
 type endpoint struct {
 	nodeID int32
 	host   string

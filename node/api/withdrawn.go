@@ -20,13 +20,14 @@ const commandLineClient = "seedlog"
 
 var errWithdrawn = errors.New("this broker is isolated or its disk hangs")
 
-// gaveUp reports whether this broker refuses the clients of a partition.
+// gaveUp reports whether this broker has withdrawn and rejects clients' requests for the partition.
 func (s *Service) gaveUp(p *meta.Partition) bool {
 	status := s.Watchdog.Status()
 	return status.Withdrawn && p != nil && (len(p.ISR) > 1 || status.Isolated && len(p.Replicas) > 1)
 }
 
-// turnsAway closes the connection of a client that looks for a coordinator or talks to one.
+// turnsAway closes a client's connection if this broker has withdrawn and the request is for a coordinator or
+// looks one up. It reports whether it did so.
 func (s *Service) turnsAway(r *conn.Request, reply *conn.Reply) bool {
 	switch kmsg.Key(r.Key) {
 	case kmsg.FindCoordinator, kmsg.OffsetCommit, kmsg.OffsetFetch, kmsg.JoinGroup, kmsg.SyncGroup, kmsg.Heartbeat, kmsg.LeaveGroup,
@@ -42,8 +43,8 @@ func (s *Service) turnsAway(r *conn.Request, reply *conn.Reply) bool {
 	return true
 }
 
-// withdrawFrom hides the leaderships that this broker gave up. It then closes the connection, so that the
-// client asks another broker next.
+// withdrawFrom removes a withdrawn broker's leaderships from a Metadata response. It also closes the
+// connection after the response, so that the client turns to another broker.
 func (s *Service) withdrawFrom(r *conn.Request, image *meta.Image, resp *kmsg.MetadataResponse) {
 	if !s.Watchdog.Status().Withdrawn {
 		return

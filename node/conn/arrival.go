@@ -1,6 +1,6 @@
 package conn
 
-// Reading a frame that does not fit the connection's own buffer.
+// This file reads large frames, which do not fit the connection's own buffer.
 
 import (
 	"errors"
@@ -14,29 +14,30 @@ import (
 )
 
 const (
-	// firstBytes of a frame are read before it is charged. Every large frame has more.
+	// firstBytes is how much of a frame is read before the Budget is charged. Every large frame is longer.
 	firstBytes = smallMax - 4
 	// growth is the factor from one buffer of a frame to the next.
 	growth = 4
 	// readAheadBytes of the next frame are read with the end of a large one if its buffer has
 	// room. That saves a read, and shows that the client pipelines.
 	readAheadBytes = 8
-	// graceBytes is from which size on a frame has a time-out of its own.
+	// graceBytes is the frame size above which a frame has its own deadline.
 	graceBytes = 64 << 10
-	// gracePiece is how much of it has to arrive in the time that so much of it may take.
+	// gracePiece is the size of the pieces of such a frame. Each piece has a deadline too.
 	gracePiece = 1 << 20
-	// graceRate is how many bytes of such a frame have to arrive in a second, and of an answer to leave.
+	// graceRate is the minimum transfer rate of large frames and of responses, in bytes per second.
 	graceRate = 32 << 10
-	// paceParts: a frame keeps pace if it fills one of so many parts of its buffer in each stallTime.
+	// A frame keeps pace if it fills 1/paceParts of its buffer in each stallTime.
 	paceParts = 8
-	// aliveBytes in each stallTime keep a frame of any size from being stalled. That is half the rate
-	// at which a gracePiece meets its deadline, so a client that is only slow is not taken for silent.
+	// A frame of any size is not stalled while it receives aliveBytes in each stallTime. That is half the rate
+	// needed to meet a gracePiece's deadline, so a slow client is not mistaken for a silent one.
 	aliveBytes = 16 << 10
-	// pollTime is how often the reading task of a frame wakes. It is less than one stall of the node counts.
+	// pollTime is how often the task that reads a frame wakes. It is shorter than the gap at which a stall.Clock
+	// stops counting.
 	pollTime = stallTime / 5
 )
 
-// passage is how long so many bytes may take on their way.
+// passage returns how long it takes to transfer bytes at graceRate.
 func passage(bytes int) time.Duration { return time.Duration(bytes/graceRate) * time.Second }
 
 // arrival is the large frame that a connection is reading. The reading task writes its fields, except
@@ -46,16 +47,16 @@ type arrival struct {
 	owner string
 	size  int
 	read  int
-	// trusted: the connection has delivered a frame of this size before. It then gets the whole buffer
-	// in advance if there is room, so that a steady producer's bytes are never copied.
+	// trusted means that the connection has delivered a frame of this size before. Such a frame gets its whole
+	// buffer in advance if there is room, so that a steady producer's bytes are never copied.
 	trusted bool
 	largest int64 // the largest buffer that a complete frame has had
 
-	// The reading task judges the client's progress itself, on a clock that stops while the task does
-	// not run. An overloaded or paused node therefore does not take unread bytes for missing ones.
+	// The reading task measures the client's progress on a clock that stops while the task does not run. An
+	// overloaded or paused node therefore does not blame the client for bytes that it has not read yet.
 	clock            stall.Clock
 	alive, keepsPace progress
-	noted            clock.Instant // when the task last looked
+	noted            clock.Instant // when the task last checked the progress
 	received         task.Int64    // the clock.Instant at which alive last advanced
 
 	began         clock.Instant
@@ -65,15 +66,15 @@ type arrival struct {
 
 	// Under the Budget's mu.
 	charge charge
-	place  int // in arriving
+	place  int // the index in Budget.arriving
 }
 
 // progress records when a frame last advanced by a step.
 type progress struct {
 	step, next int
-	at         clock.Instant // of the arrival's clock
+	at         clock.Instant // measured on arrival.clock
 	overdue    bool
-	stalledAt  task.Int64 // the real clock.Instant from which others may close the connection
+	stalledAt  task.Int64 // the clock.Instant, in real time, from which other tasks may close the connection
 }
 
 func (p *progress) restart(step, read int, at clock.Instant) {
@@ -104,13 +105,14 @@ func (p *progress) publish() {
 
 func (p *progress) stalled(now clock.Instant) bool { return clock.Instant(p.stalledAt.Load()) <= now }
 
-// lags reports whether the frame is slow enough to give way to a waiting one of the given size. That one
-// must be at most half as large, or slow clients with similar requests would close each other for ever.
+// lags reports whether the frame is slow enough to be closed in favor of a waiting frame of the given size.
+// The waiting frame must be at most half as large, or slow clients with similar requests would evict each
+// other forever.
 func (a *arrival) lags(now clock.Instant, waiting int) bool {
 	return waiting <= a.size/2 && a.keepsPace.stalled(now)
 }
 
-// watch starts to measure progress in a buffer of so many bytes.
+// watch restarts the progress measurements for a buffer of the given size.
 func (a *arrival) watch(bytes int, now clock.Instant) {
 	a.clock, a.noted = stall.NewClock(now, stallTime), now
 	a.keepsPace.restart(bytes/paceParts, a.read, now)
@@ -118,7 +120,7 @@ func (a *arrival) watch(bytes int, now clock.Instant) {
 	a.received.Store(int64(now))
 }
 
-// note judges the progress after a read.
+// note updates the progress measurements after a read.
 func (a *arrival) note(now clock.Instant) {
 	at := a.clock.Progress(now)
 	a.noted = now
@@ -128,12 +130,12 @@ func (a *arrival) note(now clock.Instant) {
 	}
 }
 
-// mayWrite precedes a write of held responses, during which the reading task cannot judge the client.
-// alive.publish ends it.
+// mayWrite is called before writing held responses. The reading task cannot measure progress during the write,
+// so the frame counts as stalled after stallTime. alive.publish undoes this.
 func (a *arrival) mayWrite(now clock.Instant) { a.alive.stalledAt.Store(int64(now.Add(stallTime))) }
 
-// nextCharge is for the buffer after the present one, which is full. Sizes are counted back from the
-// last buffer, so that all copies together are at most a third of it.
+// nextCharge returns the charge for the buffer that follows the current, full one. Sizes are derived from the
+// final buffer's size, so that all copying adds up to at most a third of it.
 func (a *arrival) nextCharge() charge {
 	next := charge{a.owner, earned, bufferSize(a.size)}
 	for n := 1 << class(a.size) / growth; n > max(a.read, smallMax); n /= growth {
@@ -144,7 +146,7 @@ func (a *arrival) nextCharge() charge {
 
 // largeBody reads a frame into memory from the budget.
 func (c *Conn) largeBody(t *task.T, size int, budget *Budget) (frame, error) {
-	if size > graceBytes { // writing takes as long as the client likes
+	if size > graceBytes { // write held responses before the frame's deadline starts: the client can delay a write
 		if err := c.release(t); err != nil {
 			return frame{}, err
 		}
@@ -267,7 +269,7 @@ func (c *Conn) poll(t *task.T, p []byte) (int, error) {
 	if a.alive.overdue || a.pieceDeadline <= a.noted.Add(pollTime) {
 		return c.nc.Read(t, p, a.pieceDeadline)
 	}
-	// A busy connection keeps one deadline for many reads. Conn.read moves it on if it ends between frames.
+	// A busy connection reuses one deadline for many reads. Conn.read extends it if it expires between frames.
 	if next := a.noted.Add(pollTime); in.until <= a.noted || in.until > next {
 		in.until = next
 	}

@@ -25,7 +25,7 @@ const (
 	authFrameMax    = smallMax - 4
 )
 
-// Security says how the clients of a listener authenticate. It is never changed.
+// Security configures how the clients of a listener authenticate. It is immutable.
 type Security struct {
 	// TLS encrypts connections; nil is plaintext.
 	TLS net.TLS
@@ -56,8 +56,8 @@ type session struct {
 	token     bool          // see UsedToken
 }
 
-// Principal is who the client is, as "User:NAME". It does not change once the connection has
-// served a request other than ApiVersions.
+// Principal returns the client's identity as "User:NAME". It does not change once the connection has served a
+// request other than ApiVersions.
 func (c *Conn) Principal() string { return c.principal }
 
 // UsedToken reports whether the client has ever authenticated with a delegation token.

@@ -13,15 +13,17 @@ import (
 const (
 	// stallTime is how long a frame may make too little progress while another waits for memory.
 	stallTime = 2 * time.Second
-	// patience is how long a frame waits for memory before stalled frames are closed for it, and
-	// how often it looks for them.
+	// patience is how long a frame waits for memory before it closes the connections of stalled frames. It then
+	// checks for stalled frames at the same interval.
 	patience = 500 * time.Millisecond
-	// A frame of at most one of ordinaryParts parts of the limit gets its whole buffer if it cannot grow.
+	// A frame of at most 1/ordinaryParts of the limit gets its whole buffer at once if there is no room for a
+	// growing buffer.
 	ordinaryParts = 64
-	// refusalsMax bounds the cost of a long queue: a search of it ends after so many frames that do
-	// not fit. Those behind them move up, or try for themselves after patience.
+	// refusalsMax bounds the cost of scanning a long queue: a scan stops after this many frames that do not fit.
+	// Later frames move up in the queue, or retry by themselves after sweepDelay.
 	refusalsMax = 16
-	// purgeSweeps lasts long enough for the frames that replace stalled ones to stall too.
+	// purgeSweeps is the number of sweeps that a purge lasts. It is enough for the frames that replace stalled
+	// ones to stall too.
 	purgeSweeps = int(2 * stallTime / (patience / 2))
 )
 
@@ -41,9 +43,9 @@ type Budget struct {
 	overflow int64      // bytes of the overflow buffer; 0 if it is free
 	arriving []*arrival // the frames that hold memory and are not complete
 	queue    []*claim   // in the order of compareClaims
-	byAge    claim      // heads a ring of the same claims, oldest first
+	byAge    claim      // the sentinel of a ring of the same claims, oldest first
 	sweepAt  clock.Instant
-	// purging is positive for purgeSweeps searches for stalled frames after one that found any.
+	// purging is set to purgeSweeps when a sweep finds stalled frames, and counts down with each later sweep.
 	purging int
 	waitedN int64
 
@@ -83,8 +85,8 @@ func NewBudget(rt task.Runtime, limit int64) *Budget {
 	return b
 }
 
-// tryGrow returns the frame's next buffer, or nil if grow would wait. The frame's previous buffer
-// is no longer charged then.
+// tryGrow returns the frame's next buffer, or nil if grow would wait. On success, the previous buffer is no
+// longer charged.
 func (b *Budget) tryGrow(a *arrival) []byte {
 	b.mu.Lock()
 	if !b.admit(a) {
@@ -198,7 +200,8 @@ func (b *Budget) dequeue(c *claim) {
 	b.queue = slices.Delete(b.queue, at, at+1)
 }
 
-// nextForOverflow chooses among the claims, of which there is one at least; mu is held.
+// nextForOverflow chooses the claim that gets the overflow buffer. The queue must not be empty, and mu must be
+// held.
 func (b *Budget) nextForOverflow() *claim {
 	if b.purging == 0 {
 		return b.byAge.newer
@@ -267,15 +270,16 @@ func (buf buffer) release() {
 	} else {
 		b.shares.remove(buf.charge)
 	}
-	// Frames that were granted memory take their buffers only when they run. Under load these can be many.
+	// A frame that was granted memory takes its buffer only when its task runs. Under load there are many such
+	// frames, so keep enough free buffers for them.
 	b.free.setLimit(max(min(b.shares.limit, retainMax), b.shares.used.total))
 	b.free.put(buf.bytes)
 	b.grantAndUnlock()
 }
 
-// stalledConns returns the connections that give way to the frames that have run out of patience: those
-// of all stalled frames, and that of the largest lagging one. It spares owners that hold less than
-// every waiting one, since they are not the cause. mu is held.
+// stalledConns returns the connections to close for frames that have waited for sweepDelay: those of all
+// stalled frames, and that of the largest lagging frame. It spares owners that hold less than every waiting
+// owner, since they are not the cause. mu must be held.
 func (b *Budget) stalledConns(now clock.Instant) (conns []*Conn) {
 	leastHeld, smallest := b.shares.limit, math.MaxInt
 	for _, c := range b.queue {
@@ -319,7 +323,7 @@ func (b *Budget) closeStalled(now clock.Instant) {
 	}
 }
 
-// Used is the number of bytes in use, and how many frames had to wait for theirs so far.
+// Used returns the bytes in use, and the number of times that a frame has had to wait for memory.
 func (b *Budget) Used() (bytes, waits int64) {
 	b.mu.Lock()
 	defer b.mu.Unlock()

@@ -19,7 +19,7 @@ type Conn struct {
 	s      *server
 	nc     net.Conn
 	id     int64
-	place  int // in s.conns
+	place  int // the index in s.conns
 	idle   time.Duration
 	in     input
 	client *string // the client id that was seen last
@@ -30,7 +30,7 @@ type Conn struct {
 	principal     string
 	owner         string
 	authenticated bool
-	seated        bool // it has a slot, and the server knows its owner
+	seated        bool // the connection has a slot, and the server knows its owner
 	origin        Origin
 	session       session
 	muted         time.Duration // see Mute
@@ -39,20 +39,20 @@ type Conn struct {
 	onClose       []func(*task.T)
 
 	mu       task.Mutex
-	queue    []*Reply // not yet given, or given and not yet taken to be written; oldest first
+	queue    []*Reply // replies that are open or waiting to be written, oldest first
 	queued   int64    // cost of all replies that are not retired
 	spare    []*Reply
 	requests int64
-	active   clock.Instant // when a frame was complete or a write done
-	writing  bool          // somebody is in flush
+	active   clock.Instant // when the last frame arrived or the last write finished
+	writing  bool          // a task is writing a batch
 	closed   bool
 	waiting  *task.T // the reading task, if it waits for replies
 	writer   *task.T // the writing task
 
-	// Of whoever is in flush.
+	// The task that set writing owns the following fields.
 	batch      []*Reply
 	out        []net.Part
-	outBytes   int // of the batch, without headers
+	outBytes   int // the size of the batch, without headers
 	writeUntil clock.Instant
 }
 
@@ -75,7 +75,7 @@ func (c *Conn) run(t *task.T) {
 	for err == nil {
 		err = c.one(t)
 	}
-	c.Flush(t) // a bad frame does not cost the requests before it their responses
+	c.Flush(t) // requests before a bad frame still get their responses
 	c.shut(err)
 	for _, fn := range c.onClose {
 		fn(t)
@@ -109,7 +109,7 @@ func (c *Conn) serve(t *task.T, size int, key, version int16) error {
 	if err := c.takeSeat(t); err != nil {
 		return err
 	}
-	// A Produce may run behind others that wait; anything else is alone.
+	// A Produce may start while earlier ones are waiting. Any other request runs alone.
 	most, bytes := 0, int64(0)
 	if key == keyProduce {
 		most, bytes = c.s.cfg.PipelineMax-1, max(c.s.cfg.PipelineBytes-int64(size), 0)
@@ -156,7 +156,7 @@ func (c *Conn) begin(t *task.T, key, version int16, f frame) (*Reply, error) {
 	if ok {
 		h, body, err = parseHeader(f.bytes, headerVersion(key, version, flexible))
 	} else {
-		h, _, err = parseHeader(f.bytes, 0) // ApiVersions from the future
+		h, _, err = parseHeader(f.bytes, 0) // an unsupported version of ApiVersions
 		flexible = false
 	}
 	if err != nil {
@@ -186,8 +186,8 @@ func (c *Conn) begin(t *task.T, key, version int16, f frame) (*Reply, error) {
 	return r, nil
 }
 
-// reply takes a reply off the spare ones. One that was given late is never used again, so
-// that a second answer to it cannot become one to another request.
+// reply returns a spare Reply, or a new one. A Reply that was completed after Serve returned is never reused,
+// so that completing it twice cannot respond to another request.
 func (c *Conn) reply() *Reply {
 	n := len(c.spare)
 	if n == 0 {
@@ -204,7 +204,7 @@ func (c *Conn) reply() *Reply {
 	return fresh
 }
 
-// clientID is the client id of a header; the last one is remembered, for it seldom changes.
+// clientID returns the client id of a header. It caches the last one, which seldom changes.
 func (c *Conn) clientID(h header) *string {
 	if h.null {
 		return nil
@@ -216,8 +216,9 @@ func (c *Conn) clientID(h header) *string {
 	return c.client
 }
 
-// served notes that Serve returned, and tells whether the reply is still to come. If it is not, the
-// frame goes back: how long the client takes to read is nothing that others should wait for.
+// served records that Serve has returned, and reports whether the reply is still open. For a completed reply
+// it releases the request frame at once, so that a client that reads slowly does not hold memory that others
+// need.
 func (c *Conn) served(r *Reply) (late bool) {
 	var big buffer
 	c.mu.Lock()
@@ -237,8 +238,8 @@ func (c *Conn) served(r *Reply) (late bool) {
 	return late
 }
 
-// await waits until at most so many requests and bytes are on their way; none means that
-// the last reply was written, too.
+// await waits until the requests in flight are within the given count and bytes. A count of 0 also waits for
+// the last write to finish.
 func (c *Conn) await(t *task.T, most int, bytes int64) error {
 	for {
 		c.mu.Lock()
@@ -267,7 +268,7 @@ func (c *Conn) await(t *task.T, most int, bytes int64) error {
 	}
 }
 
-// ready tells whether the oldest reply can leave.
+// ready reports whether the oldest reply can be written.
 func ready(queue []*Reply) bool {
 	return len(queue) > 0 && queue[0].served && queue[0].state != replyOpen
 }
@@ -291,8 +292,8 @@ func (c *Conn) write(t *task.T) {
 	}
 }
 
-// shut ends the connection; any task may. Replies that were given are dropped now, others
-// when they are.
+// shut closes the connection. Any task may call it. Completed replies are dropped now, and open ones when they
+// complete.
 func (c *Conn) shut(why error) {
 	c.mu.Lock()
 	if c.closed {

@@ -186,7 +186,7 @@ func TestProducesRunWhileOneIsParkedAndRepliesKeepTheirOrder(t *testing.T) {
 		if err := e.svc.waitParked(t, 10); err != nil {
 			return err
 		}
-		// They complete from the last to the first.
+		// Complete the requests in reverse order.
 		for i := 9; i >= 0; i-- {
 			r := e.svc.take(i)
 			r.SendBody(fmt.Appendf(r.Buffer(), "produce %d", i+1))
@@ -220,7 +220,7 @@ func TestAnotherRequestStartsWhenEarlierRepliesAreOut(t *testing.T) {
 			defer e.svc.mu.Unlock()
 			return started
 		}
-		for _, first := range []int16{0, 3} { // behind a Produce, and behind something else
+		for _, first := range []int16{0, 3} { // the parked request is a Produce, then a Metadata
 			c, err := e.dial(t)
 			if err != nil {
 				return err
@@ -231,7 +231,7 @@ func TestAnotherRequestStartsWhenEarlierRepliesAreOut(t *testing.T) {
 			if err := e.svc.waitParked(t, 1); err != nil {
 				return err
 			}
-			t.Sleep(t.Now().Add(5 * time.Millisecond)) // time enough to be wrong
+			t.Sleep(t.Now().Add(5 * time.Millisecond)) // give the second request time to start too early
 			if wasStarted() {
 				return fmt.Errorf("a request ran behind a parked request of key %d", first)
 			}

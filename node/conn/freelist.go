@@ -2,16 +2,16 @@ package conn
 
 import "math/bits"
 
-// retainMax is how many bytes of free buffers are kept for reuse, whatever the limit, once little is in use.
+// retainMax limits the bytes of free buffers that are kept for reuse while little memory is in use.
 const retainMax = 32 << 20
 
 // freeList keeps buffers for reuse.
 type freeList struct {
 	limit, kept int64
-	classes     [32][][]byte // by the power of two
+	classes     [32][][]byte // indexed by size class
 }
 
-// class is the power of two of a buffer for n bytes.
+// class returns the size class for n bytes: the base-2 logarithm of n, rounded up.
 func class(n int) int { return bits.Len(uint(n - 1)) }
 
 // bufferSize is the capacity of a buffer for n bytes: a power of two if it can be reused.
@@ -36,8 +36,8 @@ func (f *freeList) take(n int) []byte {
 	return buf
 }
 
-// put keeps a buffer, which may be nil, at the expense of buffers of other sizes: those served
-// traffic that may be over.
+// put keeps a buffer, which may be nil. To make room it drops buffers of other sizes, whose traffic may have
+// ended.
 func (f *freeList) put(buf []byte) {
 	size := int64(cap(buf))
 	if size == 0 || size > min(f.limit, retainMax) {

@@ -20,7 +20,7 @@ import (
 
 var writeSeeds = flag.Bool("seeds", false, "rewrite the fuzz seeds in testdata")
 
-// seedStreams are what clients send first.
+// seedStreams returns the seed corpus of FuzzStream: the first bytes of valid and invalid connections.
 func seedStreams() map[string][]byte {
 	id := "rdkafka"
 	echo := frameOf(3, 1, 7, &id, false, []byte{0, 0, 0, 0})
@@ -59,8 +59,8 @@ func TestWriteFuzzSeeds(t *testing.T) {
 	}
 }
 
-// FuzzStream sends any bytes to a connection. Whatever they are, each whole good frame is
-// answered, a bad one closes the connection, and no memory is kept.
+// FuzzStream sends arbitrary bytes to a connection. Each complete, valid frame must be served, an invalid one
+// must close the connection, and no memory may leak.
 func FuzzStream(f *testing.F) {
 	f.Fuzz(func(t *testing.T, stream []byte) {
 		s := sched.New(1, sched.Calm(), nil)
@@ -119,7 +119,7 @@ func (c *client0) answer(t *task.T) bool {
 	return err == nil
 }
 
-// goodFrames counts the whole frames before the first bad one, by rules of its own.
+// goodFrames counts the complete frames before the first invalid one, independently of the package's parser.
 func goodFrames(svc *fakeService, b []byte) int {
 	n := 0
 	for ; len(b) >= 8; n++ {

@@ -20,7 +20,7 @@ import (
 	"seedlog/sim/simnet"
 )
 
-// env is a world with a server side and a client side.
+// env is a test environment with a server and a client network.
 type env struct {
 	t              *testing.T
 	live           bool
@@ -125,7 +125,7 @@ type fakeService struct {
 	group *task.Group
 
 	mu   sync.Mutex
-	late []*Reply // not yet given
+	late []*Reply // parked replies
 }
 
 func (s *fakeService) Supports(key, version int16) (ok, flexible bool) {
@@ -168,7 +168,7 @@ func (s *fakeService) park(r *Reply) {
 	s.mu.Unlock()
 }
 
-// parked is the number of requests that wait; take takes the i-th.
+// parked returns the number of parked requests.
 func (s *fakeService) parked() int {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -183,7 +183,7 @@ func (s *fakeService) take(i int) *Reply {
 	return r
 }
 
-// finish answers what is left, as a purgatory does when it is too late.
+// finish completes the remaining parked requests, as the purgatory does when they expire.
 func (s *fakeService) finish() {
 	for s.parked() > 0 {
 		s.take(0).SendBody([]byte("too late"))
@@ -288,7 +288,7 @@ func (c *client) readN(t *task.T, n int) ([]byte, error) {
 	return b, nil
 }
 
-// answer reads a reply and returns its correlation id and what follows.
+// answer reads a response and returns its correlation id and body.
 func (c *client) answer(t *task.T) (int32, []byte, error) {
 	head, err := c.readN(t, 4)
 	if err != nil {
@@ -313,7 +313,7 @@ func (c *client) expect(t *task.T, corr int32, want []byte) error {
 	return nil
 }
 
-// gone reads until the connection ends.
+// gone checks that the server closes the connection without sending more bytes.
 func (c *client) gone(t *task.T) error {
 	b := make([]byte, 100)
 	n, err := c.nc.Read(t, b, t.Now().Add(10*time.Minute))

@@ -15,7 +15,7 @@ const (
 	keyApiVersions        = int16(kmsg.ApiVersions)
 	keyControlledShutdown = int16(kmsg.ControlledShutdown)
 
-	// headerMin is key, version and correlation id.
+	// headerMin is the size of the key, version and correlation id.
 	headerMin = 8
 )
 
@@ -40,8 +40,7 @@ type header struct {
 	null          bool   // the client id is null
 }
 
-// parseHeader parses the header of the version at the beginning of a frame, and returns
-// what is behind it.
+// parseHeader parses a request header of the given version, and returns it with the rest of the frame.
 func parseHeader(frame []byte, version int) (h header, body []byte, err error) {
 	if len(frame) < headerMin {
 		return h, nil, fmt.Errorf("%w: %d bytes", errHeader, len(frame))
@@ -74,7 +73,7 @@ func parseHeader(frame []byte, version int) (h header, body []byte, err error) {
 	return h, b, nil
 }
 
-// name is what a request is called in reasons and panics.
+// name formats an API key and version for error messages.
 func name(key, version int16) string {
 	s := kmsg.NameForKey(key)
 	if s == "" || s == "Unknown" {

@@ -7,14 +7,15 @@ import (
 )
 
 const (
-	// unreadMax bounds the responses over bufferKept bytes that have not left. File ranges take no memory.
+	// unreadMax limits the memory of unsent responses larger than bufferKept. File ranges do not count.
 	unreadMax = 256 << 20
-	// handshakesMax bounds the SASL messages over smallMax bytes that are arriving.
+	// handshakesMax limits the memory of partly received SASL messages larger than smallMax.
 	handshakesMax = 64 << 20
 )
 
-// holders bounds memory that nobody may wait for, since a client decides how long it is held. When
-// the limit is exceeded, the owner that holds the most loses the connection of its oldest holding.
+// holders limits memory that a client can hold for as long as it likes, so that waiting for it would be
+// unsafe. When the limit is exceeded, it closes the connection with the oldest holding of the owner that holds
+// the most.
 type holders struct {
 	what  string
 	mu    task.Mutex
@@ -72,7 +73,7 @@ func (h *holders) victim(added holding) int {
 func (h *holders) remove(c *Conn, r *Reply) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	for i, held := range slices.Backward(h.list) { // a client that reads is among the newest
+	for i, held := range slices.Backward(h.list) { // the holding of a client that reads promptly is near the end
 		if held.conn == c && held.reply == r {
 			h.bytes -= held.bytes
 			h.list = slices.Delete(h.list, i, i+1)

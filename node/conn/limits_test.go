@@ -29,7 +29,7 @@ func TestIdleConnectionIsClosed(t *testing.T) {
 		if err != nil {
 			return err
 		}
-		// Requests keep it open, and so does one that waits for its reply.
+		// Regular requests keep the connection open, and so does a parked request.
 		for range 4 {
 			if err := errors.Join(c.ask(t, 3, 1, nil), c.expect(t, c.corr, []byte("other"))); err != nil {
 				return err
@@ -88,7 +88,8 @@ func TestFramesThatTrickleInAreCutOff(t *testing.T) {
 	}
 }
 
-// Who announces much and says nothing more holds the memory for half a minute, not for as long as all may take.
+// A client that announces a large frame and then goes silent is closed at the first piece's deadline, not the
+// whole frame's.
 func TestALargeFrameThatDoesNotComeIsCutOff(t *testing.T) {
 	onSim(t, 3, calm, func(e *env) { e.cfg.IdleMaxMs, e.cfg.FrameGraceMs = 60_000, 5_000 }, func(e *env, t *task.T) error {
 		c, err := e.dial(t)
@@ -203,8 +204,8 @@ func TestReleasedBodyGivesItsMemoryBack(t *testing.T) {
 	})
 }
 
-// Who does not read an answer keeps others waiting for nothing: the frame that it answers is given
-// back when the answer is there.
+// A client that does not read its response must not block others, so the request frame is released as soon as
+// the response is ready.
 func TestAnAnswerThatIsNotReadHoldsNoFrame(t *testing.T) {
 	onSim(t, 4, calm, func(e *env) {
 		e.svc.serve = func(t *task.T, r *Request, reply *Reply) { reply.SendBody(make([]byte, 4<<20)) }
@@ -233,7 +234,7 @@ func TestAnAnswerThatIsNotReadHoldsNoFrame(t *testing.T) {
 }
 
 func TestMaxConnections(t *testing.T) {
-	var most task.Int64 // the live case runs on goroutines
+	var most task.Int64 // atomic, because the TCP case runs on real goroutines
 	onBoth(t, func(e *env) {
 		most.Store(2)
 		e.cfg.MaxConnections = func() int { return int(most.Load()) }
@@ -415,7 +416,7 @@ func TestSteadyStateAllocatesNothing(t *testing.T) {
 	}
 }
 
-// TestIdleConnectionsAreCheap opens many and looks at the heap and the stacks.
+// TestIdleConnectionsAreCheap measures the heap and stack memory per idle connection.
 func TestIdleConnectionsAreCheap(t *testing.T) {
 	const conns = 400
 	rt := live.New(live.Options{})
@@ -479,7 +480,7 @@ func TestReadThatTimesOutBeforeItsDeadlineIsFinal(t *testing.T) {
 	})
 }
 
-// deadlineConn notes until when it may write.
+// deadlineConn records the deadline of its last write.
 type deadlineConn struct {
 	net.Conn
 	until clock.Instant
@@ -490,7 +491,7 @@ func (c *deadlineConn) Write(_ *task.T, _ []net.Part, until clock.Instant) error
 	return nil
 }
 
-// A client that reads slowly has time for a large answer, and the next small one moves no timer.
+// The write deadline grows with the size of the response. A small response that follows does not move it.
 func TestALargeAnswerHasTimeToLeave(t *testing.T) {
 	live.Main(live.New(live.Options{}), func(tk *task.T) {
 		nc := new(deadlineConn)

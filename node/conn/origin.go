@@ -6,7 +6,7 @@ import (
 	"seedlog/clock/task"
 )
 
-// Origin says on whose behalf a request is made.
+// Origin identifies on whose behalf a request is sent.
 type Origin uint8
 
 const (
@@ -19,14 +19,14 @@ const (
 	Forwarded
 )
 
-// originClientIDMax is how much of a client id Config.Origin gets to see.
+// originClientIDMax is the maximum length of the client id that is passed to Config.Origin.
 const originClientIDMax = 64
 
-// Origin is that of the current request. Only the task that runs Serve may call it.
+// Origin returns the origin of the current request. Only the task that runs Serve may call it.
 func (c *Conn) Origin() Origin { return c.origin }
 
-// OwnerOf names whose share of the node's memory and connections a client uses: its principal's, or
-// its address's if it is anonymous.
+// OwnerOf returns the owner to which a client's memory and connections are charged: its principal, or its host
+// if it is anonymous.
 func OwnerOf(principal, host string) string {
 	if principal == Anonymous {
 		return host
@@ -51,7 +51,7 @@ func (c *Conn) classify(t *task.T, size int, key, version int16) error {
 	return nil
 }
 
-// budget is the one of the current request.
+// budget returns the Budget to charge for the current request.
 func (c *Conn) budget() *Budget {
 	if c.origin == FromNode {
 		return c.s.cfg.NodeBudget

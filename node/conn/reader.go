@@ -12,48 +12,47 @@ import (
 )
 
 const (
-	// A connection begins with a buffer of smallMin, and gets one of smallMax when it proves
-	// to have more to say. Frames that do not fit take one from the budget.
+	// A connection starts with a buffer of smallMin bytes, and moves to one of smallMax once it fills that. Larger
+	// frames get a buffer from the Budget.
 	smallMin = 1 << 10
 	smallMax = 8 << 10
 )
 
-// Why reading ends without it being anybody's fault.
+// These errors close a connection without blaming the client.
 var (
 	errIdle    = errors.New("idle")
 	errStopped = errors.New("stopped")
 )
 
-// refusal is why a client is sent away.
+// refusal is an error that closes a connection because of the client's behavior.
 type refusal struct{ why string }
 
 func (r *refusal) Error() string { return r.why }
 
 func refuse(format string, args ...any) error { return &refusal{fmt.Sprintf(format, args...)} }
 
-// frame is where the bytes of a request lie: in the small buffer of a generation, or in a
-// buffer of the budget.
+// frame holds the bytes of a request, either in one of the connection's small buffers or in a buffer from the
+// Budget.
 type frame struct {
 	big   buffer
-	gen   int // of the small buffer; 0 for none
+	gen   int // the generation of the small buffer, or 0 for a large frame
 	bytes []byte
 }
 
-// input reads frames. It belongs to the reading task, but for live, which is under the
-// connection's mu.
+// input is a connection's read state. The reading task owns it, except for live, which Conn.mu guards.
 type input struct {
 	small []byte
 	r, w  int // small[r:w] is read and not yet used
-	gen   int // counts small buffers
-	live  int // frames in use that lie in the present one
+	gen   int // incremented whenever small is replaced
+	live  int // the number of frames in use that point into small
 	grow  bool
 	until clock.Instant // the deadline of reads
 
 	arrival arrival
 }
 
-// read reads something into p. Deadlines are moved lazily: a read that ends by the old one
-// goes on if there was activity meanwhile, or a reply is still to come.
+// read reads into p. The idle deadline is extended lazily: a read that times out is retried if the connection
+// has been active meanwhile or a reply is pending.
 func (c *Conn) read(t *task.T, p []byte) (int, error) {
 	if n, err := c.readArrived(t, p); n > 0 || err != nil {
 		return n, err
@@ -74,7 +73,7 @@ func (c *Conn) read(t *task.T, p []byte) (int, error) {
 			return n, err
 		}
 		now := t.Now()
-		if now < c.in.until { // not ours: a handshake that timed out says so for ever
+		if now < c.in.until { // not this deadline: after a TLS handshake times out, every read returns a timeout
 			return n, err
 		}
 		idleAt := c.idleAt(now)
@@ -122,8 +121,8 @@ func (c *Conn) fill(t *task.T, n int) error {
 	return nil
 }
 
-// makeRoom moves what is not used to the beginning of the buffer, or of another one if
-// frames in this one are still in use, or it is to grow.
+// makeRoom moves the unconsumed bytes to the start of the buffer. It allocates a new buffer if frames still
+// use the old one, or if the buffer must grow.
 func (c *Conn) makeRoom(n int) {
 	in := &c.in
 	size := len(in.small)
@@ -181,7 +180,7 @@ func (c *Conn) body(t *task.T, size int) (frame, error) {
 	return c.largeBody(t, size, c.budget())
 }
 
-// releaseFrame gives the memory of a frame back. The second time is nothing.
+// releaseFrame frees the memory of a frame. It is idempotent.
 func (c *Conn) releaseFrame(f *frame) {
 	if f.gen > 0 {
 		c.mu.Lock()
@@ -192,8 +191,8 @@ func (c *Conn) releaseFrame(f *frame) {
 	c.dropFrame(f).release()
 }
 
-// dropFrame ends the use of a frame and returns what the budget gets back. One in a small buffer
-// takes mu.
+// dropFrame clears a frame and returns its Budget buffer for the caller to release. For a frame in a small
+// buffer, mu must be held.
 func (c *Conn) dropFrame(f *frame) (big buffer) {
 	if f.gen > 0 && f.gen == c.in.gen {
 		c.in.live--

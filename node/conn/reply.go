@@ -8,47 +8,45 @@ import (
 	"seedlog/net"
 )
 
-// How a reply was given.
+// The states of a Reply.
 const (
-	replyOpen  = iota // not yet
-	replySend         // with parts
-	replyNone         // acks=0
-	replyClose        // by closing the connection
+	replyOpen  = iota // not completed yet
+	replySend         // completed by Send
+	replyNone         // completed by None
+	replyClose        // completed by Close
 )
 
-// Reply takes the answer to one request. Exactly one of Send, None and Close is called,
-// once, by any task; none of them waits or writes to the network, for the connection's own
-// tasks write. An answer to a connection that is gone is dropped, and its file ranges are
-// released.
+// Reply receives the response to one request. Any task may complete it by calling exactly one of Send, None
+// and Close, once. These never wait, because the connection's own tasks do the writing. If the connection has
+// closed, the response is dropped and its file ranges are released.
 type Reply struct {
 	req    Request
 	parts  []net.Part
-	buf    []byte // what Buffer hands out
-	why    string // of Close
+	buf    []byte // the memory that Buffer returns
+	why    string // the reason passed to Close
 	tags   bool   // the response header ends with (empty) tags
 	head   [9]byte
-	frame  frame // where the body lies
+	frame  frame // holds the request's body
 	cost   int64 // bytes counted against PipelineBytes
-	large  bool  // it counts among the unread answers
+	large  bool  // the response is counted in Budget.unread
 	budget *Budget
 	owner  string
 
-	// Under the connection's mu. A reply leaves when it is given and Serve has returned.
+	// Conn.mu guards the following fields. A reply can be written once it is complete and Serve has returned.
 	state  int
 	served bool
-	late   bool // it was not given when Serve returned
+	late   bool // the reply was still open when Serve returned
 }
 
-// Buffer returns an empty slice to encode the answer into, with the capacity that SendBody
-// left there last time. It is valid until the reply is given.
+// Buffer returns an empty slice for encoding the response, reusing memory from an earlier SendBody or Keep. It
+// is valid until the reply is completed.
 func (r *Reply) Buffer() []byte { return r.buf[:0] }
 
-// Parts returns an empty slice to put the answer's parts into, so that a reply needs no new
-// one. It is valid until the reply is given.
+// Parts returns an empty, reused slice for the parts of the response. It is valid until the reply is
+// completed.
 func (r *Reply) Parts() []net.Part { return r.parts[:0] }
 
-// Send answers with parts, which is what comes after the response header. The bytes in
-// them must not change any more.
+// Send completes the reply with parts as the response body. Their bytes must not be modified afterwards.
 func (r *Reply) Send(parts []net.Part) {
 	n, held := 1, 0
 	for _, p := range parts {
@@ -67,19 +65,19 @@ func (r *Reply) Send(parts []net.Part) {
 	r.give(replySend)
 }
 
-// SendBody answers with one part, and keeps b for the next Buffer.
+// SendBody completes the reply with b as the response body, and keeps b for the next Buffer.
 func (r *Reply) SendBody(b []byte) {
 	r.buf = b
 	r.Send(append(r.parts[:0], net.Part{Bytes: b}))
 }
 
-// Keep keeps b, which the parts of the answer lie in, for the next Buffer.
+// Keep keeps b, the memory behind the response's parts, for the next Buffer.
 func (r *Reply) Keep(b []byte) { r.buf = b }
 
-// None ends a request that has no answer (Produce with acks=0).
+// None completes a request that has no response (Produce with acks=0).
 func (r *Reply) None() { r.give(replyNone) }
 
-// Close closes the connection when the earlier replies are out.
+// Close closes the connection after the earlier responses have been written.
 func (r *Reply) Close(reason string) {
 	r.why = reason
 	r.give(replyClose)
@@ -93,9 +91,8 @@ func (r *Reply) SendParts(b []byte, parts []net.Part) {
 	r.Send(parts)
 }
 
-// ReleaseBody tells that the request's Body is no longer needed, so that a request which
-// waits for its reply does not hold the memory of its frame. Only the task that runs Serve
-// may call it, before Serve returns.
+// ReleaseBody frees the request's Body, so that a waiting request does not hold the memory of its frame. Only
+// the task that runs Serve may call it, before Serve returns.
 func (r *Reply) ReleaseBody() {
 	r.req.Body = nil
 	r.req.Conn.releaseFrame(&r.frame)
@@ -110,7 +107,7 @@ func (r *Reply) DetachBody() {
 	big.release()
 }
 
-// give is the one end of Send, None and Close.
+// give implements Send, None and Close.
 func (r *Reply) give(state int) {
 	c := r.req.Conn
 	c.mu.Lock()

@@ -7,39 +7,39 @@ import (
 	"seedlog/node/event"
 )
 
-// Request is one request of a client. It belongs to the connection and is reused: neither it
-// nor what it points at may be kept after the reply was given, ClientID excepted.
+// Request is one request of a client. The connection reuses it, so neither it nor its contents, except
+// ClientID, may be kept after the reply is completed.
 type Request struct {
 	Key, Version  int16
 	CorrelationID int32
 	// ClientID is nil if the client sent null. It may be kept; it is never changed.
 	ClientID *string
-	// Body is what follows the request header. It is valid until the reply is given or
-	// Reply.ReleaseBody is called.
+	// Body is the frame after the request header. It is valid until the reply is completed or Reply.ReleaseBody is
+	// called.
 	Body []byte
 	// Conn is the connection that the request came on.
 	Conn *Conn
 	// Received is when the frame was complete.
 	Received clock.Instant
-	// Caller is for the Service to note whom the request acts for.
+	// Caller is where the Service may store the identity that the request acts for.
 	Caller any
 }
 
-// Service answers requests.
+// Service handles requests.
 type Service interface {
-	// Serve answers r through reply, exactly once, now or later, from any task. It runs in the
-	// connection's reading task and may wait; while it does, the connection reads nothing.
+	// Serve handles r. It must complete reply exactly once, either before it returns or later from any task. Serve
+	// runs in the connection's reading task and may wait; the connection reads nothing meanwhile.
 	Serve(t *task.T, r *Request, reply *Reply)
-	// MaxFrame limits a frame before its buffer is taken; Config.FrameMaxBytes limits too.
+	// MaxFrame returns the size limit for a frame, which is checked before its buffer is allocated.
+	// Config.FrameMaxBytes also applies.
 	MaxFrame(key, version int16) int32
-	// Supports tells whether the request is served, and whether its headers are flexible. An
-	// unsupported version of ApiVersions is served all the same, with an empty Body, for the
-	// service to answer with version 0 and UNSUPPORTED_VERSION.
+	// Supports reports whether an API version is served, and whether its headers are flexible. An unsupported
+	// version of ApiVersions still reaches Serve, with an empty Body, and must get a version 0 response with
+	// UNSUPPORTED_VERSION.
 	Supports(key, version int16) (ok, flexible bool)
 }
 
-// Config is how connections of one listener are served. Zero limits take the default that
-// the field names.
+// Config configures the connections of one listener. A zero limit selects the default given in parentheses.
 type Config struct {
 	// Name is the listener's name (PLAINTEXT, CONTROLLER).
 	Name string
@@ -47,19 +47,19 @@ type Config struct {
 	FrameMaxBytes int32
 	// Buffers are socket.send.buffer.bytes and socket.receive.buffer.bytes.
 	Buffers net.Buffers
-	// IdleMaxMs is connections.max.idle.ms (600,000): a connection without a complete frame or
-	// a reply for so long is closed, one on which a reply waits is not.
+	// IdleMaxMs is connections.max.idle.ms (600,000). A connection is closed after this long without a complete
+	// request or a response, unless a reply is pending.
 	IdleMaxMs int64
-	// FrameGraceMs (30,000) plus a second per 32 KiB is how long a frame of more than 64 KiB
-	// may take to arrive, and each MiB of it, for it holds memory that others wait for.
+	// FrameGraceMs (30,000), plus a second per 32 KiB, is the time allowed for a frame over 64 KiB to arrive. The
+	// same rule applies to each MiB of the frame. Such frames hold memory that others may need.
 	FrameGraceMs int64
-	// MaxConnections is what max.connections is now (nil, 0: no limit): beyond it a client is not
-	// served until a connection closes or is silent, or the limit rises.
+	// MaxConnections returns the current max.connections; nil or 0 is unlimited. A client beyond the limit waits
+	// until another connection closes or goes silent, or the limit rises.
 	MaxConnections func() int
 	// SpareConnections (2) are accepted beyond MaxConnections, for other nodes and for waiting clients.
 	SpareConnections int
-	// MaxConnectionsPerIP is what max.connections.per.ip is now (nil, 0: no limit): one more is
-	// closed at once.
+	// MaxConnectionsPerIP returns the current max.connections.per.ip; nil or 0 is unlimited. A connection beyond
+	// the limit is closed at once.
 	MaxConnectionsPerIP func() int
 	// Limiter may be nil. Otherwise it replaces MaxConnectionsPerIP.
 	Limiter Limiter
@@ -67,17 +67,16 @@ type Config struct {
 	// run or wait for their reply.
 	PipelineMax   int
 	PipelineBytes int64
-	// Budget bounds the memory of frames; connections of all listeners share it. It must be
-	// there.
+	// Budget limits the memory of frames, and is shared by all listeners. It is required.
 	Budget *Budget
 	// Origin classifies a request other than Produce by its header, in the reading task. clientID
 	// is cut to 64 bytes and must not be kept. If it is nil, all requests are FromClient.
 	Origin func(c *Conn, key, version int16, clientID []byte) Origin
-	// NodeBudget (Budget) is the Budget of requests that are FromNode.
+	// NodeBudget is charged for requests that are FromNode. It defaults to Budget.
 	NodeBudget *Budget
 	// Security returns how new connections authenticate; nil is PLAINTEXT.
 	Security func() *Security
-	// Events hears of closed connections; nil for nobody.
+	// Events receives connection and authentication events. It may be nil.
 	Events event.Sink
 	// Meter may be nil.
 	Meter Meter

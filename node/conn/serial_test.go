@@ -6,7 +6,7 @@ import (
 	"seedlog/clock/live"
 )
 
-// BenchmarkSerialLargeFrame is what a frame of more than 8 KiB does under the lock of the Budget.
+// BenchmarkSerialLargeFrame measures the work that a frame over 8 KiB does under the Budget's lock.
 func BenchmarkSerialLargeFrame(b *testing.B) {
 	budget := NewBudget(live.New(live.Options{}), 128<<20)
 	b.RunParallel(func(pb *testing.PB) {

@@ -30,12 +30,12 @@ type server struct {
 
 	mu        task.Mutex
 	conns     []*Conn
-	spare     []*Conn // those of conns without a slot, oldest first
+	spare     []*Conn // the connections without a slot, oldest first
 	reclaimAt clock.Instant
 	perIP     map[string]int
 	accepted  int64
 	stopping  bool
-	acceptor  *task.T // if it waits for room
+	acceptor  *task.T // the accepting task, while it waits for room
 	main      *task.T
 	over      bool // accepting has ended
 }

@@ -1,16 +1,16 @@
 package conn
 
-// chargeKind says what a buffer is to its frame.
+// chargeKind classifies the buffer of a frame.
 type chargeKind uint8
 
 const (
-	// earned: it holds the whole frame, of which at least a part in proportion has arrived.
+	// An earned buffer fits the whole frame, and a proportional part of the frame has already arrived.
 	earned chargeKind = iota
-	// growing: it holds the start of the frame, which will need a larger one.
+	// A growing buffer fits only the start of the frame, which will need a larger one.
 	growing
-	// advanced: it holds the whole frame, and was given before the bytes arrived.
+	// An advanced buffer fits the whole frame, and was granted before the bytes arrived.
 	advanced
-	// overflowing: it holds the whole frame, outside the limit.
+	// An overflowing buffer fits the whole frame, and does not count against the limit.
 	overflowing
 )
 
@@ -35,14 +35,14 @@ func (u usage) plus(c charge, sign int64) usage {
 	return u
 }
 
-// shares divides a limit among owners.
+// shares divides a memory limit among owners.
 //
-// An owner may hold three times what remains free: three quarters of the limit if it is alone, and
-// never all that others have left. A buffer must also leave as much of that share as it takes, which
-// bounds one connection and keeps room for the owner's smaller frames.
+// An owner may hold up to three times the memory that remains free. A sole owner thus gets three quarters of
+// the limit, and no owner can take all that is left. A new buffer must fit into the owner's share twice, which
+// bounds one connection and leaves room for the owner's smaller frames.
 //
-// The same rule applies to growing and to advanced buffers, within half the limit each, so that
-// neither kind keeps frames from completing.
+// Growing buffers and advanced buffers each follow the same rule within half of the limit, so that neither
+// kind keeps frames from completing.
 type shares struct {
 	limit  int64
 	used   usage
@@ -55,7 +55,7 @@ func newShares(limit int64) shares {
 	return shares{limit: min(limit, 1<<60), owners: map[string]usage{}}
 }
 
-// fits reports whether an owner that holds held bytes may take n more of free ones.
+// fits reports whether an owner that already has held bytes may take n of the free bytes.
 func fits(held, n, free int64) bool { return held+2*n <= shareOfFree*(free-n) }
 
 func (s *shares) allows(used, held usage, c charge) bool {

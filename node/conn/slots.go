@@ -1,8 +1,8 @@
 package conn
 
-// Connection slots. A listener serves the clients of at most MaxConnections connections. It accepts
-// SpareConnections more, so that it can learn who they are. Other nodes are then served at once. A
-// client waits for a slot, and may take that of a silent connection.
+// This file assigns connection slots. A listener serves at most MaxConnections client connections. It accepts
+// SpareConnections more in order to identify their peers. Another node is then served at once. A client waits
+// for a slot, and may take the slot of a silent connection.
 
 import (
 	"slices"
@@ -13,21 +13,22 @@ import (
 )
 
 const (
-	// fullLook is how often a full listener checks whether there is room after all.
+	// fullLook is how often a full listener checks again for room.
 	fullLook = 250 * time.Millisecond
-	// silentTime is how long a connection keeps its slot against a waiting client before its first request.
+	// silentTime is how long a connection that has sent no request keeps its slot while another client waits.
 	silentTime = 2 * time.Second
-	// hoardTime is the same between requests, for an owner that has more than half of the slots.
+	// hoardTime is how long an idle connection keeps its slot while another client waits, if its owner has more
+	// than half of the slots.
 	hoardTime = 10 * time.Second
 )
 
-// seat is a connection's place on its listener. It is under the server's mu.
+// seat is a connection's slot state. server.mu guards it.
 type seat struct {
 	opened  clock.Instant
 	owner   string  // "" until the first request
-	slot    bool    // it counts against MaxConnections
-	node    bool    // another node uses it
-	waiting *task.T // for a slot
+	slot    bool    // the connection counts against MaxConnections
+	node    bool    // the peer is another node
+	waiting *task.T // the reading task, while it waits for a slot
 	gone    bool
 }
 
@@ -37,7 +38,7 @@ func (s *server) slotFree() bool {
 	return most <= 0 || len(s.conns)-len(s.spare) < most
 }
 
-// room waits until another connection may be accepted; false if it never will be.
+// room waits until another connection may be accepted. It returns false if the server stops.
 func (s *server) room(t *task.T) bool {
 	for {
 		s.mu.Lock()
@@ -67,7 +68,8 @@ func (s *server) room(t *task.T) bool {
 	}
 }
 
-// spareTime is how long a connection keeps a spare place that is needed. A handshake gets more time.
+// spareTime returns how long a connection may stay without a slot when the listener needs its place. A
+// connection that may still be in its handshake gets longer.
 func (s *seat) spareTime() time.Duration {
 	if s.owner == "" {
 		return silentTime
@@ -123,7 +125,7 @@ func (s *server) vacate(c *Conn) *task.T {
 	return next.seat.waiting
 }
 
-// slotHolder is what reclaim knows of a connection.
+// slotHolder is a connection with a snapshot of its slot state.
 type slotHolder struct {
 	conn *Conn
 	seat seat

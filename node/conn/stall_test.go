@@ -235,7 +235,7 @@ func TestNodesDoNotWaitForTheMemoryOfClients(t *testing.T) {
 	onSim(t, 2, calm, func(e *env) {
 		e.svc.serve = func(_ *task.T, r *Request, reply *Reply) {
 			if r.Key == keyProduce {
-				e.svc.park(reply) // with its frame
+				e.svc.park(reply) // the parked request keeps its frame
 			} else {
 				reply.SendBody([]byte("ok"))
 			}

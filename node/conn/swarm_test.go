@@ -12,11 +12,10 @@ import (
 	"seedlog/sim/simnet"
 )
 
-// TestRepliesAreInOrderWhateverHappens runs several clients that pipeline drawn requests
-// against a service that answers now, later, in any order, with nothing or by closing, over
-// a network with drawn faults. Whatever part of its replies a client gets is a prefix of
-// what it asked for, each once and with its own content; and nothing is left behind (the
-// harness checks the budget and that all tasks end).
+// TestRepliesAreInOrderWhateverHappens runs clients that pipeline random requests over a network with random
+// faults. The service completes them immediately, late, out of order, without a response or by closing the
+// connection. Each client must receive a prefix of its expected responses, each once and intact. The harness
+// checks that no memory or task leaks.
 func TestRepliesAreInOrderWhateverHappens(t *testing.T) {
 	replies := 0
 	for seed := range uint64(40) {
@@ -34,7 +33,7 @@ func TestRepliesAreInOrderWhateverHappens(t *testing.T) {
 				if kind == 9 && !faulty {
 					kind = 0
 				}
-				// The answer is the request's body, in parts.
+				// The response echoes the request body.
 				body := append(reply.Buffer(), q.Body...)
 				switch kind {
 				case 0, 1, 2:
@@ -79,7 +78,8 @@ func TestRepliesAreInOrderWhateverHappens(t *testing.T) {
 	}
 }
 
-// swarmClient asks while another task reads the answers. It returns how many came.
+// swarmClient sends requests from one task and reads the responses in another. It returns the number of
+// responses.
 func swarmClient(e *env, t *task.T, draw func() uint64) (int, error) {
 	c, err := e.dial(t)
 	if err != nil {
@@ -116,10 +116,10 @@ func swarmClient(e *env, t *task.T, draw func() uint64) (int, error) {
 	got := 0
 	for i, a := range asks {
 		if a.body[0] == 3 && a.key == 0 {
-			continue // has no answer
+			continue // this request has no response
 		}
 		if i == requests-1 && a.body[0] == 9 && e.cfg.PipelineMax > 0 {
-			return got, nil // may be an answer or the end
+			return got, nil // the server may respond or close the connection
 		}
 		corr, body, err := c.answer(t)
 		if err != nil {

@@ -6,14 +6,13 @@ import (
 	"fmt"
 )
 
-// ErrTags: the tagged fields of a header are malformed, or too many.
+// ErrTags means that the tagged fields of a header are malformed or too many.
 var ErrTags = errors.New("malformed tagged fields")
 
 // tagsMax is how many tagged fields a header may have; none is defined.
 const tagsMax = 64
 
-// SkipTags skips the tagged fields of a request's or a response's header, a count, then
-// number, size and bytes of each, and returns what is behind them.
+// SkipTags skips the tagged fields of a request or response header, and returns the remaining bytes.
 func SkipTags(b []byte) ([]byte, error) {
 	count, b, err := uvarint(b)
 	if err != nil {

@@ -6,13 +6,13 @@ import (
 )
 
 const (
-	// batchMax and batchBytes bound how many replies leave in one write.
+	// batchMax and batchBytes limit the responses in one write.
 	batchMax   = 64
 	batchBytes = 1 << 20
 	// bufferKept is the largest encoding buffer that a connection keeps.
 	bufferKept = 16 << 10
-	// A connection keeps spareMin replies for reuse, and up to spareMax if they have one part of at most
-	// spareBytes, as those of a producer that pipelines.
+	// A connection keeps spareMin replies for reuse. It keeps up to spareMax if each has one part of at most
+	// spareBytes, which is typical of a pipelining producer.
 	spareMin, spareMax, spareBytes = 4, 16, 256
 )
 
@@ -56,8 +56,8 @@ func (c *Conn) flush(t *task.T) error {
 	}
 }
 
-// takeBatch moves ready replies from the queue to the batch, under mu. If the connection is
-// to be closed after them it returns the reply that says so.
+// takeBatch moves ready replies from the queue to the batch. If it reaches a reply that closes the connection,
+// it stops and returns that reply. mu must be held.
 func (c *Conn) takeBatch() (last *Reply) {
 	n, bytes := 0, 0
 	for ; n < len(c.queue) && n < batchMax && bytes < batchBytes; n++ {
@@ -82,7 +82,6 @@ func (c *Conn) takeBatch() (last *Reply) {
 	return last
 }
 
-// writeBatch writes the batch.
 func (c *Conn) writeBatch(t *task.T) error {
 	for _, r := range c.batch {
 		if r.state == replySend {
@@ -92,8 +91,8 @@ func (c *Conn) writeBatch(t *task.T) error {
 	if len(c.out) == 0 {
 		return nil
 	}
-	// A client that does not read is idle; one that reads slowly is not. The deadline is moved seldom,
-	// for it is a timer.
+	// A client that does not read times out as idle, but a slow reader gets time for the transfer. The deadline is
+	// extended in large steps, because each change resets a timer.
 	if now, least := t.Now(), c.idle+passage(c.outBytes); c.writeUntil.Sub(now) < least {
 		c.writeUntil = now.Add(least + c.idle/8)
 	}
@@ -103,9 +102,8 @@ func (c *Conn) writeBatch(t *task.T) error {
 	return err
 }
 
-// retire is the end of a reply that was given: its memory goes back. Exactly one task does
-// it: whoever wrote it, or, on a dead connection, whoever came last of give, Serve's return
-// and shut.
+// retire frees the memory of a completed reply. Exactly one task calls it for each reply, normally the one
+// that wrote it. On a closed connection, the last of complete, served and shut calls it.
 func (c *Conn) retire(r *Reply) {
 	releaseParts(r.parts)
 	c.releaseFrame(&r.frame)

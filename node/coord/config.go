@@ -5,10 +5,10 @@ import (
 	"seedlog/node/group"
 )
 
-// newMemberJoinTimeoutMs is group.consumer's fixed bound on a new member's first wait.
+// newMemberJoinTimeoutMs is Kafka's fixed limit on how long a new member waits for its first rebalance.
 const newMemberJoinTimeoutMs = 5 * 60 * 1000
 
-// GroupConfig picks the settings of groups out of a broker's.
+// GroupConfig extracts the group coordinator's settings from a broker's configuration.
 func GroupConfig(c *config.Config) group.Config {
 	return group.Config{
 		MinSessionTimeoutMs:     c.GroupMinSessionTimeoutMs,

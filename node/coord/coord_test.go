@@ -24,7 +24,7 @@ import (
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
-// inBoth runs a story on goroutines and in the simulator, on several seeds.
+// inBoth runs a test on goroutines, and in the simulator with several seeds.
 func inBoth(t *testing.T, story func(w *world)) {
 	t.Run("live", func(t *testing.T) {
 		rt := live.New(live.Options{Chaos: 3})
@@ -77,7 +77,7 @@ func newWorld(tb testing.TB, t *task.T) *world {
 	return w
 }
 
-// boot makes a new coordinator, as after a restart.
+// boot creates a new coordinator, as after a restart.
 func (w *world) boot() {
 	if w.tasks != nil {
 		w.tasks.Stop()
@@ -178,7 +178,7 @@ func TestRepliesWaitForTheCommit(t *testing.T) {
 	})
 }
 
-// A reader must not be told what may still be lost.
+// A read must not return state that could still be rolled back.
 func TestReadersWaitForTheCommitToo(t *testing.T) {
 	inBoth(t, func(w *world) {
 		w.lead(1)
@@ -268,7 +268,7 @@ func TestLoadingIsAnError(t *testing.T) {
 	})
 }
 
-// Members join, one of them dies silently, and its session ends: nothing but deadlines move it.
+// A member joins and goes silent. Its session must expire through timers alone.
 func TestTimersDriveAGroup(t *testing.T) {
 	inBoth(t, func(w *world) {
 		w.lead(1)
@@ -281,7 +281,7 @@ func TestTimersDriveAGroup(t *testing.T) {
 	})
 }
 
-// Whoever waits in a rebalance is answered when the shard ends, and does not hold the stop up.
+// A request that waits in a rebalance gets a response when the shard ends, and does not delay the shutdown.
 func TestStoppingAnswersThoseWhoWait(t *testing.T) {
 	inBoth(t, func(w *world) {
 		w.lead(1)
@@ -300,7 +300,7 @@ func TestStoppingAnswersThoseWhoWait(t *testing.T) {
 	})
 }
 
-// Who waits in a rebalance may use the memory of its request again, and only when the group has read it.
+// A request that waits in a rebalance may release its memory, but only after the group has read it.
 func TestARequestIsReadBeforeItsMemoryIsUsedAgain(t *testing.T) {
 	inBoth(t, func(w *world) {
 		w.lead(1)
@@ -335,8 +335,8 @@ func TestARequestIsReadBeforeItsMemoryIsUsedAgain(t *testing.T) {
 	})
 }
 
-// commits has clients commit at once, one of them after the other, and waits until the first
-// is in the log's hands and the others are queued behind it. answers waits for their codes.
+// commits starts one concurrent commit for each offset, in order. It returns when the first is being appended
+// and the others are queued. The returned function waits for their error codes.
 func (w *world) commits(offsets ...int64) (answers func() []int16) {
 	codes := make([]int16, len(offsets))
 	clients := task.NewGroup(w.t.Runtime(), "clients")
@@ -355,7 +355,7 @@ func (w *world) commits(offsets ...int64) (answers func() []int16) {
 	}
 }
 
-// Whoever is queued at a coordinator that ends is answered.
+// Queued requests get a response when the shard ends.
 func TestTheEndAnswersThoseInTheQueue(t *testing.T) {
 	inBoth(t, func(w *world) {
 		w.lead(1)
@@ -370,7 +370,7 @@ func TestTheEndAnswersThoseInTheQueue(t *testing.T) {
 	})
 }
 
-// A coordinator that loses its log over what it was told answers the next request, too.
+// If a shard loses its log while it handles a notification, the next request still gets a response.
 func TestALossOverWhatWasToldLosesNoRequest(t *testing.T) {
 	inBoth(t, func(w *world) {
 		w.lead(1)
@@ -387,8 +387,8 @@ func TestALossOverWhatWasToldLosesNoRequest(t *testing.T) {
 	})
 }
 
-// What was told comes before what is asked afterwards: an offset that is committed once a topic
-// is deleted is one of the next topic of that name.
+// A notification is handled before later requests. An offset committed after a topic's deletion belongs to the
+// next topic of that name, and must survive.
 func TestWhatWasToldComesFirst(t *testing.T) {
 	inBoth(t, func(w *world) {
 		w.lead(1)
@@ -404,8 +404,8 @@ func TestWhatWasToldComesFirst(t *testing.T) {
 	})
 }
 
-// The next epoch is another coordinator's, though the broker is the same: whoever waits for
-// members that the new one does not know is sent to it.
+// A new leader epoch starts a new shard, even on the same broker. Requests that wait in the old shard get
+// NOT_COORDINATOR, so that they retry with the new one.
 func TestTheNextEpochEndsACoordinator(t *testing.T) {
 	inBoth(t, func(w *world) {
 		w.lead(1)

@@ -15,7 +15,7 @@ import (
 // Topic is the name of the topic that groups and offsets are stored in.
 const Topic = "__consumer_offsets"
 
-// Codes that the host answers with, in Kafka's numbers.
+// The Kafka error codes that a coordinator returns in place of a reply.
 const (
 	CodeUnknownServerError int16 = -1
 	CodeNotAvailable       int16 = 15
@@ -23,22 +23,22 @@ const (
 	CodeNotCoordinator     int16 = 16
 )
 
-// commitTimeoutMs is how long a reply waits for its records to be committed, unless a setting says otherwise.
+// commitTimeoutMs is the default time for which a reply waits for its records to be committed.
 const commitTimeoutMs = 5000
 
-// Env is what a Coordinator works with.
+// Env holds the dependencies of a Coordinator.
 type Env struct {
 	RT task.Runtime
 	// Tasks is the group that the shards run in; stopping it stops them.
 	Tasks  *task.Group
 	Events event.Sink
-	// Rand gives one stream per name.
+	// Rand returns the random stream with the given name.
 	Rand func(name string) *rand.Rand
 	// Config returns the newest settings.
 	Config func() group.Config
 	// CommitTimeout is offsets.commit.timeout.ms; 0 is its default.
 	CommitTimeout time.Duration
-	// Act carries out an action of a shard, which leads in the epoch. If ok, the shard handles done.
+	// Act runs an action of the shard with the given leader epoch. If ok is true, the shard then handles done.
 	Act func(t *task.T, epoch int32, a group.Action) (done group.Command, ok bool)
 }
 
@@ -62,7 +62,7 @@ func New(env Env, partitions int32) *Coordinator {
 	return c
 }
 
-// SetLegacyHash says whether __consumer_offsets uses the legacy hash (meta.Image.LegacyGroupHash).
+// SetLegacyHash sets whether __consumer_offsets uses the legacy hash (meta.Image.LegacyGroupHash).
 func (c *Coordinator) SetLegacyHash(legacy bool) {
 	c.mu.Lock()
 	c.legacy = legacy
@@ -77,16 +77,15 @@ func (c *Coordinator) PartitionFor(groupID string) int32 {
 	return partitionBy(legacy, groupID, n)
 }
 
-// Do has the shard of the group handle a command and waits for its reply, however long that
-// takes. A code other than 0 comes instead of a message: CodeNotCoordinator,
-// CodeLoadInProgress, CodeNotAvailable or CodeUnknownServerError. build makes the command;
-// what its request points at is not used any more when Do returns.
+// Do passes the command that build returns to the group's shard, and waits for the reply without a deadline.
+// On failure msg is nil and code is CodeNotCoordinator, CodeLoadInProgress, CodeNotAvailable or
+// CodeUnknownServerError. The shard does not use the request's memory after Do returns.
 func (c *Coordinator) Do(t *task.T, groupID string, build func(group.Ticket) group.Command) (msg any, code int16) {
 	return c.DoRead(t, groupID, build, nil)
 }
 
-// DoRead is Do for a command whose reply may take minutes: t calls read as soon as the group has
-// what it needs of the request, unless the reply is there by then.
+// DoRead is like Do, for a command whose reply may take minutes. It calls read as soon as the shard no longer
+// needs the request's memory, unless the reply is ready by then.
 func (c *Coordinator) DoRead(t *task.T, groupID string, build func(group.Ticket) group.Command, read func()) (msg any, code int16) {
 	o := &op[group.Command]{t: t, build: groupBuilder(build), read: read}
 	if !task.Checked(c.rt) {
@@ -106,9 +105,8 @@ type Answered struct {
 	Began, Queued clock.Instant
 }
 
-// All has every shard of this broker handle a command, in the order of partitions, and
-// returns the replies. Shards that are lost meanwhile are left out; one that loads fails
-// the whole.
+// All passes a command to every shard of this broker in partition order, and returns the replies. It skips
+// shards that end meanwhile, and fails if any shard is loading.
 func (c *Coordinator) All(t *task.T, build func(group.Ticket) group.Command) (msgs []any, code int16) {
 	return c.doAll(t, groupBuilder(build))
 }
@@ -117,7 +115,7 @@ func groupBuilder(build func(group.Ticket) group.Command) func(ticket) group.Com
 	return func(k ticket) group.Command { return build(group.Ticket(k)) }
 }
 
-// TopicsDeleted tells every shard that topics are gone. It does not wait.
+// TopicsDeleted notifies every shard that topics were deleted. It does not wait.
 func (c *Coordinator) TopicsDeleted(topics []string) {
 	for _, s := range c.all() {
 		s.tell(group.TopicsDeleted{Topics: topics})

@@ -17,7 +17,7 @@ type core[C any, K comparable] interface {
 	unserved() int64
 	// unloaded releases what the core shares with other shards.
 	unloaded()
-	// refresh takes over the newest settings.
+	// refresh applies the newest settings.
 	refresh()
 
 	loaded(now moment) effects[C, K]
@@ -28,13 +28,13 @@ type core[C any, K comparable] interface {
 	refused(now moment, code int16) effects[C, K]
 }
 
-// moment is the time as a core sees it. Mono leaves out the shard's stalls.
+// moment is the time passed to a core. Mono excludes the time for which the shard was stalled.
 type moment struct {
 	Mono   clock.Instant
 	UnixMs int64
 }
 
-// ticket names the request that a reply answers.
+// ticket matches a reply to its request.
 type ticket uint64
 
 // effects is what the host does after a step of the core.
@@ -46,7 +46,7 @@ type effects[C any, K comparable] struct {
 	// Replies and actions start when everything appended so far is committed.
 	replies []reply
 	actions []action[C]
-	// pruneBelow, if positive, is where the log may start by then.
+	// pruneBelow, if positive, becomes the log start offset once everything appended so far is committed.
 	pruneBelow int64
 }
 

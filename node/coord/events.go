@@ -2,7 +2,7 @@ package coord
 
 import "seedlog/node/event"
 
-// ShardLoaded says that a shard begins to serve.
+// ShardLoaded reports that a shard has loaded and starts serving.
 type ShardLoaded struct {
 	Partition int32
 	Epoch     int32
@@ -29,7 +29,7 @@ func (e ShardLoaded) Fields(f *event.Fields) {
 	f.Int("took_ms", e.TookMs)
 }
 
-// ShardEnded says that a shard does not serve any more, and why if it was not asked to.
+// ShardEnded reports that a shard has stopped serving. Err is nil for a requested stop.
 type ShardEnded struct {
 	Partition int32
 	Epoch     int32
@@ -54,7 +54,7 @@ func (e ShardEnded) Fields(f *event.Fields) {
 	f.Err(e.Err)
 }
 
-// RecordSkipped says that a record of the log is not what it should be.
+// RecordSkipped reports a malformed record that was skipped during loading.
 type RecordSkipped struct {
 	Partition int32
 	Offset    int64
@@ -74,7 +74,7 @@ func (e RecordSkipped) Fields(f *event.Fields) {
 	f.Err(e.Err)
 }
 
-// AppendRefused says that the log did not take a batch; its clients were told.
+// AppendRefused reports that the log rejected a batch. The affected clients get an error.
 type AppendRefused struct {
 	Partition int32
 	Records   int

@@ -10,7 +10,7 @@ import (
 // host runs the shards of one coordinator.
 type host[C any, K comparable] struct {
 	rt      task.Runtime
-	kind    string // in task names
+	kind    string // names the coordinator in task names
 	tasks   *task.Group
 	events  event.Sink
 	label   func(event.Event) event.Event // wraps the host's own events; may be nil
@@ -30,14 +30,14 @@ func (c *host[C, K]) init(rt task.Runtime, kind string, tasks *task.Group, event
 	c.mu.Init(rt, "coord.host")
 }
 
-// SetPartitions says how many partitions the coordinator's topic has.
+// SetPartitions sets the number of partitions of the coordinator's topic.
 func (c *host[C, K]) SetPartitions(n int32) {
 	c.mu.Lock()
 	c.count = n
 	c.mu.Unlock()
 }
 
-// Lead starts the shard of a partition that this broker leads from now on, in the epoch.
+// Lead starts the shard of a partition that this broker leads in the given epoch, and stops any older shard.
 func (c *host[C, K]) Lead(partition, epoch int32, log Log) {
 	c.mu.Lock()
 	old := c.shards[partition]
@@ -67,7 +67,7 @@ func (c *host[C, K]) Resign(partition, epoch int32) {
 	s.stop()
 }
 
-// Failed says that this broker leads the partition in the epoch but cannot serve it.
+// Failed reports that this broker leads the partition in the given epoch but cannot serve it.
 func (c *host[C, K]) Failed(partition, epoch int32, err error) {
 	c.Resign(partition, epoch)
 	c.report(ShardEnded{Partition: partition, Epoch: epoch, Err: err})
@@ -92,8 +92,7 @@ func (c *host[C, K]) all() []*shard[C, K] {
 	return list
 }
 
-// Loaded reports whether the shard of the partition serves; for tests and conditions of
-// liveness.
+// Loaded reports whether the partition's shard is serving. It is for tests and liveness checks.
 func (c *host[C, K]) Loaded(partition int32) bool {
 	s := c.shard(partition)
 	return s != nil && s.serving()

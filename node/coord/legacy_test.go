@@ -21,7 +21,7 @@ func TestOffsetsAreLoadedFromOldMessageFormats(t *testing.T) {
 	}
 	stored := [][]byte{recordtest.AppendMessage(nil, 0, commit(0)), batch, recordtest.AppendWrapper(nil, 1, record.Snappy, false, 0, []record.Record{commit(2), commit(3)})}
 	inBoth(t, func(w *world) {
-		for i := range stored { // a read returns all formats that follow
+		for i := range stored { // each read returns the rest of the log, in mixed formats
 			w.log.batches, w.log.bases = append(w.log.batches, slices.Concat(stored[i:]...)), append(w.log.bases, int64(i))
 		}
 		w.log.end, w.log.hw = 4, 4

@@ -17,9 +17,8 @@ const (
 	loadBackoffMax = 10 * time.Second
 )
 
-// load replays the partition up to its end, which replies wait for from then on. A record
-// that does not decode is told and passed over: one bad record must not take all keys of
-// its partition away.
+// load replays the partition up to its log end. Later replies wait until that offset is committed. A record
+// that does not decode is reported and skipped, so that it does not make the whole partition unavailable.
 func (s *shard[C, K]) load(t *task.T) error {
 	for s.awaitRepair(t, nil) {
 		if s.ending(t) {
@@ -42,7 +41,7 @@ func (s *shard[C, K]) load(t *task.T) error {
 			return fmt.Errorf("loading at offset %d: %w", next, err)
 		}
 		if after <= next {
-			break // compaction took the rest
+			break // compaction removed the remaining records
 		}
 		next = after
 	}
@@ -169,7 +168,7 @@ func (l *loader[C, K]) record(r *record.Record, producer, from, end int64) {
 	}
 }
 
-// control ends a transaction; other control records are not the coordinator's.
+// control replays a transaction marker, and ignores other control records.
 func (l *loader[C, K]) control(b []byte, h *record.Header) error {
 	it := record.NewRecords(b, l.inflate, inflatedBytes)
 	defer it.Close()

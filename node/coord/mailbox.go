@@ -6,14 +6,14 @@ import (
 	"seedlog/storage/record"
 )
 
-// op is a request of a handler on its way.
+// op is a request that a handler has submitted to a shard.
 type op[C any] struct {
 	t      *task.T
 	build  func(ticket) C
-	read   func()               // nil, or what t calls as soon as its request is not needed any more
+	read   func()               // if not nil, t calls it once the shard no longer needs the request's memory
 	txn    *TxnWrite            // nil outside a transaction
 	marker *record.EndTxnMarker // if not nil, it is written instead of handling a command
-	queued clock.Instant        // set in simulation, once it is in the mailbox
+	queued clock.Instant        // when the op entered the mailbox; set only in simulation
 	// Under the shard's mu:
 	state opState
 	msg   any
@@ -24,13 +24,13 @@ type opState uint8
 
 const (
 	opQueued   opState = iota
-	opHandling         // the task reads its request
-	opParked           // its request is not needed any more
+	opHandling         // the shard's task is reading the request
+	opParked           // the request has been read and awaits its reply
 	opDone
 )
 
-// do hands an operation over and waits until it is done. Stopping ends the wait as soon as
-// the shard does not read the request any more.
+// do submits an operation and waits for its reply. If the caller's task is stopping, it returns as soon as the
+// shard is not reading the request.
 func (s *shard[C, K]) do(o *op[C]) (any, int16) {
 	t, read := o.t, o.read
 	s.mu.Lock()
@@ -69,7 +69,7 @@ func (s *shard[C, K]) do(o *op[C]) (any, int16) {
 	}
 }
 
-// refusal is the code for a request that comes now.
+// refusal returns the error code for a new request, or 0 if the shard is serving. mu must be held.
 func (s *shard[C, K]) refusal() int16 {
 	switch {
 	case s.stopped || s.phase == phaseEnded:
@@ -80,8 +80,8 @@ func (s *shard[C, K]) refusal() int16 {
 	return 0
 }
 
-// forget takes an operation out of the mailbox; one that is parked is left to be answered
-// into the void.
+// forget removes an operation from the mailbox. If it is already parked, its reply is discarded later. mu must
+// be held.
 func (s *shard[C, K]) forget(o *op[C]) {
 	for i, q := range s.mailbox {
 		if q == o {
@@ -92,7 +92,7 @@ func (s *shard[C, K]) forget(o *op[C]) {
 	o.state = opDone
 }
 
-// tell hands a command over that has no reply.
+// tell submits a command that has no reply.
 func (s *shard[C, K]) tell(c C) {
 	s.mu.Lock()
 	s.told = append(s.told, c)
@@ -101,7 +101,7 @@ func (s *shard[C, K]) tell(c C) {
 	wake(runner)
 }
 
-// stop ends the shard soon.
+// stop signals the shard to end, without waiting for it.
 func (s *shard[C, K]) stop() {
 	s.mu.Lock()
 	s.stopped = true
@@ -129,8 +129,8 @@ func (s *shard[C, K]) backlog() int {
 	return len(s.mailbox)
 }
 
-// take returns what was told, or else the next request: what was told comes first, and if the
-// log is lost over it, the requests are still in the mailbox to be answered.
+// take returns the pending notifications or, if there are none, the next request. If the log is lost while a
+// notification is handled, all requests are therefore still in the mailbox, where end fails them.
 func (s *shard[C, K]) take() (told []C, o *op[C]) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -150,7 +150,7 @@ func (s *shard[C, K]) take() (told []C, o *op[C]) {
 	return told, o
 }
 
-// answer completes an operation; nobody may wait for it any more.
+// answer stores an operation's result, and wakes its task if that is still waiting.
 func (s *shard[C, K]) answer(o *op[C], msg any, code int16) {
 	s.mu.Lock()
 	waits := o.state != opDone

@@ -11,7 +11,7 @@ import (
 
 var errGone = errors.New("leadership is gone")
 
-// memLog is a partition in memory whose high watermark, errors and reads a test moves.
+// memLog is an in-memory Log. Tests control its high watermark, errors and delays.
 type memLog struct {
 	rt      task.Runtime
 	mu      task.Mutex
@@ -20,10 +20,10 @@ type memLog struct {
 	end     int64
 	hw      int64
 	held    bool
-	stalled bool // nothing is read
-	stuck   bool // nothing is appended
+	stalled bool // reads block
+	stuck   bool // appends block
 	gone    bool
-	next    error // of the next append
+	next    error // the error of the next append
 	wakes   []func()
 }
 
@@ -50,7 +50,7 @@ func (l *memLog) Append(t *task.T, batch []byte) (int64, error) {
 	return l.add(append([]byte(nil), batch...)), nil
 }
 
-// while waits until what holds the log up is over, or the task stops.
+// while waits until the flag is cleared or the task stops.
 func (l *memLog) while(t *task.T, hindrance *bool) {
 	for {
 		l.mu.Lock()
@@ -129,7 +129,7 @@ func (l *memLog) Watch(next int64, wake func()) {
 	}
 }
 
-// hold keeps the high watermark where it is, or lets it go.
+// hold freezes or unfreezes the high watermark.
 func (l *memLog) hold(on bool) {
 	l.change(func() {
 		if l.held = on; !on {
@@ -138,14 +138,14 @@ func (l *memLog) hold(on bool) {
 	})
 }
 
-// lose ends the leadership, and what is not committed is cut off.
+// lose ends the leadership, so that pending records are never committed.
 func (l *memLog) lose() { l.change(func() { l.gone = true }) }
 
 func (l *memLog) stall(on bool) { l.change(func() { l.stalled = on }) }
 
 func (l *memLog) stick(on bool) { l.change(func() { l.stuck = on }) }
 
-// refuse has the next append that begins fail.
+// refuse makes the next append fail with err.
 func (l *memLog) refuse(err error) { l.change(func() { l.next = err }) }
 
 func (l *memLog) change(fn func()) {

@@ -5,14 +5,14 @@ import (
 	"seedlog/node/event"
 )
 
-// PrunableLog is a Log whose start can move. A Log without it keeps all records.
+// PrunableLog is a Log whose start offset can advance. Other Logs keep all records.
 type PrunableLog interface {
 	// Prune deletes the records below a committed offset. Any task may call it.
 	Prune(t *task.T, below int64) error
 }
 
-// prune moves the log start once everything written so far is committed, and with it the records that
-// replace the pruned ones. After a failure the core's next request tries again.
+// prune advances the log start once everything written so far is committed, which includes the records that
+// replace the pruned ones. A failure is retried when the core next requests pruning.
 func (s *shard[C, K]) prune(below int64) {
 	log, ok := s.log.(PrunableLog)
 	if !ok || below == 0 {

@@ -37,8 +37,8 @@ func (s *shard[C, K]) wakeAt(t *task.T) clock.Instant {
 	return min(s.clock.Reaches(next), s.deferred[0].until)
 }
 
-// turn handles the requests that are waiting, and only then fires the timers that were due when it
-// began: a request that arrived before a deadline counts. It reports whether there was anything to do.
+// turn handles the queued requests, and then fires the timers that were due when it began. A request that
+// arrived before a deadline is thus handled in time. It reports whether there was any work.
 func (s *shard[C, K]) turn(t *task.T) (busy bool, err error) {
 	if err := s.deliver(t); err != nil {
 		return true, err
@@ -63,7 +63,7 @@ func (s *shard[C, K]) turn(t *task.T) (busy bool, err error) {
 	return busy, nil
 }
 
-// handleNext handles what the shard was told, and then the next request if there is one.
+// handleNext handles all pending notifications, and then the next request if there is one.
 func (s *shard[C, K]) handleNext(t *task.T) (handled bool, err error) {
 	for {
 		s.core.refresh()

@@ -16,7 +16,7 @@ import (
 	"seedlog/storage/record"
 )
 
-// phase is how far a shard is.
+// phase is a stage in a shard's lifecycle.
 type phase uint8
 
 const (
@@ -25,7 +25,7 @@ const (
 	phaseEnded
 )
 
-// shard is one partition's task and what it shares with the handlers.
+// shard runs the core of one partition in its own task. Handlers reach it through the mailbox.
 type shard[C any, K comparable] struct {
 	c         *host[C, K]
 	partition int32
@@ -33,25 +33,25 @@ type shard[C any, K comparable] struct {
 	log       Log
 
 	mu       task.Mutex
-	task     *task.T // nil until it runs
+	task     *task.T // nil until the task starts
 	phase    phase
-	failure  error // what ended the shard
+	failure  error // the error that ended the shard
 	stopped  bool
 	mailbox  []*op[C]
-	told     []C  // without reply
+	told     []C  // commands that have no reply
 	watching bool // the log will wake the task
-	inflight int  // requests taken and not answered
+	inflight int  // requests taken from the mailbox and not yet completed
 
-	// The task's own.
+	// Only the shard's task uses the following fields.
 	core     core[C, K]
-	clock    stall.Clock // of the core and its timers
+	clock    stall.Clock // the time source of the core and its timers
 	timers   timers[K]
 	tickets  ticket
 	waiting  map[ticket]*op[C]
-	deferred []deferred[C]      // by next
-	actions  []pendingAction[C] // by next
+	deferred []deferred[C]      // sorted by next
+	actions  []pendingAction[C] // sorted by next
 	running  *task.Group        // actions that have started
-	txn      *TxnWrite          // of the request being handled
+	txn      *TxnWrite          // the transaction of the request being handled
 	written  int64              // the offset that all later replies wait for
 	builder  []byte
 }
@@ -106,7 +106,7 @@ func (s *shard[C, K]) handle(t *task.T, o *op[C]) error {
 	s.tickets++
 	s.waiting[s.tickets] = o
 	err := s.step(t, s.tickets, o)
-	o.build = nil // with the request that it makes the command from
+	o.build = nil // drop the reference to the request
 	s.mu.Lock()
 	waits := o.state == opHandling
 	if waits {
@@ -119,7 +119,7 @@ func (s *shard[C, K]) handle(t *task.T, o *op[C]) error {
 	return err
 }
 
-// step is one request with all that follows from it.
+// step handles one request and carries out its effects.
 func (s *shard[C, K]) step(t *task.T, k ticket, o *op[C]) error {
 	if o.marker != nil {
 		return s.writeMarker(t, k, o)
@@ -128,8 +128,8 @@ func (s *shard[C, K]) step(t *task.T, k ticket, o *op[C]) error {
 	return s.effects(t, s.core.handle(s.now(t), k, o.build(k)))
 }
 
-// effects carries out a step's effects: its records are in the log and replayed before its
-// replies are queued. An error is the loss of the partition.
+// effects carries out a step's effects. Its records are appended and replayed before its replies are queued.
+// An error means that the partition is lost.
 func (s *shard[C, K]) effects(t *task.T, fx effects[C, K]) error {
 	for s.apply(t, fx); len(fx.records) > 0; s.apply(t, fx) {
 		base, err := s.append(t, fx.records, fx.inTxn)
@@ -148,7 +148,7 @@ func (s *shard[C, K]) effects(t *task.T, fx effects[C, K]) error {
 	return nil
 }
 
-// refusedCode is what the clients of a refused append are told.
+// refusedCode returns the client's error code for a failed append, and whether the partition is lost.
 func refusedCode(err error) (code int16, lost bool) {
 	switch {
 	case errors.Is(err, ErrTooLarge):
@@ -189,8 +189,8 @@ func (s *shard[C, K]) append(t *task.T, records []record.Record, inTxn bool) (in
 	return s.log.Append(t, batch)
 }
 
-// apply takes over timers, events, actions and replies. The last two wait for all that is written so far,
-// be it by this step or an earlier one: what they tell may rest on any of it.
+// apply sets timers, emits events, and queues actions and replies. Actions and replies wait until everything
+// written so far is committed, because they may depend on the records of any earlier step.
 func (s *shard[C, K]) apply(t *task.T, fx effects[C, K]) {
 	for _, tm := range fx.timers {
 		s.timers.set(tm.key, tm.at)
@@ -210,8 +210,8 @@ func (s *shard[C, K]) apply(t *task.T, fx effects[C, K]) {
 	}
 }
 
-// release answers those whose records are committed, and those whose time is up. The shard is stalled
-// while replies wait and none is committed.
+// release sends the deferred replies whose records are committed, and fails those that have timed out. The
+// shard counts as stalled while replies wait and none commits.
 func (s *shard[C, K]) release(t *task.T) error {
 	n := 0
 	now := t.Now()
@@ -264,7 +264,8 @@ func (s *shard[C, K]) startActions() error {
 	return nil
 }
 
-// watch asks the log for a wake when the first reply or action is committed, unless it owes one.
+// watch registers a wake-up for the commit that the first reply or action needs, unless one is already
+// registered.
 func (s *shard[C, K]) watch() {
 	if len(s.deferred)+len(s.actions) == 0 {
 		return
@@ -292,7 +293,7 @@ func (s *shard[C, K]) watch() {
 	})
 }
 
-// end answers everybody: the broker does not coordinate this partition any more.
+// end fails all outstanding requests with NOT_COORDINATOR and reports the end of the shard.
 func (s *shard[C, K]) end(err error) {
 	s.mu.Lock()
 	s.phase, s.failure = phaseEnded, err

@@ -18,7 +18,7 @@ func SharePartition(image *meta.Image, key sharestate.Key) int32 {
 	return partitionIn(image.Topic(sharestate.Topic), key.String())
 }
 
-// ShareEnv is what a ShareCoordinator works with.
+// ShareEnv holds the dependencies of a ShareCoordinator.
 type ShareEnv struct {
 	RT task.Runtime
 	// Tasks is the group that the shards run in; stopping it stops them.
@@ -47,8 +47,8 @@ func NewShare(env ShareEnv) *ShareCoordinator {
 	return c
 }
 
-// Do has the shard of a partition of __share_group_state run operations, and returns a result for each.
-// Otherwise the code is one of those of Coordinator.Do.
+// Do runs operations on the shard of a partition of __share_group_state, and returns a result for each. On
+// failure it returns one of the codes of [Coordinator.Do].
 func (c *ShareCoordinator) Do(t *task.T, partition int32, ops []sharestate.Op) (results []sharestate.Result, code int16) {
 	msg, code := c.do(partition, &op[[]sharestate.Op]{t: t, build: func(ticket) []sharestate.Op { return ops }})
 	if code != 0 {

@@ -25,7 +25,7 @@ func (l *slowLog) Append(t *task.T, batch []byte) (int64, error) {
 	return l.memLog.Append(t, batch)
 }
 
-// onSlowLog runs a story in the simulator, for classic members and for those of KIP-848.
+// onSlowLog runs a test in the simulator, with classic members and with KIP-848 members.
 func onSlowLog(t *testing.T, story func(w *world, log *slowLog, classic bool)) {
 	for seed := range uint64(4) {
 		err := sched.Main(seed, func(tk *task.T) {

@@ -17,7 +17,7 @@ func (ts *timers[K]) init(now clock.Instant) {
 	ts.byKey = map[K]*wheel.Entry[K]{}
 }
 
-// set makes the key's timer, moves it, or with Never cancels it.
+// set starts or moves the key's timer. clock.Never cancels it.
 func (ts *timers[K]) set(k K, at clock.Instant) {
 	e := ts.byKey[k]
 	if at == clock.Never {
@@ -52,7 +52,7 @@ func (ts *timers[K]) drop(e *wheel.Entry[K]) {
 	}
 }
 
-// due takes the timers out that have come by now.
+// due removes the expired timers and returns their keys.
 func (ts *timers[K]) due(now clock.Instant) (keys []K) {
 	ts.wheel.Advance(int64(now))
 	for e := ts.wheel.Pop(); e != nil; e = ts.wheel.Pop() {
@@ -62,7 +62,7 @@ func (ts *timers[K]) due(now clock.Instant) (keys []K) {
 	return keys
 }
 
-// next is when to look again, or Never.
+// next returns when due should be called next, or clock.Never.
 func (ts *timers[K]) next() clock.Instant {
 	at, ok := ts.wheel.NextExpiry()
 	if !ok {

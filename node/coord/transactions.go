@@ -25,7 +25,7 @@ func partitionIn(topic *meta.Topic, id string) int32 {
 	return Partition(id, int32(len(topic.Partitions)))
 }
 
-// TxnEnv is what a TxnCoordinator works with.
+// TxnEnv holds the dependencies of a TxnCoordinator.
 type TxnEnv struct {
 	RT task.Runtime
 	// Tasks is the group that the shards run in; stopping it stops them.
@@ -66,8 +66,9 @@ func (c *TxnCoordinator) Do(t *task.T, id string, cmd txn.Command) (msg any, cod
 	return c.do(Partition(id, n), &op[txn.Command]{t: t, build: func(ticket) txn.Command { return cmd }})
 }
 
-// Decide is Do for the commands that are answered with a txn.Result. A replaced coordinator would refuse
-// valid requests from its old state, so a final refusal is decided again after a committed write.
+// Decide is like Do, for commands whose reply is a txn.Result. A deposed coordinator could reject valid
+// requests based on stale state. After a fatal error, Decide therefore commits a write to confirm its
+// leadership, and runs the command again.
 func (c *TxnCoordinator) Decide(t *task.T, id string, cmd txn.Command) txn.Result {
 	if r := c.decide(t, id, cmd); !r.Final() || c.replicated == nil || !c.replicated(id) {
 		return r

@@ -51,8 +51,8 @@ type Offset struct {
 	TopicID           [16]byte
 }
 
-// ParseKey tells which kind of record a key is of: exactly one of the results is set, or
-// none for any other kind.
+// ParseKey decodes a record key. It sets offset for an offset commit, group for classic group metadata, and
+// neither for other kinds of record.
 func ParseKey(key []byte) (offset *OffsetKey, group *string, err error) {
 	if len(key) < 2 {
 		return nil, nil, fmt.Errorf("%w: key of %d bytes", ErrRecord, len(key))
@@ -78,7 +78,7 @@ func ParseKey(key []byte) (offset *OffsetKey, group *string, err error) {
 	}
 }
 
-// checkVersion reads the version that a value starts with.
+// checkVersion checks that a value starts with a version from 0 to max.
 func checkVersion(what string, value []byte, max int16) error {
 	if len(value) < 2 {
 		return fmt.Errorf("%w: %s of %d bytes", ErrRecord, what, len(value))
@@ -125,7 +125,7 @@ func offsetKey(k OffsetKey) []byte {
 	return (&kmsg.OffsetCommitKey{Version: keyOffsetCommit, Group: k.Group, Topic: k.Topic, Partition: k.Partition}).AppendTo(nil)
 }
 
-// offsetRecord writes the version that holds what the offset has.
+// offsetRecord encodes an offset, choosing a value version that can hold its expiry or topic id.
 func offsetRecord(k OffsetKey, o Offset) Record {
 	v := kmsg.OffsetCommitValue{
 		Version: valueOffsetCommit, Offset: o.Offset, LeaderEpoch: o.LeaderEpoch, Metadata: o.Metadata,
@@ -148,8 +148,8 @@ func groupKey(id string) []byte {
 
 func groupTombstone(id string) Record { return Record{Key: groupKey(id)} }
 
-// InspectConsumerRecord decodes a record of a group that is not a classic one for display, into structs
-// whose fields have Kafka's names. Both results are nil for a record of another kind.
+// InspectConsumerRecord decodes a record of a consumer, share or streams group for display, into structs whose
+// fields have Kafka's names. Both results are nil for other kinds of record.
 func InspectConsumerRecord(r Record) (key, value any, err error) {
 	t := typeOf(groupTypes(), r.Key)
 	if t == nil {

@@ -11,7 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// golden is bytes as Kafka's schemas give them, field by field: blanks separate fields.
+// golden decodes expected bytes from hex, written field by field after Kafka's schemas. It ignores spaces.
 func golden(t *testing.T, fields ...string) []byte {
 	t.Helper()
 	b, err := hex.DecodeString(strings.ReplaceAll(strings.Join(fields, ""), " ", ""))
@@ -92,7 +92,7 @@ func TestGroupRecordsAreKafkas(t *testing.T) {
 	}
 }
 
-// Kafka wrote these versions over the years: without rebalance time-out, timestamp, instance.
+// Older Kafka releases wrote versions without the rebalance timeout, the timestamp or the instance id.
 func TestOlderGroupRecordsAreLoaded(t *testing.T) {
 	members := map[int16]string{
 		0: "0001 6d" + "0001 63" + "0001 68" + "0000000a" + "00000001 aa" + "00000001 bb",
@@ -169,7 +169,7 @@ func TestTransactionalOffsets(t *testing.T) {
 	if p := fetch(false); p.Offset != 1 {
 		t.Errorf("before the marker: %+v", p)
 	}
-	// A plain commit that came later stays, whichever is committed last.
+	// The offset written later wins, even if the transaction commits after it.
 	put(2, -1, 3)
 	s.ReplayMarker(77, true)
 	if p := fetch(true); p.Offset != 3 {
@@ -192,8 +192,8 @@ func TestCodesAreKafkas(t *testing.T) {
 	}
 }
 
-// FuzzReplay feeds a shard any key and value: it may refuse, and must not panic, and what it
-// took must replay to the same state.
+// FuzzReplay replays an arbitrary key and value. The shard may reject them but must not panic, and two replays
+// must reach the same state.
 func FuzzReplay(f *testing.F) {
 	h := newHost(f, DefaultConfig(), 1)
 	h.step("join client=a version=3 instance=i")

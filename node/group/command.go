@@ -25,7 +25,7 @@ type Config struct {
 	Consumer config.ConsumerGroups
 	Share    config.ShareGroups
 	Streams  config.StreamsGroups
-	// Metadata gives the topics to assign and the settings of single groups. Nil has neither.
+	// Metadata provides the topics to assign and per-group settings. Nil is an empty image.
 	Metadata *meta.Image
 	// MemoryMaxBytes bounds the estimated memory of groups, members and offsets; 0 is no limit.
 	// It covers all shards that share Memory, or this shard alone if Memory is nil. Memory must
@@ -34,7 +34,7 @@ type Config struct {
 	Memory         Counter
 }
 
-// DefaultConfig is Kafka's.
+// DefaultConfig returns Kafka's defaults.
 func DefaultConfig() Config {
 	return Config{
 		MinSessionTimeoutMs:     6000,
@@ -57,16 +57,14 @@ type Now struct {
 	UnixMs int64
 }
 
-// Ticket names the request that a reply answers. The host gives them out.
+// Ticket matches a reply to its request. The host assigns tickets.
 type Ticket uint64
 
-// Command is one thing to handle: [Join], [Sync], [Heartbeat], [Leave], [Commit], [Fetch],
-// [TxnCommit], [ConsumerHeartbeat], [ConsumerDescribe], [Delete], [DeleteOffsets],
-// [List], [Describe], [Expired] or [TopicsDeleted]. A command's request is not kept, nor are
-// the bytes it points at.
+// Command is an input to [Shard.Handle], such as [Join], [Commit], [ConsumerHeartbeat] or [Expired]. The shard
+// keeps neither a command's request nor the bytes that it references.
 type Command interface{ isCommand() }
 
-// Join is a JoinGroup of a client at a host.
+// Join is a JoinGroup request with the client's id and host.
 type Join struct {
 	Ticket     Ticket
 	ClientID   string
@@ -74,13 +72,13 @@ type Join struct {
 	Req        *kmsg.JoinGroupRequest
 }
 
-// Sync is a SyncGroup.
+// Sync is a SyncGroup request.
 type Sync struct {
 	Ticket Ticket
 	Req    *kmsg.SyncGroupRequest
 }
 
-// Heartbeat is a Heartbeat.
+// Heartbeat is a Heartbeat request of the classic protocol.
 type Heartbeat struct {
 	Ticket Ticket
 	Req    *kmsg.HeartbeatRequest
@@ -93,15 +91,15 @@ type Leave struct {
 }
 
 // Commit is an OffsetCommit whose topics all have their names filled in, and their ids too
-// if the request came with ids. It is answered with a *kmsg.OffsetCommitResponse in the
+// if the request came with ids. The reply is a *kmsg.OffsetCommitResponse in the
 // order of the request.
 type Commit struct {
 	Ticket Ticket
 	Req    *kmsg.OffsetCommitRequest
 }
 
-// Fetch asks for offsets of one group; Topics nil asks for all. Topics have names, and ids if
-// the request came with ids. It is answered with [FetchReply].
+// Fetch requests offsets of one group; Topics nil asks for all. Topics have names, and ids if
+// the request came with ids. The reply is a [FetchReply].
 type Fetch struct {
 	Ticket        Ticket
 	Group         string
@@ -112,22 +110,22 @@ type Fetch struct {
 	MemberEpoch int32
 }
 
-// List asks for the groups of the shard; it is answered with a *kmsg.ListGroupsResponse.
+// List requests the groups of the shard. The reply is a *kmsg.ListGroupsResponse.
 type List struct {
 	Ticket Ticket
 	Req    *kmsg.ListGroupsRequest
 }
 
-// Describe asks for one group of the shard; it is answered with [DescribeReply].
+// Describe requests one group of the shard. The reply is a [DescribeReply].
 type Describe struct {
 	Ticket Ticket
 	Group  string
 }
 
-// Expired says that the timer of the key has come.
+// Expired reports that a timer has fired.
 type Expired struct{ Key TimerKey }
 
-// TopicsDeleted says that topics are gone: their offsets go too. It has no reply.
+// TopicsDeleted deletes the offsets of deleted topics. It has no reply.
 type TopicsDeleted struct{ Topics []string }
 
 func (Join) isCommand()          {}
@@ -141,21 +139,21 @@ func (Describe) isCommand()      {}
 func (Expired) isCommand()       {}
 func (TopicsDeleted) isCommand() {}
 
-// FetchReply answers [Fetch].
+// FetchReply is the reply to [Fetch].
 type FetchReply struct{ Group kmsg.OffsetFetchResponseGroup }
 
-// DescribeReply answers [Describe]. Found is false for a group that does not exist or is not a
+// DescribeReply is the reply to [Describe]. Found is false for a group that does not exist or is not a
 // classic group, which is described as Dead.
 type DescribeReply struct {
 	Found bool
 	Group kmsg.DescribeGroupsResponseGroup
 }
 
-// TimerKind is what a timer is for.
+// TimerKind identifies the purpose of a timer.
 type TimerKind uint8
 
 const (
-	// TimerSession ends a member that was not heard of.
+	// TimerSession removes a member whose session has expired.
 	TimerSession TimerKind = iota
 	// TimerJoin ends the wait for members that have not rejoined, or an initial delay.
 	TimerJoin
@@ -163,7 +161,7 @@ const (
 	TimerSync
 	// TimerRetention starts the search for expired offsets.
 	TimerRetention
-	// TimerGroup is a timer of a share group or streams group itself. Member may tell several apart.
+	// TimerGroup is a timer of a whole share or streams group. TimerKey.Member distinguishes several such timers.
 	TimerGroup
 )
 
@@ -182,19 +180,18 @@ type Timer struct {
 	At clock.Instant
 }
 
-// Reply answers a ticket. Msg is the response of the command's request, or the type that
-// the command names.
+// Reply is the result of the command with the given ticket. Msg is the kmsg response to the command's request,
+// unless the command documents another type.
 type Reply struct {
 	Ticket Ticket
 	Msg    any
 }
 
-// Effects is what the host does after a step, in any order but that of each list.
+// Effects is the work that the host must do after a step. Order matters only within each list.
 type Effects struct {
-	// Records are appended as one batch; then Appended or Refused is called, before
-	// anything else. Nil: nothing to append.
+	// Records, if any, are appended as one batch. The next call must then be Appended or Refused.
 	Records []Record
-	// Replies leave when everything appended so far is committed.
+	// Replies are sent once everything appended so far is committed.
 	Replies []Reply
 	Timers  []Timer
 	Events  []event.Event

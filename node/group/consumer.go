@@ -10,7 +10,7 @@ import (
 	"seedlog/node/internal/security/acl"
 )
 
-// ConsumerHeartbeat is a ConsumerGroupHeartbeat of a client at a host.
+// ConsumerHeartbeat is a ConsumerGroupHeartbeat request with the client's identity.
 type ConsumerHeartbeat struct {
 	Ticket     Ticket
 	ClientID   string
@@ -19,7 +19,7 @@ type ConsumerHeartbeat struct {
 	Req        *kmsg.ConsumerGroupHeartbeatRequest
 }
 
-// ConsumerDescribe asks for one consumer group. It is answered with a
+// ConsumerDescribe requests one consumer group. The reply is a
 // kmsg.ConsumerGroupDescribeResponseGroup.
 type ConsumerDescribe struct {
 	Ticket Ticket

@@ -40,7 +40,7 @@ func (h *host) publish(body meta.Body) {
 	h.shard.SetConfig(h.cfg)
 }
 
-// ask returns the reply to a command with the newest ticket, or nil if it does not come at once.
+// ask handles a command that has the newest ticket, and returns its reply, or nil if the reply is delayed.
 func (h *host) ask(c Command) (reply any) {
 	h.onReply = func(k Ticket, msg any) {
 		if k == h.next {
@@ -67,7 +67,8 @@ func (h *host) beat(req *kmsg.ConsumerGroupHeartbeatRequest) *kmsg.ConsumerGroup
 	return h.ask(ConsumerHeartbeat{Ticket: h.ticket("heartbeat"), Req: req}).(*kmsg.ConsumerGroupHeartbeatResponse)
 }
 
-// expectBeat compares the error's name, or the epoch and the partitions of each topic.
+// expectBeat sends a heartbeat. want is the expected error name, or the epoch and the partitions of each
+// topic.
 func (h *host) expectBeat(req *kmsg.ConsumerGroupHeartbeatRequest, want string) {
 	r := h.beat(req)
 	got := errName(r.ErrorCode)
@@ -91,7 +92,7 @@ func (h *host) joinClassic(member string, instance *string, owned ...int32) *kms
 	return r
 }
 
-// commitTo commits the first partitions of t in the name of no member.
+// commitTo commits offsets for the first partitions of topic t, without a member id.
 func (h *host) commitTo(group string, partitions int32) string {
 	topic := kmsg.OffsetCommitRequestTopic{Topic: "t"}
 	for i := range partitions {
@@ -109,7 +110,7 @@ func TestMemberThatDoesNotRevokeIsRemoved(t *testing.T) {
 	h.boot()
 	h.advance(9 * time.Second)
 	h.expectBeat(beatOf("a", 2, 0, 1, 2, 3), "2 [0 1]")
-	h.refuse = refused // the first attempt to remove it
+	h.refuse = refused // the first attempt to remove the member fails
 	h.advance(2 * time.Second)
 	h.expectBeat(beatOf("a", 2, 0, 1), "UNKNOWN_MEMBER_ID")
 	h.expectBeat(beatOf("b", 3), "4 [0 1 2 3]")

@@ -5,13 +5,13 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// Delete deletes a group without members, and its offsets. It is answered with [DeleteReply].
+// Delete deletes a group without members, and its offsets. The reply is a [DeleteReply].
 type Delete struct {
 	Ticket Ticket
 	Group  string
 }
 
-// DeleteOffsets deletes offsets of topics that a group does not subscribe to. It is answered with
+// DeleteOffsets deletes offsets of topics that a group does not subscribe to. The reply is
 // [DeleteReply].
 type DeleteOffsets struct {
 	Ticket Ticket
@@ -21,10 +21,11 @@ type DeleteOffsets struct {
 func (Delete) isCommand()        {}
 func (DeleteOffsets) isCommand() {}
 
-// DeleteReply answers [Delete] and [DeleteOffsets].
+// DeleteReply is the reply to [Delete] and [DeleteOffsets].
 type DeleteReply struct {
 	Code int16
-	// More says that one batch did not hold all tombstones, or that share state came first: the command must be repeated.
+	// More means that the command must be repeated: either the tombstones did not fit one batch, or share state
+	// had to be deleted first.
 	More bool
 	// Subscribed holds the topics whose offsets stay because the group subscribes to them.
 	Subscribed map[string]bool
@@ -38,7 +39,7 @@ func (g *group) empty() bool {
 // commitsOffsets reports whether the group keeps its progress in committed offsets, and expires with them.
 func (g *group) commitsOffsets() bool { return g.hosted() == nil || g.hosted().Schema().Offsets }
 
-// tombstones deletes the group's own records, not its offsets.
+// tombstones returns tombstones for the group's own records, but not for its offsets.
 func (g *group) tombstones() []Record {
 	if h := g.hosted(); h != nil {
 		return hostedRecords(h.Schema(), g.id, h.Tombstones())

@@ -17,13 +17,14 @@ func (r readers) add(topic, group string, n int32) {
 	}
 }
 
-// doomed is an offset of a deleted topic; at tells it from one committed since.
+// doomed is an offset of a deleted topic. at is the log offset of its record, which distinguishes it from a
+// later commit.
 type doomed struct {
 	key OffsetKey
 	at  int64
 }
 
-// topicsDeleted dooms the offsets of topics that are gone.
+// topicsDeleted queues the offsets of deleted topics for removal, and proposes the first batch of tombstones.
 func (s *Shard) topicsDeleted(c TopicsDeleted) {
 	gone, groups := map[string]bool{}, map[string]bool{}
 	for _, t := range c.Topics {
@@ -46,8 +47,8 @@ func (s *Shard) topicsDeleted(c TopicsDeleted) {
 	s.proposeSweep(w)
 }
 
-// sweepDoomed fills the batch from the front of the list. An offset leaves the list once it is found
-// gone, because the log may refuse its tombstone.
+// sweepDoomed fills the batch with tombstones from the front of s.obsolete. An entry stays in the list until a
+// later sweep finds the offset deleted, because the log may reject its tombstone.
 func (s *Shard) sweepDoomed(w *sweep) {
 	var swept []doomed
 	n := 0

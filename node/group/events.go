@@ -2,7 +2,7 @@ package group
 
 import "seedlog/node/event"
 
-// Rebalanced says that a group has a new generation; members 0 means it is empty.
+// Rebalanced reports a new generation of a group. Members is 0 if the group is empty.
 type Rebalanced struct {
 	Group      string
 	Generation int32
@@ -21,7 +21,7 @@ func (e Rebalanced) Fields(f *event.Fields) {
 	f.Str("protocol", e.Protocol)
 }
 
-// Stabilized says that a group's assignment is written.
+// Stabilized reports that a group's assignment has been written.
 type Stabilized struct {
 	Group      string
 	Generation int32
@@ -38,7 +38,7 @@ func (e Stabilized) Fields(f *event.Fields) {
 	f.Int("members", int64(e.Members))
 }
 
-// MemberRemoved says that a member left or was put out, and why.
+// MemberRemoved reports that a member left or was removed.
 type MemberRemoved struct {
 	Group  string
 	Member string
@@ -55,7 +55,7 @@ func (e MemberRemoved) Fields(f *event.Fields) {
 	f.Str("reason", e.Reason)
 }
 
-// MemberFenced says that a static member's older process was shut out.
+// MemberFenced reports that a new incarnation of a static member has fenced the old one.
 type MemberFenced struct {
 	Group    string
 	Instance string
@@ -74,7 +74,7 @@ func (e MemberFenced) Fields(f *event.Fields) {
 	f.Str("new", e.New)
 }
 
-// OffsetsExpired says how many offsets and groups of a shard passed their retention.
+// OffsetsExpired reports how many offsets and groups a shard has expired.
 type OffsetsExpired struct {
 	Offsets int
 	Groups  int
@@ -89,7 +89,7 @@ func (e OffsetsExpired) Fields(f *event.Fields) {
 	f.Int("groups", int64(e.Groups))
 }
 
-// Migrated says that a group changed its type to classic or consumer.
+// Migrated reports that a group has changed its type.
 type Migrated struct {
 	Group   string
 	To      string
@@ -106,8 +106,8 @@ func (e Migrated) Fields(f *event.Fields) {
 	f.Int("members", int64(e.Members))
 }
 
-// MemoryExhausted says that a request was refused at the memory limit for groups. A shard emits
-// it at most once a minute.
+// MemoryExhausted reports that a request was rejected at the memory limit for groups. A shard emits it at most
+// once a minute.
 type MemoryExhausted struct {
 	Group      string
 	UsedBytes  int64

@@ -5,7 +5,7 @@ import (
 	"slices"
 )
 
-// Export asks for all committed offsets of the shard. It is answered with a []CommittedOffset in no
+// Export requests all committed offsets of the shard. The reply is a []CommittedOffset in no
 // particular order, so that the shard need not sort it.
 type Export struct{ Ticket Ticket }
 

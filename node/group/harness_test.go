@@ -36,7 +36,7 @@ type host struct {
 	onFx    func(Effects)
 }
 
-// failer is what a host needs of a test.
+// failer is the part of testing.TB that a host uses.
 type failer interface {
 	Fatalf(format string, args ...any)
 }
@@ -47,7 +47,7 @@ func newHost(t failer, cfg Config, seed uint64) *host {
 	return h
 }
 
-// boot starts a shard from the log, as after a failure: who waited is forgotten.
+// boot loads a new shard from the log, as after a failover. Waiting requests are forgotten.
 func (h *host) boot() {
 	h.shard = NewShard(h.cfg, h.rand)
 	h.replayInto(h.shard, h.log)
@@ -135,7 +135,7 @@ func (h *host) finish(fx Effects) {
 	}
 }
 
-// advance moves time on, and fires what comes due in order.
+// advance moves the clock forward and fires the due timers in order.
 func (h *host) advance(d time.Duration) {
 	end := h.now.Mono.Add(d)
 	for {
@@ -172,8 +172,7 @@ func timerText(k TimerKey) string {
 	return fmt.Sprintf("%s timer %s %s", [...]string{"session", "join", "sync", "retention", "group"}[k.Kind], k.Group, k.Member)
 }
 
-// checkReplay compares the live hard state with what the log, and what legal compaction
-// leaves of it, replays to.
+// checkReplay checks that replaying the log, whole or compacted, yields the live hard state.
 func (h *host) checkReplay() {
 	live := h.shard.Dump()
 	for _, log := range [][]Record{h.log, compact(h.log, len(h.log)), compact(h.log, len(h.log)/2), h.shuffled(compact(h.log, len(h.log)))} {
@@ -186,7 +185,8 @@ func (h *host) checkReplay() {
 	}
 }
 
-// checkGroups compares what the live shard works with, and not only what it has kept.
+// checkGroups compares the groups' working fields, which Dump does not print, between the live and the
+// replayed shard.
 func (h *host) checkGroups(replayed *Shard) {
 	for id, want := range replayed.groups {
 		got := h.shard.groups[id]
@@ -211,8 +211,7 @@ func working(g *group) string {
 	return text
 }
 
-// compact keeps the newest record of each key among the first n, and tombstones only as long
-// as the rest may need them.
+// compact compacts the first n records: it keeps only the newest record of each key, and drops tombstones.
 func compact(log []Record, n int) []Record {
 	last := map[string]int{}
 	for i, r := range log[:n] {
@@ -360,5 +359,5 @@ func replyText(msg any) string {
 	return fmt.Sprintf("%T", msg)
 }
 
-// refused is the code of an append that the log does not take.
+// refused is the error code that tests use for a rejected append.
 const refused = 10

@@ -1,6 +1,7 @@
 package group
 
-// What the shard does for every group type but classic: replay, proposals, and the members' timers.
+// This file holds the logic that consumer, share and streams groups have in common: replay, proposals and
+// member timers.
 
 import (
 	"fmt"
@@ -18,7 +19,8 @@ import (
 	"seedlog/node/meta"
 )
 
-// hosted is a group whose members join by heartbeat. Each type wraps its core.
+// hosted is a consumer, share or streams group, whose members join by heartbeat. Each implementation wraps a
+// groupCore.
 type hosted interface {
 	groupCore
 	// sessionMs is how long a member may be silent.
@@ -136,10 +138,10 @@ func hostedRecords(schema *membership.Schema, id string, changes []membership.Re
 	return records
 }
 
-// step says what follows a decision about a hosted group. Either done or failed is called.
+// step describes the follow-up to a change of a hosted group. Either done or failed is called.
 type step struct {
-	member string // whose session the step renews, if anyone's
-	reason string // why the step removes members, if it does
+	member string // the member whose session is renewed, if any
+	reason string // the reason to log for removed members
 	done   func()
 	failed func(*membership.Error)
 }
@@ -198,7 +200,8 @@ func (s *Shard) hostedMember(group, id string) hosted {
 	return nil
 }
 
-// renew starts a new session for a member, if it exists, and times its revocation.
+// renew restarts a member's session timer, and starts or cancels its revocation timer. It ignores an unknown
+// member.
 func (s *Shard) renew(group, id string) {
 	h := s.hostedMember(group, id)
 	if h == nil {
@@ -206,7 +209,7 @@ func (s *Shard) renew(group, id string) {
 	}
 	s.setDeadline(TimerKey{TimerSession, group, id}, h.sessionMs(s, id))
 	if cg, ok := h.(hostedConsumer); ok && cg.Members[id].IsClassic() {
-		return // its JoinGroup and SyncGroup are timed instead
+		return // a classic member has deadlines for JoinGroup and SyncGroup instead
 	}
 	if k := (TimerKey{TimerJoin, group, id}); h.Revoking(id) {
 		s.await(k)
@@ -215,7 +218,7 @@ func (s *Shard) renew(group, id string) {
 	}
 }
 
-// await gives a member its rebalance timeout for its next step, unless that is running already.
+// await starts the timer k with the member's rebalance timeout, unless it is already running.
 func (s *Shard) await(k TimerKey) {
 	_, running := s.deadlines[k]
 	if h := s.hostedMember(k.Group, k.Member); h != nil && !running {
@@ -241,13 +244,13 @@ func (s *Shard) cancelDeadlines(group, id string) {
 	}
 }
 
-// due reports whether a deadline is running and has come.
+// due reports whether the deadline k is set and has passed.
 func (s *Shard) due(k TimerKey) bool {
 	at, ok := s.deadlines[k]
 	return ok && at <= s.now.Mono
 }
 
-// wakeGroup ends a timer of the kind TimerGroup. The group may be gone.
+// wakeGroup handles an expired TimerGroup timer. The group may no longer exist.
 func (s *Shard) wakeGroup(k TimerKey) {
 	if !s.due(k) {
 		return
@@ -278,7 +281,7 @@ func (s *Shard) resumeHosted(id string, h hosted) {
 	for _, member := range h.MemberIDs() {
 		s.renew(id, member)
 	}
-	for _, orphan := range h.Orphans() { // otherwise nobody would get what it holds
+	for _, orphan := range h.Orphans() { // an assignment without a member must expire, or its partitions would never be reassigned
 		s.setDeadline(TimerKey{TimerSession, id, orphan}, h.sessionMs(s, orphan))
 	}
 	h.loaded(s)

@@ -7,7 +7,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// Kafka's error codes that the protocol is made of; a test holds them against kerr.
+// The Kafka error codes of the classic protocol. A test compares them with kerr.
 const (
 	codeNone                int16 = 0
 	codeIllegalGeneration   int16 = 22
@@ -18,7 +18,7 @@ const (
 	codeFencedInstance      int16 = 82
 )
 
-// Versions of JoinGroup that changed what a member is told.
+// The versions of JoinGroup that changed the response.
 const (
 	versionMemberIDRequired = 4
 	versionSkipAssignment   = 9
@@ -31,8 +31,7 @@ func joinError(version int16, memberID string, code int16) *kmsg.JoinGroupRespon
 	return r
 }
 
-// joinResponse is the current generation as told to the member; only the leader sees the
-// others.
+// joinResponse returns a member's response for the current generation. Only the leader's lists the members.
 func (g *group) joinResponse(m *member, version int16) *kmsg.JoinGroupResponse {
 	r := kmsg.NewPtrJoinGroupResponse()
 	protocolType := g.protocolType
@@ -54,7 +53,7 @@ func (g *group) joinMembers() []kmsg.JoinGroupResponseMember {
 	return ms
 }
 
-// protocols copies what a member offers; a name that comes twice counts once.
+// protocols copies the protocols of a request, without repeated names.
 func protocols(req *kmsg.JoinGroupRequest) []protocol {
 	ps := make([]protocol, 0, len(req.Protocols))
 	seen := map[string]bool{}
@@ -104,7 +103,7 @@ func (s *Shard) join(c Join) {
 	}
 }
 
-// accepts: the group has room, or the member is in it already.
+// accepts reports whether the group has room for the member, or already counts it.
 func (s *Shard) accepts(g *group, memberID string) bool {
 	m := g.byID[memberID]
 	switch g.state {
@@ -125,9 +124,8 @@ func (s *Shard) evict(g *group, id string) {
 	}
 }
 
-// joinNew gives a member its id: a static one takes its place at once, a dynamic one is
-// asked to come back with the id (from version 4), so that a client that gives up while
-// waiting leaves no member behind (KIP-394).
+// joinNew assigns an id to a new member. A static member joins at once. From version 4, a dynamic member must
+// rejoin with its id, so that a client that gives up waiting leaves no member behind (KIP-394).
 func (s *Shard) joinNew(g *group, c Join, ps []protocol) {
 	req := c.Req
 	id := s.newMemberID(g, c.ClientID, req.InstanceID)
@@ -165,8 +163,8 @@ func (s *Shard) addMember(g *group, c Join, ps []protocol, id string) {
 	s.rebalance(g)
 }
 
-// park renews what the member offers and keeps its request until the generation is made.
-// An earlier request of the same member is answered, for nobody else would.
+// park updates a member's protocols and timeouts, and holds its request until the next generation is formed.
+// It first fails the member's earlier request, which would otherwise never get a response.
 func (s *Shard) park(g *group, m *member, c Join, ps []protocol) {
 	s.answerJoin(m, joinError(m.join.version, m.id, codeRebalanceInProgress))
 	g.count(m, -1)
@@ -193,7 +191,7 @@ func (s *Shard) joinKnown(g *group, c Join, ps []protocol) {
 	again := g.state == CompletingRebalance && m.offers(ps) ||
 		g.state == Stable && m.offers(ps) && !g.isLeader(m.id)
 	if again {
-		// It missed the reply, or asks without news: the generation stands.
+		// The member missed the response, or rejoins unchanged, so no rebalance is needed.
 		s.reply(c.Ticket, g.joinResponse(m, req.Version))
 		return
 	}
@@ -201,7 +199,7 @@ func (s *Shard) joinKnown(g *group, c Join, ps []protocol) {
 	s.rebalance(g)
 }
 
-// check validates a member id, and that its instance is its own.
+// check returns an error code unless the member exists and owns the instance id, if one is given.
 func (g *group) check(id string, instance *string) int16 {
 	if instance != nil {
 		switch owner, ok := g.static[*instance]; {
@@ -217,8 +215,8 @@ func (g *group) check(id string, instance *string) int16 {
 	return codeNone
 }
 
-// replaceStatic lets a restarted static member take the place of its older self. In a
-// stable group whose protocol stays the same nothing else happens: no rebalance.
+// replaceStatic replaces a static member with its restarted incarnation. A stable group does not rebalance
+// unless its protocol would change.
 func (s *Shard) replaceStatic(g *group, c Join, ps []protocol, oldID, newID string) {
 	oldLeader := g.leader
 	m := s.rename(g, *c.Req.InstanceID, oldID, newID)
@@ -242,9 +240,8 @@ func (s *Shard) replaceStatic(g *group, c Join, ps []protocol, oldID, newID stri
 	}
 }
 
-// replaced answers the restarted member. If it leads, a client that understands
-// skipAssignment learns so; an older one is told of its former id as the leader, lest it
-// computes an assignment that nobody expects.
+// replaced responds to a restarted static member. A leader must not compute a new assignment, so it gets
+// SkipAssignment. A client too old for that flag gets the former member id as the leader instead.
 func (s *Shard) replaced(g *group, m *member, oldLeader string) {
 	r := g.joinResponse(m, m.join.version)
 	if m.join.version >= versionSkipAssignment {

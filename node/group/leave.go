@@ -2,8 +2,8 @@ package group
 
 import "github.com/twmb/franz-go/pkg/kmsg"
 
-// leave removes members at their own, or at an administrator's, wish. Before version 3 a
-// request names one member, and its error is the response's.
+// leave removes members at their own or an administrator's request. Before version 3, a request has one
+// member, whose error becomes the top-level error.
 func (s *Shard) leave(c Leave) {
 	req := c.Req
 	r := kmsg.NewPtrLeaveGroupResponse()
@@ -54,7 +54,7 @@ func (s *Shard) leave(c Leave) {
 	})
 }
 
-// reply adds an answer that leaves if the records are taken, and another if not.
+// reply arranges to reply with msg if the records are appended, and with failed(code) if they are rejected.
 func (st *stage) reply(s *Shard, t Ticket, msg any, failed func(code int16) any) {
 	applied := st.applied
 	st.applied = func() {
@@ -75,8 +75,7 @@ func leaving(req *kmsg.LeaveGroupRequest) []kmsg.LeaveGroupRequestMember {
 	return []kmsg.LeaveGroupRequestMember{m}
 }
 
-// leaveOne takes one member out. An empty member id with an instance id stands for whoever
-// holds the instance.
+// leaveOne removes one member. If the member id is empty, the instance id selects the member.
 func (s *Shard) leaveOne(g *group, who kmsg.LeaveGroupRequestMember) int16 {
 	id := who.MemberID
 	if id == "" {

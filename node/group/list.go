@@ -31,7 +31,8 @@ func (s *Shard) list(c List) {
 	s.reply(c.Ticket, r)
 }
 
-// listed: an empty filter takes all; case and blanks around do not matter.
+// listed reports whether value passes the filter, ignoring case and surrounding spaces. An empty filter passes
+// everything.
 func listed(filter []string, value string) bool {
 	return len(filter) == 0 || slices.ContainsFunc(filter, func(f string) bool {
 		return strings.EqualFold(strings.TrimSpace(f), value)
@@ -62,8 +63,8 @@ func (s *Shard) describe(c Describe) {
 	s.reply(c.Ticket, DescribeReply{Found: true, Group: r})
 }
 
-// Dump prints the hard state, one line per fact in a fixed order: two shards that replayed
-// the same log, or one and what compaction left of it, print the same.
+// Dump prints the hard state in a fixed order. Shards that replayed the same log, compacted or not, print the
+// same text.
 func (s *Shard) Dump() string {
 	var b strings.Builder
 	for _, id := range s.sortedGroups() {

@@ -19,7 +19,7 @@ const (
 // memoryWarnEveryMs limits the rate of MemoryExhausted events.
 const memoryWarnEveryMs = 60_000
 
-// charge adds to the shard's memory and returns that of all shards.
+// charge adds bytes to the shard's memory estimate, and returns the total of all shards.
 func (s *Shard) charge(bytes int64) int64 {
 	s.bytes += bytes
 	if s.cfg.Memory == nil {

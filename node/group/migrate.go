@@ -28,7 +28,7 @@ func (s *Shard) createConsumerGroup(ch *consumer.Change, g *group) *membership.E
 	}
 	var members []consumer.ClassicMember
 	for _, m := range g.members {
-		if !m.isNew { // a new member owns nothing yet, and is told to join again
+		if !m.isNew { // a new member owns nothing yet, and will rejoin
 			members = append(members, consumer.ClassicMember{ID: m.id, Subscription: m.subscription(), Assignment: m.assignment})
 		}
 	}

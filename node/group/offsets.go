@@ -15,8 +15,8 @@ func (s *Shard) commit(c Commit) {
 	s.storeOffsets(c.Ticket, c.Req, s.checkCommit(c.Req), nil, func(r *kmsg.OffsetCommitResponse) any { return r })
 }
 
-// storeOffsets writes the offsets of a commit unless code refuses it. producer is nil outside a
-// transaction, and convert turns the response into the type that the command is answered with.
+// storeOffsets writes the offsets of a commit, or fails it if code is not 0. producer is nil outside a
+// transaction. convert turns the response into the command's reply type.
 func (s *Shard) storeOffsets(t Ticket, req *kmsg.OffsetCommitRequest, code int16, producer *Producer, convert func(*kmsg.OffsetCommitResponse) any) {
 	failed := func(code int16) any {
 		return convert(commitResponse(req, func(kmsg.OffsetCommitRequestTopicPartition) int16 { return code }))
@@ -44,11 +44,11 @@ func (s *Shard) storeOffsets(t Ticket, req *kmsg.OffsetCommitRequest, code int16
 	s.staged.reply(s, t, resp, failed)
 }
 
-// commitBytesMax bounds the records of one commit, in bytes. A log takes far smaller batches, and each
-// record repeats the group's name, which may be long.
+// commitBytesMax limits the total size of one commit's records, which is far more than a log accepts. The
+// limit is needed because each record repeats the group id, which may be long.
 const commitBytesMax = 16 << 20
 
-// offsetRecords are the records of a commit, unless they are too many bytes.
+// offsetRecords encodes the records of a commit. ok is false if they exceed commitBytesMax.
 func (s *Shard) offsetRecords(req *kmsg.OffsetCommitRequest) (records []Record, ok bool) {
 	bytes := 0
 	for _, t := range req.Topics {
@@ -82,7 +82,8 @@ func commitResponse(req *kmsg.OffsetCommitRequest, code func(kmsg.OffsetCommitRe
 	return r
 }
 
-// checkCommit fences a commit by member and generation, and takes one as a sign of life.
+// checkCommit validates the member and generation of a commit. A valid commit renews a classic member's
+// session.
 func (s *Shard) checkCommit(req *kmsg.OffsetCommitRequest) int16 {
 	g := s.groups[req.Group]
 	if g == nil {
@@ -124,7 +125,7 @@ func codeUnknownMemberUnlessEmpty(g *group) int16 {
 	return codeUnknownMember
 }
 
-// commitFits bounds the metadata, which Kafka counts in UTF-16 units.
+// commitFits reports whether the metadata is within its limit, which Kafka counts in UTF-16 units.
 func (s *Shard) commitFits(p kmsg.OffsetCommitRequestTopicPartition) bool {
 	if p.Metadata == nil || len(*p.Metadata) <= int(s.cfg.OffsetMetadataMax) {
 		return true
@@ -159,7 +160,7 @@ func saturatingAdd(a, b int64) int64 {
 	return a + b
 }
 
-// fetch reads offsets. What has none, and a group that does not exist, is -1.
+// fetch reads committed offsets. It returns -1 if the partition has none or the group does not exist.
 func (s *Shard) fetch(c Fetch) {
 	r := kmsg.NewOffsetFetchResponseGroup()
 	r.Group = c.Group
@@ -185,7 +186,7 @@ func (s *Shard) fetch(c Fetch) {
 	s.reply(c.Ticket, FetchReply{r})
 }
 
-// offsetTopics lists what the group has offsets of, in order.
+// offsetTopics returns the sorted topics and partitions for which the group has offsets.
 func (g *group) offsetTopics() []kmsg.OffsetFetchRequestGroupTopic {
 	var ts []kmsg.OffsetFetchRequestGroupTopic
 	for _, tp := range g.sortedOffsets() {
@@ -232,14 +233,14 @@ func (s *Shard) fetchOne(g *group, t kmsg.OffsetFetchRequestGroupTopic, partitio
 	return p
 }
 
-// isOf: an offset that was committed by the id of a topic is of no later one of the same name.
-// Who names no id asks for whatever topic has the name.
+// isOf reports whether the offset belongs to the topic with this id, and not to an earlier topic of the same
+// name. A zero id on either side matches any topic.
 func (o Offset) isOf(topic [16]byte) bool {
 	var none [16]byte
 	return o.TopicID == none || topic == none || o.TopicID == topic
 }
 
-// inTransaction: an open transaction has an offset for the key.
+// inTransaction reports whether an open transaction has an offset for the key.
 func (s *Shard) inTransaction(g *group, k OffsetKey) bool {
 	for p := range g.open { //order: any will do
 		if _, ok := s.txns[p][k]; ok {

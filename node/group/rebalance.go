@@ -2,10 +2,10 @@ package group
 
 import "github.com/twmb/franz-go/pkg/kmsg"
 
-// canRebalance: a rebalance is not already gathering members.
+// canRebalance reports whether a rebalance can start, because none is waiting for members to join.
 func (g *group) canRebalance() bool { return g.state != PreparingRebalance }
 
-// rebalance starts one, or lets the one that gathers members see whether it is complete.
+// rebalance starts a rebalance, or tries to complete the join phase of the current one.
 func (s *Shard) rebalance(g *group) {
 	if g.canRebalance() {
 		s.prepareRebalance(g)
@@ -14,8 +14,8 @@ func (s *Shard) rebalance(g *group) {
 	s.tryComplete(g)
 }
 
-// tryComplete ends the gathering if all are here. One that started from an empty group
-// waits for its delay whatever happens.
+// tryComplete ends the join phase if all members have joined. The first rebalance of an empty group always
+// waits for its initial delay.
 func (s *Shard) tryComplete(g *group) {
 	if g.state == PreparingRebalance && !g.initial && g.allJoined() {
 		s.completeJoin(g)
@@ -27,7 +27,7 @@ func (s *Shard) prepareRebalance(g *group) {
 		for _, m := range g.members {
 			m.assignment = nil
 			if s.answerSync(m, syncError(m.sync.version, codeRebalanceInProgress)) {
-				s.touch(g, m) // it was not late: we let it wait
+				s.touch(g, m) // time spent waiting for the coordinator does not count against the session
 			}
 		}
 	}
@@ -48,7 +48,7 @@ func (s *Shard) prepareRebalance(g *group) {
 	s.setJoin(g, g.rebalanceMs())
 }
 
-// expireJoin: the initial delay is over, or the rebalance time-out.
+// expireJoin handles the end of the initial delay or of the rebalance timeout.
 func (s *Shard) expireJoin(g *group) {
 	if g.state != PreparingRebalance {
 		return
@@ -64,8 +64,8 @@ func (s *Shard) expireJoin(g *group) {
 	s.completeJoin(g)
 }
 
-// completeJoin makes the next generation of those who joined. Static members that did not
-// stay: their session decides.
+// completeJoin forms the next generation from the members that have joined. Static members that have not
+// joined stay until their sessions expire.
 func (s *Shard) completeJoin(g *group) {
 	s.cancelJoin(g)
 	for _, m := range append([]*member(nil), g.members...) {
@@ -104,7 +104,7 @@ func (s *Shard) becomeEmpty(g *group) {
 	})
 }
 
-// joined tells the members of a generation that is written.
+// joined sends the JoinGroup responses once the new generation has been written.
 func (s *Shard) joined(g *group) {
 	s.cancelSync(g)
 	for _, m := range g.members {
@@ -117,10 +117,11 @@ func (s *Shard) joined(g *group) {
 	s.emit(Rebalanced{g.id, g.generation, len(g.members), str(g.protocol)})
 }
 
-// stamp is the wall clock for a state timestamp, in milliseconds, which -1 would unset.
+// stamp returns the wall time for a state timestamp, in milliseconds. It is never negative, because -1 means
+// no timestamp.
 func (s *Shard) stamp() int64 { return max(s.now.UnixMs, 0) }
 
-// answerJoin answers a parked JoinGroup; resp may be nil if none is parked.
+// answerJoin responds to the member's parked JoinGroup, if it has one.
 func (s *Shard) answerJoin(m *member, resp *kmsg.JoinGroupResponse) {
 	if m.join.parked {
 		s.reply(m.join.ticket, resp)
@@ -128,7 +129,7 @@ func (s *Shard) answerJoin(m *member, resp *kmsg.JoinGroupResponse) {
 	}
 }
 
-// answerSync answers a parked SyncGroup.
+// answerSync responds to the member's parked SyncGroup, and reports whether it had one.
 func (s *Shard) answerSync(m *member, resp *kmsg.SyncGroupResponse) bool {
 	if !m.sync.parked {
 		return false
@@ -138,8 +139,7 @@ func (s *Shard) answerSync(m *member, resp *kmsg.SyncGroupResponse) bool {
 	return true
 }
 
-// expireSync puts out the members that took part in the rebalance but never asked for
-// their assignment.
+// expireSync removes the members that joined the rebalance but did not send SyncGroup in time.
 func (s *Shard) expireSync(g *group) {
 	if g.state != CompletingRebalance && g.state != Stable || len(g.pendingSync) == 0 {
 		return
@@ -155,7 +155,8 @@ func (s *Shard) expireSync(g *group) {
 	s.prepareRebalance(g)
 }
 
-// expireSession removes a member, or one that was given an id and did not come back.
+// expireSession removes a member whose session has expired, or a pending member that did not rejoin with its
+// new id.
 func (s *Shard) expireSession(g *group, id string) {
 	if at, ok := g.pendingJoin[id]; ok {
 		if at > s.now.Mono {

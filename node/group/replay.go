@@ -9,11 +9,12 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// Replay applies one record: the only way in which hard state changes. producer is the
-// producer id of a transactional batch, or -1. Records of kinds that are not served are
-// counted and passed over; one that does not decode is an error. Whatever legal compaction
-// has left is accepted: a tombstone of something unknown, an offset of a group without a
-// record, in any order between keys.
+// Replay applies one record, and is the only way in which hard state changes. producer is the producer id of a
+// transactional batch, or -1. Records of unknown kinds are counted and skipped. A record that does not decode
+// is an error.
+//
+// Replay accepts anything that compaction can leave: a tombstone of an unknown key, an offset of a group that
+// has no record, and any order between keys.
 func (s *Shard) Replay(offset, producer int64, key, value []byte) error {
 	ok, gid, err := ParseKey(key)
 	switch {
@@ -152,7 +153,7 @@ func (s *Shard) replayGroup(id string, value []byte) error {
 	return nil
 }
 
-// reset puts a group back to its last record.
+// reset restores a group to the state of its last record.
 func (s *Shard) reset(g *group) {
 	durable := g.durable
 	g.clear()
@@ -215,8 +216,8 @@ func (g *group) restore(m *member) {
 	delete(g.pendingJoin, m.id)
 }
 
-// load takes over what the record says of the member. What it offers beside the chosen
-// protocol is soft state, and stays if it is of the same joining as the record.
+// load sets the member's fields from its record. The record has only the chosen protocol. The member keeps its
+// other protocols, which are soft state, if its subscription still matches the record.
 func (m *member) load(v *kmsg.GroupMetadataValue, vm *kmsg.GroupMetadataValueMember) {
 	m.id, m.instance, m.clientID, m.clientHost = vm.MemberID, vm.InstanceID, vm.ClientID, vm.ClientHost
 	m.sessionMs, m.rebalanceMs = vm.SessionTimeoutMillis, vm.RebalanceTimeoutMillis
@@ -230,7 +231,7 @@ func (m *member) load(v *kmsg.GroupMetadataValue, vm *kmsg.GroupMetadataValueMem
 	m.assignment = vm.Assignment
 }
 
-// metadataRecord is the group as it is to be: the next generation or an assignment.
+// metadataRecord encodes the group's members with the given generation, protocol, timestamp and assignment.
 func (g *group) metadataRecord(generation int32, proto *string, stateAtMs int64, assignment func(*member) []byte) Record {
 	v := kmsg.NewGroupMetadataValue()
 	v.Version = valueGroupMetadata

@@ -2,22 +2,22 @@ package group
 
 import "seedlog/clock"
 
-// Bounds of one batch of tombstones. A key may be as long as the id of its group, and a batch
-// that the log finds too large would be tried again and again, and nothing behind it swept.
+// The limits of one batch of tombstones. Bytes are limited too, because each key contains a group id, which
+// may be long. A batch too large for the log would be retried forever and block all later expiry.
 const (
 	sweepMax   = 1000
 	sweepBytes = 256 << 10
 )
 
-// expiryScanMax is how many offsets one step of the search for expired ones examines, give or take a
-// group. Requests are handled between the steps.
+// expiryScanMax is roughly how many offsets one step of an expiry pass examines. Requests are handled between
+// the steps.
 const expiryScanMax = 20_000
 
 // expiryPass is the search for expired offsets. Each step continues where the last one ended.
 type expiryPass struct {
 	at      clock.Instant // when the next pass begins
-	groups  []string      // that the running pass has not finished
-	expired []OffsetKey   // of groups[0], found and not deleted yet
+	groups  []string      // the groups that the current pass has not finished
+	expired []OffsetKey   // the expired offsets of groups[0] that are not deleted yet
 }
 
 // scheduleRetention ends the running pass and schedules the next.
@@ -30,7 +30,7 @@ func (s *Shard) scheduleRetention() {
 type sweep struct {
 	scanned int // offsets examined for expiry
 	records []Record
-	bytes   int // of the keys
+	bytes   int // the total size of the keys
 	offsets int
 	groups  int
 }
@@ -54,9 +54,8 @@ func (w *sweep) add(r Record) {
 	w.bytes += len(r.Key)
 }
 
-// expireOffsets writes tombstones for offsets past their retention, for offsets of deleted
-// topics, and for empty groups that have none left. More than a batch of them: the rest
-// comes at once afterwards.
+// expireOffsets writes one batch of tombstones for expired offsets, offsets of deleted topics, and empty
+// groups without offsets. If more work remains, it schedules the next step immediately.
 func (s *Shard) expireOffsets() {
 	w := &sweep{}
 	s.sweepDoomed(w)
@@ -93,8 +92,8 @@ func (s *Shard) proposeSweep(w *sweep) {
 	})
 }
 
-// sweepGroup expires a group's offsets that it does not use, and the group itself when it is
-// empty and nothing of it is left. It reports false if the batch was full first.
+// sweepGroup adds tombstones for a group's expired offsets, and for the group itself if it is empty and has no
+// other offsets. It returns false if the batch filled up first.
 func (s *Shard) sweepGroup(g *group, w *sweep) (finished bool) {
 	e := &s.expiry
 	if len(e.expired) == 0 {
@@ -133,10 +132,10 @@ func (s *Shard) expires(g *group, k OffsetKey) bool {
 	return ok && s.expiredOffset(g, k.Topic, o) && !s.inTransaction(g, k)
 }
 
-// expiredOffset: a group without members keeps an offset for the retention after the later
-// of its last member's leaving and the commit; a stable consumer group keeps those of the
-// topics it reads for ever; a group in a rebalance, or one whose subscription we cannot
-// read, keeps all.
+// expiredOffset reports whether an offset has passed its retention. In an empty group, retention starts at the
+// commit or when the last member left, whichever is later. A stable consumer group never expires offsets of
+// subscribed topics. A classic group that is rebalancing, or whose subscriptions cannot be parsed, keeps all
+// offsets.
 func (s *Shard) expiredOffset(g *group, topic string, o stored) bool {
 	since := o.CommitTimestampMs
 	switch {

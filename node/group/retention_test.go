@@ -8,8 +8,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// The tombstones of groups with long ids come in batches that a topic of Kafka's default
-// max.message.bytes takes, whether the topic goes or the offsets' time is up.
+// Even with long group ids, batches of tombstones fit Kafka's default max.message.bytes, both after a topic
+// deletion and on expiry.
 func TestLongGroupIDsAreSweptInSmallBatches(t *testing.T) {
 	for _, c := range []struct {
 		name  string

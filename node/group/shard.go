@@ -38,19 +38,19 @@ type Shard struct {
 	Unserved int64
 }
 
-// stage is a step between Handle and Appended.
+// stage holds proposed records between Handle and Appended or Refused.
 type stage struct {
 	records []Record
 	// producer owns the records if they are part of a transaction.
 	producer *Producer
-	// group is reset if the records are refused; empty: none is.
+	// group, if not empty, is the group to reset if the records are rejected.
 	group string
-	// applied goes on when the records are replayed; refused answers what applied would have.
+	// applied is called after the records are replayed. refused is called instead if the log rejects them.
 	applied func()
 	refused func(code int16)
 }
 
-// NewShard returns an empty shard; r gives the member ids.
+// NewShard returns an empty shard that draws member ids from r.
 func NewShard(cfg Config, r *rand.Rand) *Shard {
 	return &Shard{
 		cfg: cfg, rand: r, types: groupTypes(), groups: map[string]*group{}, readers: readers{}, withShareState: map[string]*hostedShare{},
@@ -58,7 +58,7 @@ func NewShard(cfg Config, r *rand.Rand) *Shard {
 	}
 }
 
-// SetConfig changes the settings; what already runs keeps its deadlines.
+// SetConfig changes the settings. Running timers keep their deadlines.
 func (s *Shard) SetConfig(cfg Config) { s.cfg = cfg }
 
 // Handle decides one command. If the effects have records, the caller appends them and
@@ -109,7 +109,7 @@ func (s *Shard) Handle(c Command, now Now) Effects {
 	return s.end()
 }
 
-// Appended replays the staged records, the first of which is at offset base, and goes on.
+// Appended replays the staged records, the first of which is at offset base, and finishes the step.
 func (s *Shard) Appended(base int64, now Now) Effects {
 	st := s.staged
 	s.staged = nil
@@ -129,8 +129,8 @@ func (s *Shard) Appended(base int64, now Now) Effects {
 	return s.end()
 }
 
-// Refused gives the staged records up, for the log did not take them: the group returns to
-// its last record, and whoever waits in it is answered with the code.
+// Refused discards the staged records, which the log has rejected. The group reverts to its last record, and
+// its waiting requests fail with code.
 func (s *Shard) Refused(code int16, now Now) Effects {
 	st := s.staged
 	s.staged = nil
@@ -147,8 +147,8 @@ func (s *Shard) Refused(code int16, now Now) Effects {
 	return s.end()
 }
 
-// Loaded starts a shard whose log was replayed: members have a session from now on, and
-// whoever was in a rebalance finds it running.
+// Loaded starts a shard whose log has been replayed. It starts a new session for every member and resumes
+// unfinished rebalances.
 func (s *Shard) Loaded(now Now) Effects {
 	s.begin(now)
 	for _, id := range s.sortedGroups() {
@@ -158,7 +158,7 @@ func (s *Shard) Loaded(now Now) Effects {
 	return s.end()
 }
 
-// Unloaded answers all that wait with the code; the shard is not used afterwards.
+// Unloaded fails all waiting requests with code. The shard must not be used afterwards.
 func (s *Shard) Unloaded(code int16, now Now) Effects {
 	s.staged = nil
 	s.begin(now)
@@ -169,7 +169,7 @@ func (s *Shard) Unloaded(code int16, now Now) Effects {
 	return s.end()
 }
 
-// dismiss answers every parked request of the group.
+// dismiss fails the group's parked JoinGroup and SyncGroup requests with code.
 func (s *Shard) dismiss(g *group, code int16) {
 	for _, m := range g.members {
 		s.answerJoin(m, joinError(m.join.version, m.id, code))
@@ -235,7 +235,7 @@ func (s *Shard) after(ms int64) clock.Instant {
 	return s.now.Mono.Add(time.Duration(ms) * time.Millisecond)
 }
 
-// touch gives the member a new session.
+// touch restarts the member's session timer.
 func (s *Shard) touch(g *group, m *member) { s.touchFor(g, m, int64(m.sessionMs)) }
 
 func (s *Shard) touchFor(g *group, m *member, ms int64) {
@@ -264,7 +264,7 @@ func (s *Shard) setSync(g *group) {
 	s.setTimer(TimerKey{TimerSync, g.id, ""}, g.syncAt)
 }
 
-// cancelSync forgets who has not synced.
+// cancelSync stops waiting for the members' SyncGroup requests.
 func (s *Shard) cancelSync(g *group) {
 	clear(g.pendingSync)
 	if g.syncAt != clock.Never {
@@ -300,7 +300,7 @@ func (s *Shard) expired(k TimerKey) {
 		s.expireMember(h, k)
 		return
 	}
-	delete(s.deadlines, k) // an orphan's, whose group was deleted or is classic now
+	delete(s.deadlines, k) // left by an orphaned assignment whose group has been deleted or become classic
 	if g == nil {
 		return
 	}
@@ -329,7 +329,8 @@ func (s *Shard) group(id string) *group {
 	return g
 }
 
-// dropUnused ends a change of g: it forgets a group of which nothing is left, and updates its memory.
+// dropUnused must follow each change of g. It removes the group if it has no state left, and updates the
+// memory estimate.
 func (s *Shard) dropUnused(g *group) {
 	if g.unused() {
 		delete(s.groups, g.id)
@@ -348,14 +349,14 @@ func sortedKeys[V any](m map[string]V) []string {
 	return keys
 }
 
-// Lengths in bytes: of the longest string of a record, and of a UUID as text.
+// The maximum length of a string in a record, and the length of a UUID as text, in bytes.
 const (
 	textMax = 1<<15 - 1
 	uuidLen = 36
 )
 
-// newMemberID is the client's, or the instance's, name and a random UUID (version 4), which
-// nobody in the group has. Of a name that is too long it has what fits.
+// newMemberID returns an id that is unique in the group: the instance id or client id, followed by a random
+// version 4 UUID. The prefix is truncated so that the id fits a record.
 func (s *Shard) newMemberID(g *group, clientID string, instance *string) string {
 	if instance != nil {
 		clientID = *instance

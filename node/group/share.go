@@ -11,7 +11,7 @@ import (
 
 const typeShare = "share"
 
-// ShareHeartbeat is a ShareGroupHeartbeat of a client at a host.
+// ShareHeartbeat is a ShareGroupHeartbeat request with the client's id and host.
 type ShareHeartbeat struct {
 	Ticket     Ticket
 	ClientID   string
@@ -19,7 +19,7 @@ type ShareHeartbeat struct {
 	Req        *kmsg.ShareGroupHeartbeatRequest
 }
 
-// ShareDescribe asks for one share group. It is answered with a kmsg.ShareGroupDescribeResponseGroup.
+// ShareDescribe requests one share group. The reply is a kmsg.ShareGroupDescribeResponseGroup.
 type ShareDescribe struct {
 	Ticket Ticket
 	Group  string

@@ -1,6 +1,6 @@
 package group
 
-// The jobs by which a share group has the share coordinator initialize and delete its state.
+// This file runs share jobs, which initialize and delete a share group's state on the share coordinator.
 
 import (
 	"slices"
@@ -93,7 +93,7 @@ func (g *hostedShare) afterHeartbeat(s *Shard, recorded bool) {
 	}
 }
 
-// proceed starts the group's recorded work, unless a job runs or the pause after a failure does.
+// proceed starts the group's next job, unless one is running or the group is backing off after a failure.
 func (g *hostedShare) proceed(s *Shard) {
 	membership.Store(s.withShareState, g.ID, g, len(g.Topics()) > 0)
 	if _, pausing := s.deadlines[g.timer(timerNextJob)]; !g.jobs.running && !pausing && g.HasWork() {
@@ -160,7 +160,7 @@ func (c ShareJobDone) handleShare(s *Shard) {
 	})
 }
 
-// wakeShareGroups has the share groups with state of a deleted topic drop it.
+// wakeShareGroups schedules a cleanup for each share group that has state of a deleted topic.
 func (s *Shard) wakeShareGroups() {
 	for _, id := range sortedKeys(s.withShareState) {
 		g := s.withShareState[id]

@@ -1,6 +1,6 @@
 package group
 
-// What an administrator does with the offsets of a share group.
+// This file handles administrative requests for the offsets of a share group.
 
 import (
 	"slices"
@@ -13,8 +13,8 @@ import (
 	"seedlog/node/meta"
 )
 
-// SharePartitions asks for the initialized share-partitions of a group, or with All for those of every
-// group of the shard. It is answered with a sorted []sharestate.Key.
+// SharePartitions requests the initialized share-partitions of a group, or with All for those of every
+// group of the shard. The reply is a sorted []sharestate.Key.
 type SharePartitions struct {
 	Ticket Ticket
 	Group  string
@@ -29,7 +29,7 @@ type ShareAlter struct {
 	Starts []sharegroup.Start
 }
 
-// ShareForget deletes an empty share group's state of some topics. It is answered with [ShareReply].
+// ShareForget deletes an empty share group's state of some topics. The reply is a [ShareReply].
 type ShareForget struct {
 	Ticket Ticket
 	Group  string
@@ -40,10 +40,10 @@ func (SharePartitions) isCommand() {}
 func (ShareAlter) isCommand()      {}
 func (ShareForget) isCommand()     {}
 
-// ShareReply answers [ShareAlter] and [ShareForget].
+// ShareReply is the reply to [ShareAlter] and [ShareForget].
 type ShareReply struct {
 	Err *membership.Error
-	// Again says that the command had to wait for other work, and must be repeated.
+	// Again means that the command had to wait for other work, and must be repeated.
 	Again bool
 	// Results has one result for each start offset or topic of the command.
 	Results []sharestate.Result
@@ -63,7 +63,7 @@ func (c SharePartitions) handleShare(s *Shard) {
 	s.reply(c.Ticket, keys)
 }
 
-// waiter answers a ticket with a reply made from the results of a job.
+// waiter returns a shareWaiter that builds the reply to t from the results of a job.
 func (s *Shard) waiter(t Ticket, reply func([]sharestate.Result) ShareReply) shareWaiter {
 	return shareWaiter{
 		done:   func(results []sharestate.Result) { s.reply(t, reply(results)) },
@@ -71,8 +71,8 @@ func (s *Shard) waiter(t Ticket, reply func([]sharestate.Result) ShareReply) sha
 	}
 }
 
-// idleShareGroup returns the group if it is an empty share group without a running job. Otherwise it
-// sees to the reply and returns nil.
+// idleShareGroup returns the group if it is an empty share group without a running job. Otherwise it returns
+// nil, and replies to t either now or when the job ends.
 func (s *Shard) idleShareGroup(id string, t Ticket) *hostedShare {
 	switch g := s.shareGroup(id); {
 	case g == nil:

@@ -10,7 +10,7 @@ import (
 	"seedlog/node/internal/groups/consumer"
 )
 
-// State is where a group of the classic protocol stands.
+// State is the state of a classic group.
 type State uint8
 
 const (
@@ -55,11 +55,11 @@ type member struct {
 	rebalanceMs int32
 	protocols   []protocol // in the member's order of preference
 	assignment  []byte
-	// isNew: has not been through a rebalance, so that waiting for one is no sign of life.
+	// isNew means that the member has not completed a rebalance, so a parked request does not keep it alive.
 	isNew bool
 	join  waiter
 	sync  waiter
-	// sessionAt is when the member is removed.
+	// sessionAt is when the member's session expires.
 	sessionAt clock.Instant
 }
 
@@ -78,7 +78,8 @@ func (m *member) offers(ps []protocol) bool {
 	})
 }
 
-// alive: a member that is not new and waits for us cannot be late.
+// alive reports whether the member is exempt from session expiry: it is not new, and waits for the
+// coordinator.
 func (m *member) alive() bool { return !m.isNew && (m.join.parked || m.sync.parked) }
 
 type topicPartition struct {
@@ -86,37 +87,37 @@ type topicPartition struct {
 	partition int32
 }
 
-// stored is a committed offset and where its record stands, by which a transaction that
-// commits later does not overwrite a plain commit that came after it.
+// stored is a committed offset together with the log offset of its record. The log offset keeps a
+// transaction's marker from overwriting a plain commit that was written later.
 type stored struct {
 	Offset
 	at int64
 }
 
-// group is one group: hard state from durable and the offset records, and soft state.
+// group is a group of any type. Its hard state comes from its records; its soft state exists only in memory.
 type group struct {
 	id string
 
-	// durable is the group's last GroupMetadataValue, nil if it has none. The following
-	// fields come from it, and Refused puts them back to it.
+	// durable is the group's last GroupMetadataValue, or nil. The following fields are derived from it, and
+	// Refused restores them from it.
 	durable      []byte
 	generation   int32
 	protocolType string  // empty: a group that only holds offsets
-	protocol     *string // nil while empty
-	leader       string  // empty: none
+	protocol     *string // nil while the group is empty
+	leader       string  // "" if there is no leader
 	stateAtMs    int64   // -1: unknown
 	subscribed   []string
-	subscribedOK bool // subscribed is what the members read; sorted
+	subscribedOK bool // the subscriptions could be parsed, and subscribed holds their sorted topics
 
 	offsets map[topicPartition]stored
 	// open counts the pending offsets of each producer with an open transaction.
 	open map[int64]int
-	// deleting is what a deletion of the group in several batches has left, in order.
+	// deleting holds the sorted offsets that remain while the group is deleted in several batches.
 	deleting []OffsetKey
 	// cores holds the group if it is not a classic one. The classic fields are then those of an empty
 	// group without a record. Only a log that is compacted while it loads can show two types at once.
 	cores []hosted
-	// bytes is what the shard has charged for the group, without offsets.
+	// bytes is the memory charged for the group, without its offsets.
 	bytes int64
 	// longestPending is the length of the longest id that pendingJoin has held.
 	longestPending int
@@ -129,8 +130,8 @@ type group struct {
 	support     map[string]int    // protocol to how many members offer it
 	pendingJoin map[string]clock.Instant
 	pendingSync map[string]struct{}
-	// initial: the group was empty before this rebalance, so that it waits a little for more
-	// members; newMember: one came since the last look.
+	// initial means that the group was empty before this rebalance, and so waits briefly for more members.
+	// newMember means that a member has joined during the current delay.
 	initial     bool
 	newMember   bool
 	delayMs     int64
@@ -155,7 +156,7 @@ func (g *group) clear() {
 	g.joinAt, g.syncAt = clock.Never, clock.Never
 }
 
-// unused: nothing hard or soft is left of the group.
+// unused reports whether the group has neither hard nor soft state left.
 func (g *group) unused() bool {
 	return g.durable == nil && g.hosted() == nil && len(g.offsets) == 0 && len(g.open) == 0 && len(g.members) == 0 && len(g.pendingJoin) == 0
 }
@@ -192,7 +193,7 @@ func (g *group) count(m *member, by int) {
 	}
 }
 
-// remove takes a member, or a pending one, out. The next in line leads if it led.
+// remove removes a member or pending member. If it was the leader, the oldest remaining member takes over.
 func (g *group) remove(id string) {
 	delete(g.pendingJoin, id)
 	delete(g.pendingSync, id)
@@ -229,7 +230,7 @@ func (g *group) allJoined() bool {
 	return len(g.pendingJoin) == 0 && g.awaitingJoin() == len(g.members)
 }
 
-// rebalanceMs is the longest that a member asked to be waited for.
+// rebalanceMs returns the longest rebalance timeout of any member.
 func (g *group) rebalanceMs() int64 {
 	var ms int32
 	for _, m := range g.members {
@@ -238,7 +239,8 @@ func (g *group) rebalanceMs() int64 {
 	return int64(ms)
 }
 
-// electJoined makes sure that the leader has joined; false if there is none who could lead.
+// electJoined replaces a leader that has not rejoined with a member that has. It returns false if no member
+// has rejoined.
 func (g *group) electJoined() bool {
 	if m := g.byID[g.leader]; m != nil && m.join.parked {
 		return true
@@ -252,7 +254,7 @@ func (g *group) electJoined() bool {
 	return false
 }
 
-// supports tells whether a member with these protocols fits in.
+// supports reports whether a member with this protocol type and these protocols is compatible with the group.
 func (g *group) supports(protocolType string, ps []protocol) bool {
 	if g.state == Empty {
 		return protocolType != "" && len(ps) > 0
@@ -262,8 +264,8 @@ func (g *group) supports(protocolType string, ps []protocol) bool {
 	})
 }
 
-// vote chooses the protocol: every member votes for its first among those that all offer;
-// a tie goes to the one voted for first, in order of joining.
+// vote chooses the group's protocol. Each member, in join order, votes for its favorite among the protocols
+// that all support. A tie goes to the protocol that got a vote first.
 func (g *group) vote() string {
 	var order []string
 	votes := map[string]int{}
@@ -286,8 +288,8 @@ func (g *group) vote() string {
 	return best
 }
 
-// subscriptions reads what the members of a consumer group subscribe to; ok is false if it
-// cannot be told, and then no offset of the group is taken for unused.
+// subscriptions returns the topics that the members subscribe to. If they cannot be determined, ok is false
+// and all offsets of the group count as in use.
 func (g *group) subscriptions() (topics []string, ok bool) {
 	if g.protocolType != consumerType {
 		return nil, false

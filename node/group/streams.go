@@ -10,7 +10,8 @@ import (
 	"seedlog/node/internal/groups/streams"
 )
 
-// StreamsHeartbeat is a StreamsGroupHeartbeat of a client at a host. It is answered with [StreamsReply].
+// StreamsHeartbeat is a StreamsGroupHeartbeat request with the client's id and host. The reply is a
+// [StreamsReply].
 type StreamsHeartbeat struct {
 	Ticket     Ticket
 	ClientID   string
@@ -18,14 +19,14 @@ type StreamsHeartbeat struct {
 	Req        *kmsg.StreamsGroupHeartbeatRequest
 }
 
-// StreamsReply answers [StreamsHeartbeat].
+// StreamsReply is the reply to [StreamsHeartbeat].
 type StreamsReply struct {
 	Response *kmsg.StreamsGroupHeartbeatResponse
 	// Missing lists internal topics to create with the client's permissions. It must not be changed.
 	Missing []kmsg.CreateTopicsRequestTopic
 }
 
-// StreamsDescribe asks for one streams group. It is answered with a kmsg.StreamsGroupDescribeResponseGroup.
+// StreamsDescribe requests one streams group. The reply is a kmsg.StreamsGroupDescribeResponseGroup.
 type StreamsDescribe struct {
 	Ticket Ticket
 	Group  string

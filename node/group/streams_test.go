@@ -21,7 +21,7 @@ func streamsHost(t failer, standbys int32) *host {
 	return h
 }
 
-// streamThread is a member that does what it is told. Its process is the first letter of its id.
+// streamThread is a member that accepts every assignment. Its process id is the first letter of its member id.
 type streamThread struct {
 	h               *host
 	id              string

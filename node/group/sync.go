@@ -18,7 +18,7 @@ func (g *group) syncResponse(m *member, version int16) *kmsg.SyncGroupResponse {
 	return r
 }
 
-// sync hands the leader's assignment to the group, and to each member its own.
+// sync stores the leader's assignment and returns each member's part of it.
 func (s *Shard) sync(c Sync) {
 	req := c.Req
 	fail := func(code int16) { s.reply(c.Ticket, syncError(req.Version, code)) }
@@ -74,14 +74,14 @@ func (g *group) checkSync(req *kmsg.SyncGroupRequest) int16 {
 	case req.Generation != g.generation:
 		return codeIllegalGeneration
 	case g.state == PreparingRebalance && g.stateAtMs < 0:
-		return codeRebalanceInProgress // a downgrade may have chosen another protocol than the member was told
+		return codeRebalanceInProgress // a downgrade may have changed the protocol since the member joined
 	case differ(req.ProtocolType, g.protocolType) || differ(req.Protocol, str(g.protocol)):
 		return codeInconsistent
 	}
 	return codeNone
 }
 
-// synced takes a member off the list of those who have not synced.
+// synced records that a member has sent its SyncGroup.
 func (s *Shard) synced(g *group, id string) {
 	delete(g.pendingSync, id)
 	if len(g.pendingSync) == 0 {
@@ -109,7 +109,7 @@ func (s *Shard) assign(g *group, req *kmsg.SyncGroupRequest) {
 	})
 }
 
-// heartbeat renews a member's session, and tells it of a rebalance.
+// heartbeat renews a member's session and notifies the member of a rebalance.
 func (s *Shard) heartbeat(c Heartbeat) {
 	req := c.Req
 	if cg := s.consumerGroup(req.Group); cg != nil {

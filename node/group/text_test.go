@@ -8,11 +8,11 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// A name that leaves no room for the rest of a member's id in a record is cut, and the member
-// is as good as any.
+// A client id or instance id that would make the member id too long for a record is truncated, and the member
+// still joins.
 func TestMembersOfLongNamesFitIntoARecord(t *testing.T) {
 	long := strings.Repeat("c", textMax)
-	// In the second the cut would fall within a letter.
+	// The second name would be cut within a multi-byte character.
 	for _, name := range []string{long, long[:textMax-uuidLen-3] + strings.Repeat("ü", 19)} {
 		for _, instance := range []*string{nil, &name} {
 			h := newHost(t, DefaultConfig(), 1)

@@ -6,8 +6,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// An offset that was committed by a topic's id is nobody's who asks by another id: the topic was
-// made again, and the offset's tombstone is still to be written.
+// An offset committed with one topic id is not returned for another. This happens when a topic is recreated
+// before the offset's tombstone is written.
 func TestOffsetsOfAnotherTopicIDAreNotTold(t *testing.T) {
 	old, next, none := [16]byte{1}, [16]byte{2}, [16]byte{}
 	for _, c := range []struct {

@@ -15,8 +15,8 @@ import (
 // go test ./node/group -run Transcripts -update rewrites what testdata/*.txt expects.
 var update = flag.Bool("update", false, "rewrite the transcripts in testdata")
 
-// TestTranscripts plays the stories in testdata: a line is a step, the indented lines below
-// it are what the shard did.
+// TestTranscripts runs the scripts in testdata. Each unindented line is a step, and the indented lines below
+// it are the shard's expected effects.
 func TestTranscripts(t *testing.T) {
 	files, err := filepath.Glob("testdata/*.txt")
 	if err != nil || len(files) == 0 {

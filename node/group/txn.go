@@ -5,7 +5,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// TxnCommit is a TxnOffsetCommit whose topics all have their names filled in. It is answered with
+// TxnCommit is a TxnOffsetCommit whose topics all have their names filled in. The reply is
 // a *kmsg.TxnOffsetCommitResponse in the order of the request. The offsets are pending until
 // [Shard.ReplayMarker] ends the producer's transaction.
 type TxnCommit struct {

@@ -39,8 +39,8 @@ func (m LoginModule) JAAS() string {
 // Deprecated: Use [ExpandJAASFile].
 func ParseJAASFile(text string) (map[string][]LoginModule, error) { return ExpandJAASFile(text, nil) }
 
-// ExpandJAASFile reads a file as java.security.auth.login.config names it, and returns the
-// modules by section:
+// ExpandJAASFile parses a JAAS file, as given by java.security.auth.login.config, and returns the modules by
+// section:
 //
 //	KafkaServer { MODULE; ... }; ...
 //
@@ -97,8 +97,8 @@ func ExpandProperties(text string, properties map[string]string) (string, error)
 	return b.String(), nil
 }
 
-// jaasParser reads the tokens of java.io.StreamTokenizer. It also takes bare words that Java
-// refuses, such as numbers. It keeps its first error and reads nothing after it.
+// jaasParser tokenizes like java.io.StreamTokenizer, but also accepts bare words that Java rejects, such as
+// numbers. It keeps its first error and reads nothing after it.
 type jaasParser struct {
 	text   string
 	expand func(value string) (string, error) // nil in sasl.jaas.config
@@ -151,7 +151,7 @@ func (p *jaasParser) more() bool {
 		case strings.HasPrefix(rest, "/*"):
 			_, rest, _ = strings.Cut(rest[2:], "*/")
 			p.at = len(p.text) - len(rest)
-		case rest[0] == '/': // one slash is enough
+		case rest[0] == '/': // as in Java, a single slash starts a comment
 			for p.inLine() {
 				p.at++
 			}

@@ -103,7 +103,7 @@ func withCredentials(options map[string]string, section []LoginModule) map[strin
 	return out
 }
 
-// WithPrefix returns the options whose names have a prefix, such as "user_", without it.
+// WithPrefix returns the options whose names start with prefix, such as "user_", with the prefix removed.
 func (m LoginModule) WithPrefix(prefix string) map[string]string {
 	out := map[string]string{}
 	for key, value := range m.Options { //order: fills a map
@@ -114,7 +114,7 @@ func (m LoginModule) WithPrefix(prefix string) map[string]string {
 	return out
 }
 
-// UserAndPassword returns what a PLAIN or SCRAM client logs in with.
+// UserAndPassword returns the credentials of a PLAIN or SCRAM client.
 func (m LoginModule) UserAndPassword() (user, password string, err error) {
 	user, password = m.Options["username"], m.Options["password"]
 	if user == "" || password == "" {

@@ -47,8 +47,8 @@ type Server func(message []byte) (response []byte, id *Identity, err error)
 // first, and returns the next message. A nil message means that the exchange has succeeded.
 type Client func(response []byte) (message []byte, err error)
 
-// Failure is an error of a Server with a message for the client, in Kafka's wording. The client
-// learns of any other error only that its credentials are invalid.
+// Failure is a Server error with a message for the client, in Kafka's wording. Any other error is reported to
+// the client as invalid credentials.
 type Failure struct {
 	Message string
 	Cause   error // for the log only; may be nil

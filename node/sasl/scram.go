@@ -87,7 +87,7 @@ func (m Scram) Server(image *meta.Image, nonce func() string) Server {
 	return m.ServerWithTokens(image, Tokens{}, nonce)
 }
 
-// find returns the credential that a client names in its first message, and whom it stands for.
+// find returns the credential and identity for the user name in a client's first message.
 func (m Scram) find(image *meta.Image, tokens Tokens, first, user string) (*meta.UserScramCredentialRecord, Identity, error) {
 	if asksForToken(first) {
 		return tokens.find(image, user)
@@ -105,7 +105,7 @@ func (m Scram) find(image *meta.Image, tokens Tokens, first, user string) (*meta
 func (m Scram) ServerWithTokens(image *meta.Image, tokens Tokens, nonce func() string) Server {
 	// The library's errors quote the client's message, so they are replaced by this one.
 	failure := errMalformed
-	var text string // of the current message
+	var text string // the current message
 	var id Identity
 	server, _ := scram.HashGeneratorFcn(m.newHash).NewServer(func(user string) (scram.StoredCredentials, error) { // never fails
 		var c *meta.UserScramCredentialRecord
@@ -139,8 +139,8 @@ func (m Scram) ServerWithTokens(image *meta.Image, tokens Tokens, nonce func() s
 	}
 }
 
-// Clients returns a function that starts exchanges as one user. They share the keys that are
-// derived from the password, which takes milliseconds.
+// Clients returns a function that starts exchanges as one user. The exchanges share the keys derived from the
+// password, because deriving them takes milliseconds.
 func (m Scram) Clients(user, password string, nonce func() string) func() Client {
 	client, _ := scram.HashGeneratorFcn(m.newHash).NewClientUnprepped(user, password, "") // never fails
 	client = client.WithNonceGenerator(nonce)

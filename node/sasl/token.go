@@ -36,7 +36,7 @@ type Tokens struct {
 	Credential func(tokenID string) (*meta.UserScramCredentialRecord, error)
 }
 
-// find returns the credential of a token and whom it stands for.
+// find returns the credential of a token and the identity of its owner.
 func (t Tokens) find(image *meta.Image, id string) (*meta.UserScramCredentialRecord, Identity, error) {
 	token := image.DelegationToken(id)
 	switch {

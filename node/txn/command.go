@@ -27,7 +27,7 @@ type Now struct {
 	UnixMs int64
 }
 
-// Ticket names the request that a reply answers.
+// Ticket matches a reply to its request.
 type Ticket uint64
 
 // NoProducerID stands for a missing producer id.
@@ -83,26 +83,27 @@ type End struct {
 // MarkersWritten reports that every partition has committed the id's [Markers]. It has no reply.
 type MarkersWritten struct{ ID string }
 
-// Describe asks for one id. The reply is a kmsg.DescribeTransactionsResponseTransactionState.
+// Describe requests one id. The reply is a kmsg.DescribeTransactionsResponseTransactionState.
 type Describe struct{ ID string }
 
-// List asks for the ids that pass every filter; a nil filter passes all. The reply is a
+// List requests the ids that pass every filter; a nil filter passes all. The reply is a
 // []kmsg.ListTransactionsResponseTransactionState.
 type List struct {
 	States      map[kmsg.TransactionState]bool
 	ProducerIDs map[int64]bool
-	// LongerThanMs selects transactions that began longer ago, unless it is negative.
+	// LongerThanMs selects transactions that began more than this many milliseconds ago. A negative value selects
+	// all.
 	LongerThanMs int64
 }
 
 // Expired reports that the timer of an id is due. It has no reply.
 type Expired struct{ ID string }
 
-// Result answers Init, Add and End.
+// Result is the reply to Init, Add and End.
 type Result struct {
 	// Code is a Kafka error code.
 	Code int16
-	// Producer is what the client continues with after Init and End.
+	// Producer is the id and epoch that the client must use after Init and End.
 	Producer Producer
 	// NeedsID asks the caller to repeat the command with an UnusedID.
 	NeedsID bool
@@ -126,14 +127,14 @@ type Markers struct {
 	ID         string
 	Producer   Producer
 	Commit     bool
-	Version    int16 // of the protocol that ended the transaction
+	Version    int16 // the version of the transaction protocol that ended the transaction
 	Partitions []Partition
 }
 
 // Record is a record of __transaction_state. A nil Value is a tombstone.
 type Record struct{ Key, Value []byte }
 
-// Reply answers a ticket.
+// Reply is the result of the command with the given ticket.
 type Reply struct {
 	Ticket Ticket
 	Msg    any
@@ -164,7 +165,7 @@ func (Barrier) apply(s *Shard, k Ticket) {
 	s.propose("", nil, func(*entry) { s.reply(k, Result{}) }, func(code int16) { s.reply(k, Failed(code)) })
 }
 
-// Final reports whether the result ends a producer or its transaction.
+// Final reports whether the result is an error that is fatal to the producer or its transaction.
 func (r Result) Final() bool {
 	return len(r.Missing) > 0 || r.Code == kerr.ProducerFenced.Code || r.Code == kerr.InvalidTxnState.Code || r.Code == kerr.InvalidProducerIDMapping.Code
 }

@@ -31,14 +31,15 @@ type DelayedInit Init
 
 func (c DelayedInit) apply(s *Shard, k Ticket) {
 	if e := s.ids[c.ID]; e != nil && e.producer.Epoch < lastClientEpoch {
-		// Another request has taken the ID. Only a client that still waits sends this one again, and fences that.
+		// Another request has initialized the id meanwhile. Fail with a retriable error, so that only a client that is
+		// still waiting retries and fences that producer.
 		s.reply(k, Failed(kerr.ConcurrentTransactions.Code))
 		return
 	}
 	Init(c).apply(s, k)
 }
 
-// sign notes in a new state which producer may repeat the request.
+// sign records in m which producer requested the epoch bump, so that it can retry the request.
 func (c Init) sign(m metadata) metadata {
 	if c.Expected.ID != NoProducerID {
 		m.bumpedBy = &c.Expected
@@ -46,7 +47,7 @@ func (c Init) sign(m metadata) metadata {
 	return m
 }
 
-// grant gives the id to a producer, without an open transaction.
+// grant assigns the transactional id to p, in the state Empty.
 func (c Init) grant(s *Shard, k Ticket, m metadata, p Producer) {
 	if p.ID == NoProducerID {
 		s.reply(k, Result{NeedsID: true})

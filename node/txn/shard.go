@@ -21,11 +21,12 @@ type Shard struct {
 	Unserved int64
 }
 
-// entry is a transactional id with the state that is not stored.
+// entry is a transactional id with its stored metadata and its in-memory state.
 type entry struct {
 	metadata
 	id string
-	// resumer may call Init again and get the current epoch: it may have missed the last bump.
+	// resumer is the producer that may have missed the last epoch bump. It may repeat Init and get the current
+	// epoch.
 	resumer Producer
 	// deadline is when the coordinator acts by itself: see Expired.
 	deadline clock.Instant
@@ -93,7 +94,7 @@ func (s *Shard) Handle(k Ticket, c Command, now Now) Effects {
 	return s.end()
 }
 
-// Appended continues after the log took the record. The effects may hold another one.
+// Appended continues after the log has accepted the record. The effects may hold another record.
 func (s *Shard) Appended(now Now) Effects {
 	st := s.unstage(now)
 	old := s.ids[st.id]
@@ -104,7 +105,7 @@ func (s *Shard) Appended(now Now) Effects {
 	e := s.ids[st.id]
 	if e != nil && !(wasOngoing && e.state == ongoing) {
 		s.fx.Events = append(s.fx.Events, StateChanged{ID: e.id, Producer: e.producer, State: e.state})
-		s.enter(e, now.UnixMs) // the time that the append took is not the producer's
+		s.enter(e, now.UnixMs) // the duration of the append does not count against the transaction timeout
 	}
 	if st.applied != nil {
 		st.applied(e)
@@ -118,7 +119,8 @@ func (s *Shard) Refused(code int16, now Now) Effects {
 	return s.end()
 }
 
-// enter starts what the id's new state requires. An open transaction is timed from startMs.
+// enter sends the markers and sets the timer for the id's new state. An open transaction is timed from
+// startMs.
 func (s *Shard) enter(e *entry, startMs int64) {
 	switch {
 	case e.prepared():

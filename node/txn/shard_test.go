@@ -195,9 +195,6 @@ func TestTimeoutAndExpirySurviveFailover(t *testing.T) {
 	h.do(add(Producer{7, 1}), Failed(kerr.InvalidProducerIDMapping.Code))
 }
 
-// Kafka's log records the commands that it handled. Given the same ones, the shard writes the same bytes,
-// apart from the order of partitions. The file is __transaction_state-0 of a new Kafka 4.4.0 broker after
-// testdata/interop/go/transactions ran against it.
 func TestTheTimeoutBeginsWhenTheFirstRecordIsWritten(t *testing.T) {
 	h := newHost(t, 3)
 	h.shard.Handle(1, add(Producer{7, 3}), h.now)
@@ -209,6 +206,9 @@ func TestTheTimeoutBeginsWhenTheFirstRecordIsWritten(t *testing.T) {
 	h.expectMarker(Producer{7, 4}, false)
 }
 
+// Given the commands that Kafka handled, the shard writes the same bytes as Kafka, apart from the order of
+// partitions. The file is __transaction_state-0 of a new Kafka 4.4.0 broker after
+// testdata/interop/go/transactions ran against it.
 func TestRecordsEqualKafkas(t *testing.T) {
 	file, err := os.ReadFile("testdata/kafka-4.4.log")
 	batches, _, _ := logfile.Scan(file)

@@ -35,7 +35,7 @@ type metadata struct {
 	partitions []Partition // sorted; never changed in place
 	startMs    int64
 	updateMs   int64
-	version    int16 // of the client's protocol
+	version    int16 // the version of the client's transaction protocol
 	// bumpedBy is the producer whose InitProducerId has caused this state, or nil. Kafka does not store it, and
 	// so fences a producer whose retry reaches another coordinator.
 	bumpedBy *Producer
@@ -55,7 +55,7 @@ func (m *metadata) successor() Producer {
 	return m.producer
 }
 
-// bumpedFrom is the producer that one bump turns into the current one.
+// bumpedFrom returns the producer id and epoch as they were before the last epoch bump.
 func (m *metadata) bumpedFrom() Producer {
 	if m.producer.Epoch == 0 && m.previousID != m.producer.ID {
 		return Producer{m.previousID, lastClientEpoch}

@@ -61,7 +61,7 @@ func (c Expired) apply(s *Shard, _ Ticket) {
 	switch {
 	case s.now.Mono < e.deadline:
 		s.setTimer(e)
-	case e.prepared(): // it has a deadline only after its markers are written
+	case e.prepared(): // a prepared id has a deadline only if the append after its markers failed
 		s.complete(e)
 	case e.state == ongoing:
 		m, timedOut := s.fence(e), TimedOut{ID: e.id, Producer: e.producer, TimeoutMs: e.timeoutMs}

@@ -1,5 +1,4 @@
-// Package apitest makes requests for tests: of any key and version, with something in every
-// field.
+// Package apitest builds test requests of any API key and version, with every field set.
 package apitest
 
 import (
@@ -8,8 +7,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// Filled is a request in which every array has n elements and every string, pointer and
-// number something that is not its default.
+// Filled returns a request in which every array has n elements, and every string, pointer and number is
+// non-zero.
 func Filled(key, version int16, n int) kmsg.Request {
 	req := kmsg.RequestForKey(key)
 	fill(reflect.ValueOf(req).Elem(), n)
@@ -46,15 +45,15 @@ func fill(v reflect.Value, n int) {
 	}
 }
 
-// Wide is valid requests of about size bytes, one for each array that the request has, each
-// with nothing but elements of that array. Elements are empty, or filled.
+// Wide returns one valid request of about size bytes for each array in the API's schema. That array takes up
+// nearly all of the request. Its elements are zero unless filled is set.
 func Wide(key, version int16, size int, filled bool) []kmsg.Request {
 	var out []kmsg.Request
 	for path := range arrays(reflect.TypeOf(kmsg.RequestForKey(key)).Elem(), nil) {
 		const few = 1000
 		n := len(wide(key, version, path, few, filled).AppendTo(nil))
 		if n < few {
-			continue // not in this version
+			continue // this version lacks the array
 		}
 		out = append(out, wide(key, version, path, few*size/n, filled))
 	}
@@ -90,7 +89,7 @@ func arrays(t reflect.Type, path []int) func(func([]int) bool) {
 	}
 }
 
-// widen gives the array at the end of the path n elements, those on the way one.
+// widen gives the array at the end of path n elements, and each enclosing array one element.
 func widen(v reflect.Value, path []int, n int, filled bool) {
 	f := v.Field(path[0])
 	if len(path) > 1 {

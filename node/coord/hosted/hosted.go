@@ -1,6 +1,5 @@
-// Package hosted ties the coordinators to the partitions that a replica manager hosts:
-// it starts and ends shards as the metadata says who leads, and shows a shard its partition
-// as a log. It decides nothing.
+// Package hosted connects the coordinators to a replica manager. It starts and stops shards as partition
+// leadership changes, and adapts each partition to coord.Log. It makes no decisions.
 package hosted
 
 import (
@@ -17,8 +16,8 @@ import (
 	"seedlog/storage/producer"
 )
 
-// Listener follows the metadata: it starts and ends the shards of the partitions that a
-// replica manager hosts. It is to be told of changes after the manager.
+// Listener starts and stops shards as the metadata changes. It must receive each change after the replica
+// manager does.
 type Listener struct {
 	c        *coord.Coordinator
 	txns     *coord.TxnCoordinator   // may be nil
@@ -26,8 +25,8 @@ type Listener struct {
 	replicas *replica.Manager
 	self     int32
 
-	order *task.Gate  // of metadata changes and LogCreated; nil without WithLateLogs
-	image *meta.Image // the last one, under order
+	order *task.Gate  // serializes MetadataChanged and LogCreated; nil without WithLateLogs
+	image *meta.Image // the latest image; guarded by order
 }
 
 // New returns a listener for the changes of the metadata; self is this broker's id.
@@ -35,7 +34,7 @@ func New(c *coord.Coordinator, replicas *replica.Manager, self int32) *Listener 
 	return &Listener{c: c, replicas: replicas, self: self}
 }
 
-// WithLateLogs lets the listener take calls of LogCreated, and returns it.
+// WithLateLogs enables LogCreated, and returns the listener.
 func (h *Listener) WithLateLogs(rt task.Runtime) *Listener {
 	h.order, h.image = new(task.Gate), meta.Empty()
 	h.order.Init(rt, "hosted.Listener")
@@ -77,7 +76,7 @@ func (h *Listener) owner(topic string) shards {
 	return nil
 }
 
-// shards is any coordinator.
+// shards is the interface that all coordinators implement to start and stop their shards.
 type shards interface {
 	SetPartitions(n int32)
 	Lead(partition, epoch int32, log coord.Log)
@@ -139,7 +138,7 @@ func (h *Listener) followPartition(c shards, topic *meta.Topic, index int32) {
 	c.Lead(index, p.LeaderEpoch, newPartitionLog(h.replicas, hosted, p.LeaderEpoch))
 }
 
-// partitionLog is a hosted partition as a shard sees it.
+// partitionLog implements coord.Log for a local replica in one leader epoch.
 type partitionLog struct {
 	m     *replica.Manager
 	p     *replica.Partition
@@ -217,7 +216,7 @@ func (l *partitionLog) Read(t *task.T, offset int64, max int32) ([]byte, error) 
 func (l *partitionLog) Committed(next int64) (bool, error) {
 	done, err := l.p.CommittedTo(next, l.epoch)
 	if errors.Is(err, partition.ErrNotEnoughReplicas) {
-		// It is committed all the same: the high watermark has passed it.
+		// The ISR has shrunk, but the high watermark has passed the records, so they are committed.
 		return true, nil
 	}
 	return done, err
@@ -229,7 +228,7 @@ func (l *partitionLog) Watch(next int64, wake func()) {
 	l.m.Purgatory().Watch(&w.delayed, w, clock.Never, &l.p.Committed)
 }
 
-// watcher is the shard's place in the purgatory.
+// watcher is a purgatory operation that wakes the shard when an offset is committed.
 type watcher struct {
 	delayed replica.Delayed
 	l       *partitionLog
