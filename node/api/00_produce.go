@@ -3,7 +3,7 @@ package api
 // Produce appends one batch to each requested partition.
 //
 //	3  batches of magic 2, transactional id     4  (KAFKA_STORAGE_ERROR)
-//	5  log start offset in the reply            7  zstd
+//	5  log start offset in the response         7  zstd
 //	8  per-record errors, error messages        9  flexible
 //	10 the current leader and its endpoint, if another broker leads
 //	11-12 transactions v2 (errors, implicit add)               13 topic ids
@@ -22,8 +22,10 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"seedlog/clock/task"
+	"seedlog/node/api/internal/wire"
 	"seedlog/node/conn"
 	"seedlog/node/internal/limits/quota"
+	"seedlog/node/internal/rpc/txnrpc"
 	"seedlog/node/internal/security/acl"
 	"seedlog/node/meta"
 	"seedlog/node/replica"
@@ -48,26 +50,38 @@ const adminClient = "__admin_client"
 
 // produceOp is one Produce request from its decoding to its reply.
 type produceOp struct {
-	produceRequest
-	s        *Service
-	home     *free[produceOp]
-	reply    *conn.Reply
-	image    *meta.Image
-	listener string
-	owner    string
-	admin    bool
-	hints    leaderHints
-	told     int // the number of per-record errors in the response so far
-	held     hold
-	delayed  replica.Delayed
-	watch    []*replica.Watchers
+	wire.ProduceRequest[appendState]
+	s            *Service
+	pool         *freeList[produceOp]
+	reply        *conn.Reply
+	image        *meta.Image
+	listener     string
+	owner        string
+	admin        bool
+	hints        leaderHints
+	recordErrors int // the number of per-record errors in the response so far
+	held         reservation
+	delayed      replica.Delayed
+	watch        []*replica.Watchers
+}
+
+type producePart = wire.ProducePart[appendState]
+
+// appendState is the handler's state for one partition of a Produce request.
+type appendState struct {
+	txn *txnrpc.Write // set for a transactional batch
+
+	part     *replica.Partition // the replica to wait for, or nil if the result is final
+	required int64              // the offset up to which the log must be committed or synced
+	epoch    int32              // the leader epoch of the append
+	onlySync bool               // wait for the local sync instead of the commit (acks=1)
 }
 
 func (s *Service) produce(t *task.T, r *conn.Request, reply *conn.Reply) {
-	home := s.produces.Of(t.Number())
-	op := home.get()
-	op.s, op.home, op.reply, op.owner = s, home, reply, callerOf(r).owner
-	if err := op.decodeHeld(t, r.Body, r.Version); err != nil {
+	pool := s.produces.Of(t.Number())
+	op := pool.get()
+	op.s, op.pool, op.reply, op.owner = s, pool, reply, callerOf(r).owner
+	if err := op.reserveAndDecode(t, r.Body, r.Version); err != nil {
 		op.recycle()
 		s.malformed(r, reply, err)
 		return
@@ -77,22 +91,22 @@ func (s *Service) produce(t *task.T, r *conn.Request, reply *conn.Reply) {
 	if c.Restricted() {
 		op.authorize(c)
 	}
-	if op.transactional && s.Txns != nil {
+	if op.Transactional && s.Txns != nil {
 		r.Conn.Prompt() // the next request may wait for the coordinator too
 		op.enlist(t)
 	}
-	op.txnID = nil
+	op.TxnID = nil
 	part := 0
-	for i := range op.topics {
-		topic := &op.topics[i]
+	for i := range op.Topics {
+		topic := &op.Topics[i]
 		id := op.resolve(topic)
-		for range topic.count {
-			op.append(t, topic, id, &op.parts[part])
+		for range topic.Count {
+			op.append(t, topic, id, &op.Parts[part])
 			part++
 		}
 	}
-	c.exempt = op.acks == acksNone
-	op.throttleMs = s.throttle(t, r, s.chargeBytes(t, c, quota.Produce, int64(len(r.Body))))
+	c.exempt = op.Acks == acksNone
+	op.ThrottleMs = s.throttle(t, r, s.chargeBytes(t, c, quota.Produce, int64(len(r.Body))))
 	op.finish(t)
 }
 
@@ -101,44 +115,44 @@ func (s *Service) produce(t *task.T, r *conn.Request, reply *conn.Reply) {
 func (op *produceOp) authorize(c *caller) {
 	var denied int16
 	inTxn := func(p producePart) bool {
-		h, err := record.ParseHeader(p.records)
+		h, err := record.ParseHeader(p.Records)
 		return err == nil && h.IsTransactional()
 	}
-	if op.transactional && !c.Can(acl.Write, acl.TransactionalID(unsafeText(op.txnID))) && slices.ContainsFunc(op.parts, inTxn) {
-		denied = c.Authorize(acl.Write, acl.TransactionalID(string(op.txnID)))
+	if op.Transactional && !c.Can(acl.Write, acl.TransactionalID(unsafeText(op.TxnID))) && slices.ContainsFunc(op.Parts, inTxn) {
+		denied = c.Authorize(acl.Write, acl.TransactionalID(string(op.TxnID)))
 	}
-	for i := range op.topics {
-		topic := &op.topics[i]
+	for i := range op.Topics {
+		topic := &op.Topics[i]
 		if denied != 0 {
-			topic.denied = denied
-		} else if op.version < 13 {
-			topic.denied = c.authorizeData(acl.Write, unsafeText(topic.frame))
+			topic.Denied = denied
+		} else if op.Version < 13 {
+			topic.Denied = c.authorizeData(acl.Write, unsafeText(topic.RawName))
 		} else if found := op.lookup(topic); found != nil {
-			topic.denied = c.authorizeData(acl.Write, found.Name)
+			topic.Denied = c.authorizeData(acl.Write, found.Name)
 		}
 	}
 }
 
 // resolve looks up the topic, and replaces its name with a string that outlives the request frame.
-func (op *produceOp) resolve(topic *produceTopic) *meta.Topic {
-	if op.version >= 13 {
-		return op.image.TopicByID(topic.id)
+func (op *produceOp) resolve(topic *wire.ProduceTopic) *meta.Topic {
+	if op.Version >= 13 {
+		return op.image.TopicByID(topic.ID)
 	}
-	found := op.image.Topic(unsafeText(topic.frame))
+	found := op.image.Topic(unsafeText(topic.RawName))
 	if found != nil {
-		topic.name = found.Name
+		topic.Name = found.Name
 	} else {
-		topic.name = string(topic.frame)
+		topic.Name = string(topic.RawName)
 	}
-	topic.frame = nil
+	topic.RawName = nil
 	return found
 }
 
 // append validates and appends the batch of one partition.
-func (op *produceOp) append(t *task.T, topic *produceTopic, found *meta.Topic, p *producePart) {
+func (op *produceOp) append(t *task.T, topic *wire.ProduceTopic, found *meta.Topic, p *producePart) {
 	part, code := op.target(found, p)
 	if code != 0 {
-		p.fail(code, "")
+		p.Fail(code, "")
 		op.hint(found, p)
 		return
 	}
@@ -149,30 +163,30 @@ func (op *produceOp) append(t *task.T, topic *produceTopic, found *meta.Topic, p
 		BeforeMaxMs:      settings.TimestampBeforeMaxMs,
 		AfterMaxMs:       settings.TimestampAfterMaxMs,
 		RequireKey:       settings.CleanupCompact,
-		ProduceVersion:   op.version,
+		ProduceVersion:   op.Version,
 		InflatedMaxBytes: inflatedMaxBytes,
 	}
 	if settings.LogAppendTime {
 		limits.TimestampType = record.LogAppendTime
 	}
-	batch, info, err := op.admit(t, found, p.records, limits, settings)
+	batch, info, err := op.admit(t, found, p.Records, limits, settings)
 	if err == nil && info.Header.IsTransactional() {
 		op.appendTxn(t, p, batch)
 		op.hint(found, p)
 		return
 	}
 	if err != nil {
-		p.fail(errorCode(err), err.Error())
+		p.Fail(errorCode(err), err.Error())
 		var bad *record.ValidationError
 		if errors.As(err, &bad) {
-			p.bad = bad.Records[:min(len(bad.Records), recordErrorsMax-op.told)]
-			op.told += len(p.bad)
+			p.RecordErrors = bad.Records[:min(len(bad.Records), recordErrorsMax-op.recordErrors)]
+			op.recordErrors += len(p.RecordErrors)
 		}
 		return
 	}
-	done, epoch, err := part.Append(t, batch, storage.Client, op.acks == acksAll)
+	done, epoch, err := part.Append(t, batch, storage.Client, op.Acks == acksAll)
 	if err != nil && !done.Duplicate {
-		p.fail(errorCode(err), err.Error())
+		p.Fail(errorCode(err), err.Error())
 		op.hint(found, p)
 		return
 	}
@@ -182,57 +196,52 @@ func (op *produceOp) append(t *task.T, topic *produceTopic, found *meta.Topic, p
 // target finds the replica that a batch is for.
 func (op *produceOp) target(found *meta.Topic, p *producePart) (*replica.Partition, int16) {
 	switch {
-	case op.topics[p.topic].denied != 0:
-		return nil, op.topics[p.topic].denied
-	case op.acks < acksAll || op.acks > acksLeader:
+	case op.Topics[p.Topic].Denied != 0:
+		return nil, op.Topics[p.Topic].Denied
+	case op.Acks < acksAll || op.Acks > acksLeader:
 		return nil, kerr.InvalidRequiredAcks.Code
-	case found == nil && op.version >= 13:
+	case found == nil && op.Version >= 13:
 		return nil, kerr.UnknownTopicID.Code
-	case found.Partition(p.index) == nil:
+	case found.Partition(p.Index) == nil:
 		return nil, kerr.UnknownTopicOrPartition.Code
 	case isInternal(found.Name) && !op.admin:
 		return nil, kerr.InvalidTopicException.Code
-	case len(p.records) == 0:
+	case len(p.Records) == 0:
 		return nil, kerr.InvalidRecord.Code
-	case op.s.gaveUp(found.Partition(p.index)):
-		if part, code := op.s.hosted(op.image, replica.Key{Topic: found.ID, Partition: p.index}); code == 0 {
-			part.NoteRefused(p.records)
+	case op.s.withdrawnFrom(found.Partition(p.Index)):
+		if part, code := op.s.localReplica(op.image, replica.Key{Topic: found.ID, Partition: p.Index}); code == 0 {
+			part.NoteRefused(p.Records)
 		}
 		return nil, kerr.NotLeaderForPartition.Code
 	}
-	return op.s.hosted(op.image, replica.Key{Topic: found.ID, Partition: p.index})
-}
-
-func (p *producePart) fail(code int16, message string) {
-	p.code, p.message = code, message
-	p.baseOffset, p.appendTimeMs, p.logStart = -1, -1, -1
+	return op.s.localReplica(op.image, replica.Key{Topic: found.ID, Partition: p.Index})
 }
 
 func (op *produceOp) hint(found *meta.Topic, p *producePart) {
-	if found != nil && op.version >= 10 && op.s.givesHint(p.code) {
-		p.leader, p.leaderEpoch, p.tellLeader = op.hints.hint(op.image, replica.Key{Topic: found.ID, Partition: p.index}, op.listener)
+	if found != nil && op.Version >= 10 && op.s.givesHint(p.Code) {
+		p.Leader, p.LeaderEpoch, p.HasLeader = op.hints.hint(op.image, replica.Key{Topic: found.ID, Partition: p.Index}, op.listener)
 	}
 }
 
 // appended records the batch's offset and the condition that the response must wait for. duplicate is nil or
 // producer.ErrDuplicate. Clients treat that error as an acknowledgement, so it waits for the same condition.
 func (op *produceOp) appended(p *producePart, part *replica.Partition, done *storage.AppendInfo, epoch int32, duplicate error) {
-	p.baseOffset, p.appendTimeMs, p.logStart = done.BaseOffset, done.LogAppendTimeMs, done.LogStartOffset
+	p.BaseOffset, p.AppendTimeMs, p.LogStart = done.BaseOffset, done.LogAppendTimeMs, done.LogStartOffset
 	if duplicate != nil {
-		p.fail(errorCode(duplicate), "")
+		p.Fail(errorCode(duplicate), "")
 	}
-	p.required, p.epoch = done.LastOffset+1, epoch
+	p.State.required, p.State.epoch = done.LastOffset+1, epoch
 	switch {
-	case op.acks == acksAll:
-		p.part = part
-	case op.acks == acksLeader && done.MustSync:
-		p.part, p.onlySync = part, true
+	case op.Acks == acksAll:
+		p.State.part = part
+	case op.Acks == acksLeader && done.MustSync:
+		p.State.part, p.State.onlySync = part, true
 	}
 }
 
 // finish sends the response, or parks the request in the purgatory until the response is ready.
 func (op *produceOp) finish(t *task.T) {
-	if op.acks == acksNone {
+	if op.Acks == acksNone {
 		op.finishUnacknowledged()
 		return
 	}
@@ -241,24 +250,22 @@ func (op *produceOp) finish(t *task.T) {
 		return
 	}
 	op.watch = op.watch[:0]
-	for i := range op.parts {
-		op.parts[i].recordsDone()
-		if op.parts[i].part != nil {
-			op.watch = append(op.watch, &op.parts[i].part.Committed)
+	for i := range op.Parts {
+		op.Parts[i].Records = nil // points into the frame, which is released below
+		if op.Parts[i].State.part != nil {
+			op.watch = append(op.watch, &op.Parts[i].State.part.Committed)
 		}
 	}
 	op.reply.ReleaseBody()
-	until := t.Now().Add(millis(int64(max(op.timeoutMs, 0))))
+	until := t.Now().Add(millis(int64(max(op.TimeoutMs, 0))))
 	op.s.Replicas.Purgatory().Watch(&op.delayed, op, until, op.watch...)
 }
-
-func (p *producePart) recordsDone() { p.records = nil }
 
 // finishUnacknowledged ends an acks=0 request. Closing the connection is the only way to report an error.
 func (op *produceOp) finishUnacknowledged() {
 	code := int16(0)
-	for i := range op.parts {
-		if c := op.parts[i].code; c != 0 {
+	for i := range op.Parts {
+		if c := op.Parts[i].Code; c != 0 {
 			code = c
 		}
 	}
@@ -272,23 +279,23 @@ func (op *produceOp) finishUnacknowledged() {
 
 // Ready implements replica.Operation. It reports whether every partition has a final result.
 func (op *produceOp) Ready() bool {
-	for i := range op.parts {
-		if _, done := op.parts[i].outcome(); !done {
+	for i := range op.Parts {
+		if _, done := produceOutcome(&op.Parts[i]); !done {
 			return false
 		}
 	}
 	return true
 }
 
-// outcome returns the partition's error code. done is false while the batch awaits its commit or sync.
-func (p *producePart) outcome() (code int16, done bool) {
-	if p.part == nil {
-		return p.code, true
+// produceOutcome returns the partition's error code. done is false while the batch awaits its commit or sync.
+func produceOutcome(p *producePart) (code int16, done bool) {
+	if p.State.part == nil {
+		return p.Code, true
 	}
-	if p.onlySync && p.part.Leads(p.epoch) {
-		return 0, p.part.Synced(p.required)
+	if p.State.onlySync && p.State.part.Leads(p.State.epoch) {
+		return 0, p.State.part.Synced(p.State.required)
 	}
-	done, err := p.part.CommittedTo(p.required, p.epoch)
+	done, err := p.State.part.CommittedTo(p.State.required, p.State.epoch)
 	if !done {
 		return 0, false
 	}
@@ -301,27 +308,27 @@ func (p *producePart) outcome() (code int16, done bool) {
 
 // Complete implements replica.Operation. It sends the response.
 func (op *produceOp) Complete(expired bool) {
-	for i := range op.parts {
-		p := &op.parts[i]
-		code, done := p.outcome()
+	for i := range op.Parts {
+		p := &op.Parts[i]
+		code, done := produceOutcome(p)
 		switch {
 		case !done:
-			p.code = kerr.RequestTimedOut.Code
+			p.Code = kerr.RequestTimedOut.Code
 		case code != 0:
-			p.code = code
+			p.Code = code
 		}
 	}
-	op.reply.SendBody(op.encode(op.reply.Buffer(), op.hints.endpoints))
+	op.reply.SendBody(op.Encode(op.reply.Buffer(), op.hints.endpoints))
 	op.recycle()
 }
 
 func (op *produceOp) recycle() {
-	op.forget()
+	op.Clear()
 	clear(op.watch)
 	op.reply, op.image, op.hints.endpoints = nil, nil, op.hints.endpoints[:0]
-	op.told = 0
-	op.held.end()
-	if max(cap(op.parts), cap(op.topics)) <= keepParts {
-		op.home.put(op)
+	op.recordErrors = 0
+	op.held.release()
+	if max(cap(op.Parts), cap(op.Topics)) <= keepParts {
+		op.pool.put(op)
 	}
 }

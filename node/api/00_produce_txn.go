@@ -4,6 +4,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"seedlog/clock/task"
+	"seedlog/node/api/internal/wire"
 	"seedlog/node/internal/rpc/txnrpc"
 	"seedlog/node/meta"
 	"seedlog/node/txn"
@@ -20,55 +21,55 @@ const (
 // enlist checks all transactional batches with their coordinator, in one request. The connection
 // reads nothing meanwhile, which keeps the producer's batches in order.
 func (op *produceOp) enlist(t *task.T) {
-	tx := txnrpc.Transaction{ID: string(op.txnID), V2: op.version >= produceTxnV2, Abortable: op.version >= produceAbortable}
+	tx := txnrpc.Transaction{ID: string(op.TxnID), V2: op.Version >= produceTxnV2, Abortable: op.Version >= produceAbortable}
 	var writes []*txnrpc.Write
-	for i := range op.parts {
-		p := &op.parts[i]
-		part, code := op.target(op.lookup(&op.topics[p.topic]), p)
-		h, err := record.ParseHeader(p.records)
+	for i := range op.Parts {
+		p := &op.Parts[i]
+		part, code := op.target(op.lookup(&op.Topics[p.Topic]), p)
+		h, err := record.ParseHeader(p.Records)
 		if err != nil || !h.IsTransactional() {
 			continue
 		}
-		p.txn = &txnrpc.Write{Partition: part, FirstSeq: h.BaseSequence, Code: code}
+		p.State.txn = &txnrpc.Write{Partition: part, FirstSeq: h.BaseSequence, Code: code}
 		switch producer := (txn.Producer{ID: h.ProducerID, Epoch: h.ProducerEpoch}); {
 		case code != 0:
 		case !validTxnID(tx.ID):
-			p.txn.Code = kerr.InvalidRequest.Code
+			p.State.txn.Code = kerr.InvalidRequest.Code
 		case !h.HasProducerID() || h.BaseSequence < 0:
-			p.txn.Code = kerr.InvalidRecord.Code
+			p.State.txn.Code = kerr.InvalidRecord.Code
 		case writes != nil && producer != tx.Producer:
-			p.txn.Code = kerr.InvalidProducerIDMapping.Code
+			p.State.txn.Code = kerr.InvalidProducerIDMapping.Code
 		default:
-			tx.Producer, writes = producer, append(writes, p.txn)
+			tx.Producer, writes = producer, append(writes, p.State.txn)
 		}
 	}
 	op.s.Txns.Enlist(t, tx, writes...)
 }
 
 // lookup finds a topic that has not been resolved yet.
-func (op *produceOp) lookup(topic *produceTopic) *meta.Topic {
-	if op.version >= 13 {
-		return op.image.TopicByID(topic.id)
+func (op *produceOp) lookup(topic *wire.ProduceTopic) *meta.Topic {
+	if op.Version >= 13 {
+		return op.image.TopicByID(topic.ID)
 	}
-	return op.image.Topic(unsafeText(topic.frame))
+	return op.image.Topic(unsafeText(topic.RawName))
 }
 
 // appendTxn appends a valid transactional batch.
 func (op *produceOp) appendTxn(t *task.T, p *producePart, batch []byte) {
-	switch w := p.txn; {
+	switch w := p.State.txn; {
 	case w == nil:
-		p.fail(kerr.TransactionalIDAuthorizationFailed.Code, "a transactional batch needs a transactional id")
-	case w.Code == kerr.CoordinatorNotAvailable.Code, w.Code == kerr.ConcurrentTransactions.Code && op.version < produceTxnV2:
+		p.Fail(kerr.TransactionalIDAuthorizationFailed.Code, "a transactional batch needs a transactional id")
+	case w.Code == kerr.CoordinatorNotAvailable.Code, w.Code == kerr.ConcurrentTransactions.Code && op.Version < produceTxnV2:
 		// Producers do not expect these codes. Like Kafka, return one that all of them retry.
-		p.fail(kerr.NotEnoughReplicas.Code, "cannot verify the partition with the transaction coordinator: "+kerr.TypedErrorForCode(w.Code).Message)
+		p.Fail(kerr.NotEnoughReplicas.Code, "cannot verify the partition with the transaction coordinator: "+kerr.TypedErrorForCode(w.Code).Message)
 	case w.Code == kerr.InvalidTxnState.Code:
-		p.fail(w.Code, "the partition is not in the transaction")
+		p.Fail(w.Code, "the partition is not in the transaction")
 	case w.Code != 0:
-		p.fail(w.Code, "")
+		p.Fail(w.Code, "")
 	default:
-		done, err := w.Partition.AppendTxn(t, w.LeaderEpoch, batch, storage.Client, op.acks == acksAll, w.Check)
+		done, err := w.Partition.AppendTxn(t, w.LeaderEpoch, batch, storage.Client, op.Acks == acksAll, w.Check)
 		if err != nil && !done.Duplicate {
-			p.fail(errorCode(err), err.Error())
+			p.Fail(errorCode(err), err.Error())
 			return
 		}
 		op.appended(p, w.Partition, &done, w.LeaderEpoch, err)

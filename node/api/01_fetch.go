@@ -6,19 +6,19 @@ package api
 //	5  log start offset          7  sessions             9  current leader epoch
 //	10 zstd                      11 rack                 12 flexible; diverging epoch
 //	13 topic ids                 15 replica state in a tag
-//	16 endpoints of the leaders that the reply names     17 directory id    18 follower's HW
+//	16 endpoints of the leaders that the response names  17 directory id    18 follower's HW
 //
 // A request that finds fewer than min_bytes waits in the purgatory for up to max_wait_ms. Batches are passed
 // to the connection as file ranges, which it sends from the page cache.
 
 import (
 	"errors"
-	"slices"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
-	"seedlog/clock"
 	"seedlog/clock/task"
+	"seedlog/node/api/internal/fetchsession"
+	"seedlog/node/api/internal/wire"
 	"seedlog/node/conn"
 	"seedlog/node/internal/security/acl"
 	"seedlog/node/meta"
@@ -28,68 +28,44 @@ import (
 
 // fetchOp is one Fetch request from its decoding to its reply.
 type fetchOp struct {
-	fetchRequest
-	s        *Service
-	home     *free[fetchOp]
-	image    *meta.Image
-	listener string
-	hints    leaderHints
-	session  *fetchSession
-	full     bool // the response includes every partition, changed or not
-	targets  []fetchTarget
-	results  []fetchResult // one for each target
-	out      fetchReply
-	unknown  string // the last unknown topic name that was copied from the frame
-	held     hold
+	wire.FetchRequest
+	s            *Service
+	pool         *freeList[fetchOp]
+	image        *meta.Image
+	listener     string
+	hints        leaderHints
+	session      *fetchsession.Session
+	full         bool // the response includes every partition, changed or not
+	targets      []fetchsession.Target
+	results      []wire.FetchResult // one for each target
+	out          wire.FetchResponse
+	unknownTopic string // the last unknown topic name that was copied from the frame
+	held         reservation
 
-	caller       *caller
-	falseReplica bool // the request has a replica id, but its principal lacks CLUSTER_ACTION
-	overQuota    bool // the client is so far over its quota that it gets no records
-	remote       bool // the last read found records in tiered storage
-	loading      bool // the last read found no records, and a download from tiered storage is pending
+	caller        *caller
+	deniedReplica bool // the request has a replica id, but its principal lacks CLUSTER_ACTION
+	overQuota     bool // the client is so far over its quota that it gets no records
+	remote        bool // the last read found records in tiered storage
+	loading       bool // the last read found no records, and a download from tiered storage is pending
 
 	// The following fields are used while the request waits.
-	rackKept []byte // a copy of the rack, which outlives the frame
-	delayed  replica.Delayed
-	watch    []*replica.Watchers
-	need     int64 // the bytes by which the last read fell short of min_bytes
-	woken    task.Signal
-	ready    bool
+	rackCopy         []byte // a copy of the rack, which outlives the frame
+	delayed          replica.Delayed
+	watch            []*replica.Watchers
+	need             int64 // the bytes by which the last read fell short of min_bytes
+	woken            task.Signal
+	wokenInitialized bool
 }
 
-// fetchTarget is one partition that a Fetch request reads, with or without a session.
-type fetchTarget struct {
-	asked *fetchPart
-	memo  *sessionPart // nil without a session
-	topic string
-	idle  bool // the session may skip the partition until it changes
-	lastRead
-}
-
-// lastRead is the state of a partition when it was last read.
-type lastRead struct {
-	part   *replica.Partition // nil if the partition could not be resolved
-	epoch  int32
-	leads  bool // this broker was the leader
-	bound  storage.Bound
-	bytes  int64 // the value of Replica.BytesAppended
-	end    int64 // the offset up to which the client could read
-	hidden bool  // the log had records beyond End, which BytesAppended already includes
-	muted  bool  // replication is throttled, so new records do not end the wait
-
-	loading bool  // a download from tiered storage is pending
-	loads   int64 // the value of Replica.RemoteLoads
-}
-
-func (s *Service) fetchRequest(t *task.T, r *conn.Request, reply *conn.Reply) {
-	home := s.fetches.Of(t.Number())
-	op := home.get()
-	op.s, op.home = s, home
-	if !op.ready {
+func (s *Service) fetchPartitions(t *task.T, r *conn.Request, reply *conn.Reply) {
+	pool := s.fetches.Of(t.Number())
+	op := pool.get()
+	op.s, op.pool = s, pool
+	if !op.wokenInitialized {
 		op.woken.Init(s.RT, "api.fetchOp")
-		op.ready = true
+		op.wokenInitialized = true
 	}
-	if err := op.decodeHeld(t, r); err != nil {
+	if err := op.reserveAndDecode(t, r); err != nil {
 		op.recycle()
 		s.malformed(r, reply, err)
 		return
@@ -98,87 +74,33 @@ func (s *Service) fetchRequest(t *task.T, r *conn.Request, reply *conn.Reply) {
 	op.caller = callerOf(r)
 	op.authorizeReplica()
 	op.limitToQuota(t)
-	op.out = fetchReply{version: r.Version, cuts: op.out.cuts[:0], results: op.out.results[:0]}
+	op.out.Reset(r.Version)
 	if code := op.openSession(t.Now()); code != 0 {
-		op.out.code = code
+		op.out.Code = code
 		op.send(t, r, reply)
 		return
 	}
 	op.selectRequested()
-	deadline := r.Received.Add(millis(min(int64(max(op.maxWaitMs, 0)), op.waitMaxMs())))
-	for !op.read(t) && t.Now() < op.until(r.Received, deadline) {
-		op.release()
-		op.leaveFrame(r, reply)
+	deadline := r.Received.Add(millis(min(int64(max(op.MaxWaitMs, 0)), op.waitMaxMs())))
+	for !op.read(t) && t.Now() < op.respondBy(r.Received, deadline) {
+		op.releaseResults()
+		op.releaseFrame(r, reply)
 		r.Conn.Flush(t)
-		if !op.wait(t, op.until(r.Received, deadline)) {
+		if !op.wait(t, op.respondBy(r.Received, deadline)) {
 			op.closeSession()
 			reply.Close("stopping")
 			return // op may still be in the purgatory, so it must not be recycled
 		}
-		if op.session.ends() {
+		if op.session.Evicted() {
 			deadline = t.Now()
 		}
 		op.s.refreshACLs(op.caller)
 		op.authorizeReplica()
 	}
-	op.choose()
-	op.count(t)
+	op.selectResults()
+	op.chargeReplication(t)
 	op.closeSession()
 	op.send(t, r, reply)
-}
-
-// openSession finds or begins the session that the request belongs to.
-func (op *fetchOp) openSession(now clock.Instant) int16 {
-	cache := &op.s.sessions
-	op.session, op.full = nil, true
-	switch op.sessionEpoch {
-	case sessionEpochFinal, sessionEpochInitial:
-		if op.sessionID != 0 {
-			cache.end(op.sessionID)
-		}
-		if op.sessionEpoch == sessionEpochInitial && len(op.parts) > 0 && !op.longNames() {
-			op.session = cache.begin(len(op.parts), op.fromReplica() && !op.falseReplica, op.caller.owner, now)
-		}
-		if op.session != nil {
-			op.session.byID = op.version >= 13
-			op.session.update(&op.fetchRequest)
-			op.out.sessionID = op.session.id
-		}
-		return 0
-	}
-	if op.longNames() { // a full request is answered without a session
-		return kerr.FetchSessionIDNotFound.Code
-	}
-	session, stale := cache.resume(op.sessionID, op.sessionEpoch, now)
-	switch {
-	case stale:
-		return kerr.InvalidFetchSessionEpoch.Code
-	case session == nil:
-		return kerr.FetchSessionIDNotFound.Code
-	case session.byID != (op.version >= 13):
-		cache.release(session)
-		return kerr.FetchSessionTopicIDError.Code
-	}
-	session.update(&op.fetchRequest)
-	op.session, op.full = session, false
-	if len(session.parts) > 0 {
-		op.out.sessionID = session.id
-	}
-	return 0
-}
-
-// longNames tells whether a name is longer than any topic's: there is no session then, which would
-// keep it.
-func (op *fetchOp) longNames() bool {
-	return slices.ContainsFunc(op.parts, func(p fetchPart) bool { return len(p.name) > sessionNameMax })
-}
-
-func (op *fetchOp) closeSession() {
-	if op.session != nil {
-		op.session.finish(op.targets)
-		op.s.sessions.release(op.session)
-		op.session = nil
-	}
 }
 
 // selectRequested lists the partitions of a request that has no session.
@@ -186,39 +108,31 @@ func (op *fetchOp) selectRequested() {
 	if op.session != nil {
 		return
 	}
-	for i := range op.parts {
-		op.targets = append(op.targets, fetchTarget{asked: &op.parts[i]})
-	}
-}
-
-// selectActive lists the active partitions of the session. During a request the list only grows.
-func (op *fetchOp) selectActive(now clock.Instant) {
-	op.targets = op.targets[:0]
-	for _, p := range op.session.activate(op.view(), now) {
-		op.targets = append(op.targets, fetchTarget{asked: &p.asked, memo: p, topic: p.key.topic})
+	for i := range op.Parts {
+		op.targets = append(op.targets, fetchsession.Target{Request: &op.Parts[i]})
 	}
 }
 
 // read reads every target and reports whether the response can be sent now.
 func (op *fetchOp) read(t *task.T) bool {
-	if op.fromReplica() && !op.falseReplica {
-		defer op.s.Replicas.BeginFollowerRead(t, op.replicaID).End(t)
+	if op.fromReplica() && !op.deniedReplica {
+		defer op.s.Replicas.BeginFollowerRead(t, op.ReplicaID).End(t)
 	}
 	op.image = op.s.Image()
-	empty := len(op.parts) == 0
+	empty := len(op.Parts) == 0
 	if op.session != nil {
-		op.selectActive(t.Now())
-		empty = len(op.session.parts) == 0
+		op.targets = op.session.AppendActive(op.targets[:0], op.view(), t.Now())
+		empty = op.session.Len() == 0
 	}
 	for len(op.results) < len(op.targets) {
-		op.results = append(op.results, fetchResult{})
+		op.results = append(op.results, wire.FetchResult{})
 	}
-	left := int64(max(min(op.maxBytes, op.s.Config().FetchMaxBytes), 0))
+	left := int64(max(min(op.MaxBytes, op.s.Config().FetchMaxBytes), 0))
 	got, failed := int64(0), false
 	op.remote, op.loading = false, false
 	for i := range op.targets {
 		target, result := &op.targets[i], &op.results[i]
-		result.reset()
+		result.Reset()
 		code := op.resolve(target, result)
 		if code == 0 {
 			code = op.readOne(t, target, result, left, got == 0 && !op.overQuota)
@@ -226,11 +140,11 @@ func (op *fetchOp) read(t *task.T) bool {
 		if code != 0 {
 			op.fail(target, result, code)
 		}
-		failed = failed || code != 0 || result.diverges || result.elsewhere
-		got += result.data.Size
-		left = max(left-result.data.Size, 0)
+		failed = failed || code != 0 || result.Diverges || result.HasPreferred
+		got += result.Data.Size
+		left = max(left-result.Data.Size, 0)
 	}
-	op.need = int64(min(op.minBytes, op.maxBytes, op.s.Config().FetchMaxBytes)) - got
+	op.need = int64(min(op.MinBytes, op.MaxBytes, op.s.Config().FetchMaxBytes)) - got
 	if op.loading = op.loading && got == 0; op.loading {
 		op.need = max(op.need, 1)
 	}
@@ -238,57 +152,57 @@ func (op *fetchOp) read(t *task.T) bool {
 }
 
 // resolve finds the topic and the replica.
-func (op *fetchOp) resolve(target *fetchTarget, result *fetchResult) int16 {
-	target.part, target.loading = nil, false
-	result.index = target.asked.index
+func (op *fetchOp) resolve(target *fetchsession.Target, result *wire.FetchResult) int16 {
+	target.Replica, target.Loading = nil, false
+	result.Index = target.Request.Index
 	var topic *meta.Topic
-	if op.version >= 13 {
-		result.id = target.asked.id
-		if topic = op.image.TopicByID(target.asked.id); topic == nil && !op.falseReplica {
+	if op.Version >= 13 {
+		result.ID = target.Request.ID
+		if topic = op.image.TopicByID(target.Request.ID); topic == nil && !op.deniedReplica {
 			return kerr.UnknownTopicID.Code
 		}
 	} else {
-		if target.topic == "" {
-			target.topic = op.nameOf(target.asked.name)
+		if target.Topic == "" {
+			target.Topic = op.nameOf(target.Request.Name)
 		}
-		result.topic = target.topic
-		topic = op.image.Topic(target.topic)
+		result.Topic = target.Topic
+		topic = op.image.Topic(target.Topic)
 	}
-	if code := op.authorize(topic, target.topic); code != 0 {
+	if code := op.authorize(topic, target.Topic); code != 0 {
 		return code
 	}
-	if topic.Partition(result.index) == nil {
+	if topic.Partition(result.Index) == nil {
 		return kerr.UnknownTopicOrPartition.Code
 	}
-	if !op.fromReplica() && op.s.gaveUp(topic.Partition(result.index)) {
+	if !op.fromReplica() && op.s.withdrawnFrom(topic.Partition(result.Index)) {
 		return kerr.NotLeaderForPartition.Code
 	}
-	part, code := op.s.hosted(op.image, replica.Key{Topic: topic.ID, Partition: result.index})
+	part, code := op.s.localReplica(op.image, replica.Key{Topic: topic.ID, Partition: result.Index})
 	if code != 0 {
 		return code
 	}
 	if op.forRepair(target) {
-		target.part = part
+		target.Replica = part
 		return 0
 	}
-	if memo := target.memo; memo != nil {
-		memo.subscription.Subscribe(&part.Appended, memo)
+	if cached := target.Cached; cached != nil {
+		cached.Subscribe(part)
 	}
-	epoch, leads, err := part.Serves(target.asked.currentEpoch, op.anyReplica())
+	epoch, leads, err := part.Serves(target.Request.CurrentEpoch, op.anyReplica())
 	if err == nil && op.fromReplica() {
 		err = op.checkReplica(part, target)
 	}
 	if err != nil {
 		return errorCode(err)
 	}
-	target.part, target.epoch, target.leads = part, epoch, leads
+	target.Replica, target.Epoch, target.Leads = part, epoch, leads
 	return 0
 }
 
 // authorize checks READ for a consumer. topic is nil if the name is unknown.
 func (op *fetchOp) authorize(topic *meta.Topic, name string) int16 {
 	switch {
-	case op.falseReplica:
+	case op.deniedReplica:
 		return kerr.TopicAuthorizationFailed.Code
 	case op.fromReplica():
 		return 0
@@ -304,35 +218,35 @@ func (op *fetchOp) nameOf(frame []byte) string {
 	if topic := op.image.Topic(unsafeText(frame)); topic != nil {
 		return topic.Name
 	}
-	if op.unknown != unsafeText(frame) {
-		op.unknown = string(frame)
+	if op.unknownTopic != unsafeText(frame) {
+		op.unknownTopic = string(frame)
 	}
-	return op.unknown
+	return op.unknownTopic
 }
 
-func (op *fetchOp) readOne(t *task.T, target *fetchTarget, result *fetchResult, left int64, minOne bool) int16 {
+func (op *fetchOp) readOne(t *task.T, target *fetchsession.Target, result *wire.FetchResult, left int64, minOne bool) int16 {
 	if op.forRepair(target) {
 		return op.readForRepair(t, target, result, left)
 	}
-	if op.sendElsewhere(target, result) {
+	if op.redirectToPreferred(target, result) {
 		return 0
 	}
 	bound := op.bound(target)
-	result.aborted = bound == storage.ToLastStable
-	target.bytes = target.part.BytesAppended()
-	limit := int32(min(int64(max(target.asked.maxBytes, 0)), left))
+	result.ListsAborted = bound == storage.ToLastStable
+	target.BytesAppended = target.Replica.BytesAppended()
+	limit := int32(min(int64(max(target.Request.MaxBytes, 0)), left))
 	known := op.diverged(target, result)
-	if target.muted = op.throttled(t, target); target.muted {
+	if target.Throttled = op.throttled(t, target); target.Throttled {
 		limit, minOne = 0, false
 	}
 	err := op.compareEpochless(t, target, result)
 	if err != nil {
 		return errorCode(err)
 	}
-	if result.diverges {
-		err = op.look(target, result)
-	} else if err = target.part.Log().Read(t, target.asked.offset, limit, bound, minOne, &result.data); errors.Is(err, storage.ErrOffsetOutOfRange) {
-		err = op.outside(target, result, err)
+	if result.Diverges {
+		err = op.readOffsets(target, result)
+	} else if err = target.Replica.Log().Read(t, target.Request.Offset, limit, bound, minOne, &result.Data); errors.Is(err, storage.ErrOffsetOutOfRange) {
+		err = op.checkOutOfRange(target, result, err)
 	} else if err == storage.ErrNotLocal {
 		err = op.readRemote(t, target, result, limit, minOne)
 	}
@@ -340,30 +254,30 @@ func (op *fetchOp) readOne(t *task.T, target *fetchTarget, result *fetchResult, 
 		err = errUnknownEpoch
 	}
 	if err == nil {
-		err = op.settle(t, target, result)
+		err = op.confirmRead(t, target, result)
 	}
 	if err != nil {
 		return errorCode(err)
 	}
-	result.hw, result.lso, result.logStart = result.data.HighWatermark, result.data.LastStableOffset, result.data.LogStartOffset
-	target.bound, target.end = bound, end(bound, &result.data)
-	target.hidden = result.data.NextOffset > target.end
+	result.HighWatermark, result.LastStable, result.LogStart = result.Data.HighWatermark, result.Data.LastStableOffset, result.Data.LogStartOffset
+	target.Bound, target.End = bound, boundOffset(bound, &result.Data)
+	target.HasUnreadable = result.Data.NextOffset > target.End
 	return 0
 }
 
 // bound returns how far in the log the client may read.
-func (op *fetchOp) bound(target *fetchTarget) storage.Bound {
+func (op *fetchOp) bound(target *fetchsession.Target) storage.Bound {
 	switch {
 	case op.fromReplica():
-		return target.part.ReplicaBound()
-	case op.readCommitted:
+		return target.Replica.ReplicaBound()
+	case op.ReadCommitted:
 		return storage.ToLastStable
 	}
 	return storage.ToHighWatermark
 }
 
-// end returns the offset at which the bound stood during the read f.
-func end(b storage.Bound, f *storage.Fetched) int64 {
+// boundOffset returns the offset at which the bound stood during the read f.
+func boundOffset(b storage.Bound, f *storage.Fetched) int64 {
 	switch b {
 	case storage.ToLogEnd:
 		return f.LogEndOffset
@@ -375,83 +289,71 @@ func end(b storage.Bound, f *storage.Fetched) int64 {
 	return f.HighWatermark
 }
 
-// outside handles a read that failed with storage.ErrOffsetOutOfRange. An offset between the client's bound
+// checkOutOfRange handles a read that failed with storage.ErrOffsetOutOfRange. An offset between the client's bound
 // and the log end is valid, and yields no records yet. On a follower, an offset beyond the log end is only
 // unavailable if the leader has committed it.
-func (op *fetchOp) outside(target *fetchTarget, result *fetchResult, err error) error {
-	log := target.part.Log()
+func (op *fetchOp) checkOutOfRange(target *fetchsession.Target, result *wire.FetchResult, err error) error {
+	log := target.Replica.Log()
 	switch {
-	case target.asked.offset < log.LogStartOffset():
+	case target.Request.Offset < log.LogStartOffset():
 		return err
-	case target.asked.offset <= log.LogEndOffset():
-		return op.look(target, result)
-	case !target.leads && target.part.CommittedElsewhere(target.asked.offset):
+	case target.Request.Offset <= log.LogEndOffset():
+		return op.readOffsets(target, result)
+	case !target.Leads && target.Replica.CommittedElsewhere(target.Request.Offset):
 		return errOffsetNotAvailable
 	}
 	return err
 }
 
-// look fills in the log's offsets without reading records. It accepts a fetch offset beyond the log end,
+// readOffsets fills in the log's offsets without reading records. It accepts a fetch offset beyond the log end,
 // because a log that has diverged may be longer than this one.
-func (op *fetchOp) look(target *fetchTarget, result *fetchResult) error {
-	o := target.part.Log().Offsets()
-	result.data.Release()
-	result.data.HighWatermark, result.data.LastStableOffset, result.data.LogStartOffset = o.HighWatermark, o.LastStable, o.LogStart
-	result.data.LogEndOffset, result.data.SyncedEnd, result.data.NextOffset = o.LogEnd, o.SyncedEnd, o.Next
-	if target.asked.offset < o.LogStart {
+func (op *fetchOp) readOffsets(target *fetchsession.Target, result *wire.FetchResult) error {
+	o := target.Replica.Log().Offsets()
+	result.Data.Release()
+	result.Data.HighWatermark, result.Data.LastStableOffset, result.Data.LogStartOffset = o.HighWatermark, o.LastStable, o.LogStart
+	result.Data.LogEndOffset, result.Data.SyncedEnd, result.Data.NextOffset = o.LogEnd, o.SyncedEnd, o.Next
+	if target.Request.Offset < o.LogStart {
 		return storage.ErrOffsetOutOfRange
 	}
 	return nil
 }
 
-func (op *fetchOp) fail(target *fetchTarget, result *fetchResult, code int16) {
-	result.data.Release()
-	result.code = code
-	result.hw, result.lso, result.logStart = -1, -1, -1
-	if op.version < 16 || !op.s.givesHint(code) {
+func (op *fetchOp) fail(target *fetchsession.Target, result *wire.FetchResult, code int16) {
+	result.Data.Release()
+	result.Code = code
+	result.HighWatermark, result.LastStable, result.LogStart = -1, -1, -1
+	if op.Version < 16 || !op.s.givesHint(code) {
 		return
 	}
-	k := replica.Key{Topic: target.asked.id, Partition: result.index}
-	result.leader, result.leaderEpoch, result.tellLeader = op.hints.hint(op.image, k, op.listener)
+	k := replica.Key{Topic: target.Request.ID, Partition: result.Index}
+	result.Leader, result.LeaderEpoch, result.HasLeader = op.hints.hint(op.image, k, op.listener)
 }
 
-// choose adds the results to the response. An incremental response gets only those that changed.
-func (op *fetchOp) choose() {
+// selectResults adds the results to the response. An incremental response gets only those that changed.
+func (op *fetchOp) selectResults() {
 	for i := range op.targets {
 		result := &op.results[i]
-		memo := op.targets[i].memo
-		changed := memo == nil || memo.changed(result)
+		cached := op.targets[i].Cached
+		changed := cached == nil || cached.Report(result)
 		if op.full || changed {
-			op.out.results = append(op.out.results, result)
+			op.out.Results = append(op.out.Results, result)
 		}
-		if memo == nil {
+		if cached == nil {
 			continue
 		}
-		op.targets[i].idle = op.idle(&op.targets[i], result)
-		if !op.full && result.data.Size > 0 {
-			op.session.moveToEnd(memo) // so that max_bytes starves no partition
+		op.targets[i].Idle = op.idle(&op.targets[i], result)
+		if !op.full && result.Data.Size > 0 {
+			op.session.MoveToEnd(cached) // so that max_bytes starves no partition
 		}
 	}
-}
-
-// changed remembers a result and reports whether an incremental response must include it. A client ignores the
-// high watermark that comes with an error or a diverging epoch, so the next response repeats it even if it has
-// not moved.
-func (p *sessionPart) changed(r *fetchResult) bool {
-	changed := r.data.Size > 0 || r.hw != p.hw || r.logStart != p.logStart || r.diverges || r.code != 0 || r.elsewhere
-	p.hw, p.logStart = r.hw, r.logStart
-	if r.code != 0 || r.diverges {
-		p.hw = -1
-	}
-	return changed
 }
 
 func (op *fetchOp) send(t *task.T, r *conn.Request, reply *conn.Reply) {
-	op.out.throttleMs = op.s.throttle(t, r, op.chargeQuota(t))
-	if op.version >= 16 {
-		op.out.endpoints = op.hints.endpoints
+	op.out.ThrottleMs = op.s.throttle(t, r, op.chargeQuota(t))
+	if op.Version >= 16 {
+		op.out.Endpoints = op.hints.endpoints
 	}
-	buf, parts := op.out.encode(reply.Buffer(), reply.Parts())
+	buf, parts := op.out.Encode(reply.Buffer(), reply.Parts())
 	reply.Keep(buf)
 	reply.Send(parts)
 	op.recycle()
@@ -459,22 +361,22 @@ func (op *fetchOp) send(t *task.T, r *conn.Request, reply *conn.Reply) {
 
 // recycle clears op and returns it to its pool, unless its slices have grown too large to keep.
 func (op *fetchOp) recycle() {
-	clear(op.parts)
-	clear(op.forgotten)
+	clear(op.Parts)
+	clear(op.Forgotten)
 	clear(op.targets)
 	clear(op.watch)
-	clear(op.out.results)
+	clear(op.out.Results)
 	for i := range op.targets {
-		op.results[i].reset()
+		op.results[i].Reset()
 	}
 	op.targets = op.targets[:0]
-	op.rack, op.unknown, op.caller = nil, "", nil
-	if cap(op.rackKept) > keepParts {
-		op.rackKept = nil
+	op.Rack, op.unknownTopic, op.caller = nil, "", nil
+	if cap(op.rackCopy) > keepParts {
+		op.rackCopy = nil
 	}
-	op.image, op.hints.endpoints, op.out.endpoints = nil, op.hints.endpoints[:0], nil
-	op.held.end()
-	if max(cap(op.parts), cap(op.forgotten), cap(op.results)) <= keepParts {
-		op.home.put(op)
+	op.image, op.hints.endpoints, op.out.Endpoints = nil, op.hints.endpoints[:0], nil
+	op.held.release()
+	if max(cap(op.Parts), cap(op.Forgotten), cap(op.results)) <= keepParts {
+		op.pool.put(op)
 	}
 }

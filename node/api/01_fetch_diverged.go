@@ -1,25 +1,30 @@
 package api
 
-import "math"
+import (
+	"math"
+
+	"seedlog/node/api/internal/fetchsession"
+	"seedlog/node/api/internal/wire"
+)
 
 // diverged compares the epoch of the client's last record with the log, and records any divergence in result
 // (KIP-595). It returns false if the log does not know where that epoch ended. A consumer that is ahead of a
 // follower has not diverged, because the leader may have those records.
-func (op *fetchOp) diverged(target *fetchTarget, result *fetchResult) (known bool) {
-	asked := target.asked
-	if asked.lastFetchedEpoch < 0 {
+func (op *fetchOp) diverged(target *fetchsession.Target, result *wire.FetchResult) (known bool) {
+	requested := target.Request
+	if requested.LastFetchedEpoch < 0 {
 		return true
 	}
-	log, logEnd := target.part.Log(), int64(math.MaxInt64)
-	if !target.leads {
+	log, logEnd := target.Replica.Log(), int64(math.MaxInt64)
+	if !target.Leads {
 		logEnd = log.LogEndOffset()
 	}
 	var epoch int32
 	var end int64
-	if target.leads && op.fromReplica() {
+	if target.Leads && op.fromReplica() {
 		epoch, end = replicaEpochEnd(target, result)
 	} else {
-		epoch, end = log.EndOffsetForEpoch(asked.lastFetchedEpoch)
+		epoch, end = log.EndOffsetForEpoch(requested.LastFetchedEpoch)
 	}
 	switch {
 	case epoch < 0 || end < 0:
@@ -27,8 +32,8 @@ func (op *fetchOp) diverged(target *fetchTarget, result *fetchResult) (known boo
 	case end >= logEnd:
 		return true
 	}
-	if epoch < asked.lastFetchedEpoch || end < asked.offset {
-		result.diverges, result.divergeEpoch, result.divergeOffset = true, epoch, end
+	if epoch < requested.LastFetchedEpoch || end < requested.Offset {
+		result.Diverges, result.DivergeEpoch, result.DivergeOffset = true, epoch, end
 	}
 	return true
 }
@@ -36,15 +41,15 @@ func (op *fetchOp) diverged(target *fetchTarget, result *fetchResult) (known boo
 // replicaEpochEnd is where a follower's last epoch ended in the leader's log. If the follower's
 // records end at the log start and the leader does not know the epoch before that, they cannot be
 // confirmed. They then count as diverged, or the follower would join the ISR with them.
-func replicaEpochEnd(target *fetchTarget, result *fetchResult) (epoch int32, end int64) {
-	asked, log := target.asked, target.part.Log()
-	epoch, end = log.ReplicaEpochEnd(asked.lastFetchedEpoch)
-	if asked.lastFetchedEpoch >= target.epoch { // this leader wrote the follower's last record
+func replicaEpochEnd(target *fetchsession.Target, result *wire.FetchResult) (epoch int32, end int64) {
+	requested, log := target.Request, target.Replica.Log()
+	epoch, end = log.ReplicaEpochEnd(requested.LastFetchedEpoch)
+	if requested.LastFetchedEpoch >= target.Epoch { // this leader wrote the follower's last record
 		return epoch, end
 	}
 	start := log.LogStartOffset()
-	result.checksStart = start > 0
-	if start > 0 && end == start && asked.logStart < start && log.EpochAt(start-1) < 0 {
+	result.ChecksStart = start > 0
+	if start > 0 && end == start && requested.LogStart < start && log.EpochAt(start-1) < 0 {
 		end--
 	}
 	return epoch, end

@@ -2,32 +2,34 @@ package api
 
 import (
 	"seedlog/clock/task"
+	"seedlog/node/api/internal/fetchsession"
+	"seedlog/node/api/internal/wire"
 	"seedlog/storage"
 )
 
 // compareEpochless finds the divergences that leader epochs do not show: the follower or the leader has
 // messages of magic 0 or 1 where the other has newer records.
-func (op *fetchOp) compareEpochless(t *task.T, target *fetchTarget, result *fetchResult) error {
-	asked, log := target.asked, target.part.Log()
-	if result.diverges || !target.leads || !op.fromReplica() || asked.lastFetchedEpoch >= target.epoch || asked.logStart < 0 || asked.offset <= asked.logStart {
+func (op *fetchOp) compareEpochless(t *task.T, target *fetchsession.Target, result *wire.FetchResult) error {
+	requested, log := target.Request, target.Replica.Log()
+	if result.Diverges || !target.Leads || !op.fromReplica() || requested.LastFetchedEpoch >= target.Epoch || requested.LogStart < 0 || requested.Offset <= requested.LogStart {
 		return nil
 	}
-	key := target.part.Key()
+	key := target.Replica.Key()
 	state := op.image.Partition(key.Topic, key.Partition)
-	unclean := state != nil && state.UncleanEpoch > max(asked.lastFetchedEpoch, 0)
+	unclean := state != nil && state.UncleanEpoch > max(requested.LastFetchedEpoch, 0)
 	switch {
 	// A follower that runs Kafka also sends no epoch after losing its checkpoint. That alone must not truncate its
 	// log.
-	case asked.lastFetchedEpoch < 0 && op.version >= 12 && (unclean || log.EpochAt(log.LogStartOffset()) < 0):
-		end, err := storage.EpochlessEnd(t, log, asked.offset)
-		if end < asked.offset {
-			result.diverges, result.divergeEpoch, result.divergeOffset = true, 0, end
+	case requested.LastFetchedEpoch < 0 && op.Version >= 12 && (unclean || log.EpochAt(log.LogStartOffset()) < 0):
+		end, err := storage.EpochlessEnd(t, log, requested.Offset)
+		if end < requested.Offset {
+			result.Diverges, result.DivergeEpoch, result.DivergeOffset = true, 0, end
 		}
 		return err
-	case asked.lastFetchedEpoch > 0 && unclean && log.EpochAt(asked.offset-1) < 0:
-		stored, found, err := storage.StoredEpoch(t, log, asked.offset-1)
+	case requested.LastFetchedEpoch > 0 && unclean && log.EpochAt(requested.Offset-1) < 0:
+		stored, found, err := storage.StoredEpoch(t, log, requested.Offset-1)
 		if found && stored < 0 { // returning the previous epoch makes the follower truncate its whole last epoch
-			result.diverges, result.divergeEpoch, result.divergeOffset = true, asked.lastFetchedEpoch-1, asked.offset
+			result.Diverges, result.DivergeEpoch, result.DivergeOffset = true, requested.LastFetchedEpoch-1, requested.Offset
 		}
 		return err
 	}

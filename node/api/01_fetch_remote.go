@@ -10,6 +10,8 @@ import (
 
 	"seedlog/clock"
 	"seedlog/clock/task"
+	"seedlog/node/api/internal/fetchsession"
+	"seedlog/node/api/internal/wire"
 	"seedlog/node/replica"
 	"seedlog/storage"
 )
@@ -19,25 +21,25 @@ import (
 const remoteRetry = 100 * time.Millisecond
 
 // readRemote continues a read that the log has refused with storage.ErrNotLocal.
-func (op *fetchOp) readRemote(t *task.T, target *fetchTarget, result *fetchResult, limit int32, minOne bool) error {
+func (op *fetchOp) readRemote(t *task.T, target *fetchsession.Target, result *wire.FetchResult, limit int32, minOne bool) error {
 	if op.fromReplica() {
 		return storage.ErrNotLocal
 	}
-	target.loads = target.part.RemoteLoads()
-	err := target.part.ReadRemote(t, target.asked.offset, limit, op.bound(target), minOne, &result.data)
-	if target.loading = errors.Is(err, replica.ErrRemotePending); target.loading {
+	target.RemoteLoads = target.Replica.RemoteLoads()
+	err := target.Replica.ReadRemote(t, target.Request.Offset, limit, op.bound(target), minOne, &result.Data)
+	if target.Loading = errors.Is(err, replica.ErrRemotePending); target.Loading {
 		op.loading = true
 		return nil
 	}
-	op.remote = op.remote || result.data.Size > 0
+	op.remote = op.remote || result.Data.Size > 0
 	return err
 }
 
-// until returns the time by which the response must be sent. As in Kafka, a request without any records waits
+// respondBy returns the time by which the response must be sent. As in Kafka, a request without any records waits
 // for a download even beyond its own deadline. Otherwise a client with a short wait would never get remote
 // records.
-func (op *fetchOp) until(received, deadline clock.Instant) clock.Instant {
-	if !op.loading || op.session.ends() {
+func (op *fetchOp) respondBy(received, deadline clock.Instant) clock.Instant {
+	if !op.loading || op.session.Evicted() {
 		return deadline
 	}
 	return max(deadline, received.Add(millis(op.s.Config().Tiering.FetchMaxWaitMs)))

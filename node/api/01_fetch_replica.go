@@ -14,6 +14,8 @@ import (
 	"errors"
 
 	"seedlog/clock/task"
+	"seedlog/node/api/internal/fetchsession"
+	"seedlog/node/api/internal/wire"
 	"seedlog/node/partition"
 	"seedlog/node/replica"
 )
@@ -29,88 +31,88 @@ var (
 )
 
 // fromReplica reports whether the request comes from a follower.
-func (op *fetchOp) fromReplica() bool { return op.replicaID >= 0 }
+func (op *fetchOp) fromReplica() bool { return op.ReplicaID >= 0 }
 
 // authorizeReplica checks that only a broker fetches as a follower.
 func (op *fetchOp) authorizeReplica() {
-	op.falseReplica = op.fromReplica() && op.caller.authorizeNode() != 0
+	op.deniedReplica = op.fromReplica() && op.caller.authorizeNode() != 0
 }
 
 // anyReplica reports whether the client may read from a follower.
-func (op *fetchOp) anyReplica() bool { return !op.fromReplica() && op.version >= 11 }
+func (op *fetchOp) anyReplica() bool { return !op.fromReplica() && op.Version >= 11 }
 
 // checkReplica rejects a broker that is not a follower of the partition, or whose broker epoch is stale.
-func (op *fetchOp) checkReplica(part *replica.Partition, target *fetchTarget) error {
+func (op *fetchOp) checkReplica(part *replica.Partition, target *fetchsession.Target) error {
 	if op.staleReplica() {
 		return errStaleReplica
 	}
-	return part.CheckFollower(op.replicaID, target.asked.currentEpoch)
+	return part.CheckFollower(op.ReplicaID, target.Request.CurrentEpoch)
 }
 
 // staleReplica reports whether the request comes from an earlier incarnation of a follower.
 func (op *fetchOp) staleReplica() bool {
-	b := op.image.Broker(op.replicaID)
-	return b != nil && op.replicaEpoch != -1 && op.replicaEpoch < b.Epoch
+	b := op.image.Broker(op.ReplicaID)
+	return b != nil && op.ReplicaEpoch != -1 && op.ReplicaEpoch < b.Epoch
 }
 
 // otherRack reports whether a consumer could be sent to a replica that is closer than this broker.
 func (op *fetchOp) otherRack() bool {
-	if len(op.rack) == 0 || op.fromReplica() || !op.s.Config().RackAware {
+	if len(op.Rack) == 0 || op.fromReplica() || !op.s.Config().RackAware {
 		return false
 	}
 	self := op.image.Broker(op.s.NodeID)
-	return self == nil || self.Fenced || self.Rack == nil || *self.Rack != unsafeText(op.rack)
+	return self == nil || self.Fenced || self.Rack == nil || *self.Rack != unsafeText(op.Rack)
 }
 
-// settle checks that the replica's role and leader epoch did not change during the read, which would make the
+// confirmRead checks that the replica's role and leader epoch did not change during the read, which would make the
 // records invalid for this client. It also reports a follower's progress to the partition.
-func (op *fetchOp) settle(t *task.T, target *fetchTarget, result *fetchResult) error {
-	if !op.fromReplica() || result.diverges {
-		if !target.part.ServesStill(target.epoch, target.leads) {
+func (op *fetchOp) confirmRead(t *task.T, target *fetchsession.Target, result *wire.FetchResult) error {
+	if !op.fromReplica() || result.Diverges {
+		if !target.Replica.ServesStill(target.Epoch, target.Leads) {
 			return replica.ErrNotLeader
 		}
 		return nil
 	}
-	err := target.part.FollowerFetched(target.epoch, partition.FollowerFetch{
-		Replica: op.replicaID, BrokerEpoch: op.replicaEpoch,
-		Offset: target.asked.offset, LogStart: target.asked.logStart,
-		LeaderEnd: end(op.bound(target), &result.data), Now: t.Now(),
+	err := target.Replica.FollowerFetched(target.Epoch, partition.FollowerFetch{
+		Replica: op.ReplicaID, BrokerEpoch: op.ReplicaEpoch,
+		Offset: target.Request.Offset, LogStart: target.Request.LogStart,
+		LeaderEnd: boundOffset(op.bound(target), &result.Data), Now: t.Now(),
 	})
-	result.data.HighWatermark = target.part.Log().HighWatermark() // the follower's progress may have advanced it
+	result.Data.HighWatermark = target.Replica.Log().HighWatermark() // the follower's progress may have advanced it
 	return err
 }
 
 // throttled reports whether a follower must not be sent the partition's data now.
-func (op *fetchOp) throttled(t *task.T, target *fetchTarget) bool {
-	return op.fromReplica() && target.part.Throttled(t, op.replicaID)
+func (op *fetchOp) throttled(t *task.T, target *fetchsession.Target) bool {
+	return op.fromReplica() && target.Replica.Throttled(t, op.ReplicaID)
 }
 
-// count charges the bytes sent to a follower to the replication throttles.
-func (op *fetchOp) count(t *task.T) {
+// chargeReplication charges the bytes sent to a follower to the replication throttles.
+func (op *fetchOp) chargeReplication(t *task.T) {
 	if !op.fromReplica() {
 		return
 	}
 	for i := range op.targets {
-		if p := op.targets[i].part; p != nil {
-			p.SentToReplica(t, op.replicaID, op.results[i].data.Size)
+		if p := op.targets[i].Replica; p != nil {
+			p.SentToReplica(t, op.ReplicaID, op.results[i].Data.Size)
 		}
 	}
 }
 
-// sendElsewhere sets the result's preferred read replica if another replica is closer to the consumer. It
+// redirectToPreferred sets the result's preferred read replica if another replica is closer to the consumer. It
 // reports whether it did so.
-func (op *fetchOp) sendElsewhere(target *fetchTarget, result *fetchResult) bool {
-	if !target.leads || !op.otherRack() {
+func (op *fetchOp) redirectToPreferred(target *fetchsession.Target, result *wire.FetchResult) bool {
+	if !target.Leads || !op.otherRack() {
 		return false
 	}
-	nearest := target.part.NearestInRack(unsafeText(op.rack), target.asked.offset, op.listener)
+	nearest := target.Replica.NearestInRack(unsafeText(op.Rack), target.Request.Offset, op.listener)
 	if nearest == op.s.NodeID {
 		return false
 	}
-	o := target.part.Log().Offsets()
-	result.elsewhere, result.preferred = true, nearest
-	result.hw, result.lso, result.logStart = o.HighWatermark, o.LastStable, o.LogStart
-	result.aborted = op.readCommitted
-	target.end, target.hidden = o.HighWatermark, false
+	o := target.Replica.Log().Offsets()
+	result.HasPreferred, result.Preferred = true, nearest
+	result.HighWatermark, result.LastStable, result.LogStart = o.HighWatermark, o.LastStable, o.LogStart
+	result.ListsAborted = op.ReadCommitted
+	target.End, target.HasUnreadable = o.HighWatermark, false
 	return true
 }

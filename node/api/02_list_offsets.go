@@ -50,16 +50,16 @@ func specialTimeSupported(timestamp int64, version int16) bool {
 func (s *Service) listOffsets(t *task.T, r *conn.Request, req *kmsg.ListOffsetsRequest) kmsg.Response {
 	image := s.Image()
 	resp := kmsg.NewPtrListOffsetsResponse()
-	type asked struct {
+	type partitionKey struct {
 		topic     string
 		partition int32
 	}
-	count := map[asked]int{}
+	count := map[partitionKey]int{}
 	var remote []offsetQuery
 	room := producersync.ResponseBytes
 	for _, topic := range req.Topics {
 		for _, p := range topic.Partitions {
-			count[asked{topic.Topic, p.Partition}]++
+			count[partitionKey{topic.Topic, p.Partition}]++
 		}
 	}
 	for _, topic := range req.Topics {
@@ -73,7 +73,7 @@ func (s *Service) listOffsets(t *task.T, r *conn.Request, req *kmsg.ListOffsetsR
 			p := &topic.Partitions[i]
 			q := offsetQuery{s: s, image: image, topic: topic.Topic, req: req, p: p}
 			// As in Kafka, a repeated partition gets one error.
-			key := asked{topic.Topic, p.Partition}
+			key := partitionKey{topic.Topic, p.Partition}
 			if n := count[key]; denied != 0 {
 				out.Partitions = append(out.Partitions, q.failed(denied))
 			} else if n > 1 {
@@ -85,7 +85,7 @@ func (s *Service) listOffsets(t *task.T, r *conn.Request, req *kmsg.ListOffsetsR
 				q.topicAt, q.partitionAt = len(resp.Topics), len(out.Partitions)
 				remote, out.Partitions = append(remote, q), append(out.Partitions, q.failed(0))
 			} else if n == 1 {
-				out.Partitions = append(out.Partitions, q.answer(t))
+				out.Partitions = append(out.Partitions, q.run(t))
 			}
 		}
 		if len(out.Partitions) > 0 {
@@ -97,25 +97,25 @@ func (s *Service) listOffsets(t *task.T, r *conn.Request, req *kmsg.ListOffsetsR
 		if req.Version >= 10 && req.TimeoutMillis > 0 {
 			timeoutMs = min(int64(req.TimeoutMillis), proposeMaxMs)
 		}
-		answerTogether(t, remote, r.Received.Add(millis(timeoutMs)), resp)
+		runConcurrently(t, remote, r.Received.Add(millis(timeoutMs)), resp)
 	}
 	return resp
 }
 
-// remoteLookUps is how many look-ups of one request wait for the object store at once.
-const remoteLookUps = 16
+// remoteLookupsMax is how many look-ups of one request wait for the object store at once.
+const remoteLookupsMax = 16
 
-// answerTogether runs the queries concurrently and stores each result at its position in the response.
-func answerTogether(t *task.T, queries []offsetQuery, until clock.Instant, resp *kmsg.ListOffsetsResponse) {
+// runConcurrently runs the queries concurrently and stores each result at its position in the response.
+func runConcurrently(t *task.T, queries []offsetQuery, until clock.Instant, resp *kmsg.ListOffsetsResponse) {
 	g := t.Group().Sub("list offsets")
 	defer g.Stop()
 	var taken task.Int64
-	for range min(len(queries), remoteLookUps) {
+	for range min(len(queries), remoteLookupsMax) {
 		g.Go("list offsets", func(t *task.T) {
 			for i := taken.Add(1) - 1; i < int64(len(queries)); i = taken.Add(1) - 1 {
 				q := &queries[i]
 				q.until = until
-				resp.Topics[q.topicAt].Partitions[q.partitionAt] = q.answer(t)
+				resp.Topics[q.topicAt].Partitions[q.partitionAt] = q.run(t)
 			}
 		})
 	}
@@ -140,7 +140,7 @@ func (q *offsetQuery) mayWait() bool {
 	if at := q.p.Timestamp; !q.s.Config().Tiering.Enabled || at == timeLatest || at == timeEarliest || at == timeEarliestLocal {
 		return false
 	}
-	part, code := q.s.byName(q.image, q.topic, q.p.Partition)
+	part, code := q.s.localReplicaByName(q.image, q.topic, q.p.Partition)
 	return code == 0 && part.Settings().Tiering.Enabled
 }
 
@@ -157,11 +157,11 @@ func (q *offsetQuery) found(o storage.TimeOffset) kmsg.ListOffsetsResponseTopicP
 	return out
 }
 
-func (q *offsetQuery) answer(t *task.T) kmsg.ListOffsetsResponseTopicPartition {
+func (q *offsetQuery) run(t *task.T) kmsg.ListOffsetsResponseTopicPartition {
 	if !specialTimeSupported(q.p.Timestamp, q.req.Version) {
 		return q.failed(kerr.UnsupportedVersion.Code)
 	}
-	part, code := q.s.byName(q.image, q.topic, q.p.Partition)
+	part, code := q.s.localReplicaByName(q.image, q.topic, q.p.Partition)
 	if code != 0 {
 		return q.failed(code)
 	}
@@ -200,7 +200,7 @@ func (q *offsetQuery) producers(t *task.T, c *caller, sync producersync.Query, r
 		return q.failed(code)
 	}
 	var log *storage.Log
-	part, code := q.s.hosted(q.image, replica.Key{Topic: sync.TopicID, Partition: sync.Partition})
+	part, code := q.s.localReplica(q.image, replica.Key{Topic: sync.TopicID, Partition: sync.Partition})
 	if code == 0 {
 		_, _, err := part.Serves(sync.LeaderEpoch, true)
 		if code = errorCode(err); code == 0 && *room > 0 {

@@ -7,7 +7,7 @@ package api
 //	2   cluster id           3   throttle time         4   allow_auto_topic_creation
 //	5   offline replicas     6   LISTENER_NOT_FOUND    7   leader epoch
 //	8   authorized operations (cluster: 8-10)          9   flexible
-//	10  topic ids in the reply                         12  topics by id
+//	10  topic ids in the response                      12  topics by id
 //	13  top-level error
 
 import (
@@ -36,13 +36,13 @@ func (s *Service) metadata(t *task.T, r *conn.Request, req *kmsg.MetadataRequest
 	image := s.Image()
 	listener := r.Conn.Listener()
 	resp := kmsg.NewPtrMetadataResponse()
-	defer s.withdrawFrom(r, image, resp)
+	defer s.hideLeaderships(r, image, resp)
 	brokers := aliveBrokers(image, listener)
 	for _, b := range brokers {
 		mb := kmsg.NewMetadataResponseBroker()
-		mb.NodeID, mb.Host, mb.Port = b.nodeID, b.host, b.port
-		if !b.noRack {
-			mb.Rack = ptr(b.rack)
+		mb.NodeID, mb.Host, mb.Port = b.NodeID, b.Host, b.Port
+		if !b.NoRack {
+			mb.Rack = ptr(b.Rack)
 		}
 		resp.Brokers = append(resp.Brokers, mb)
 	}
@@ -54,7 +54,7 @@ func (s *Service) metadata(t *task.T, r *conn.Request, req *kmsg.MetadataRequest
 	}
 	if req.Topics == nil || r.Version == 0 && len(req.Topics) == 0 {
 		for topic := range image.Topics() {
-			if c.sees(topic.Name) {
+			if c.canDescribeTopic(topic.Name) {
 				resp.Topics = append(resp.Topics, s.describeTopic(c, image, topic, listener, req))
 			}
 		}
@@ -67,14 +67,14 @@ func (s *Service) metadata(t *task.T, r *conn.Request, req *kmsg.MetadataRequest
 	}
 	seen := make(map[topic]bool) // as in Kafka, a repeated topic gets one result
 	for i := range req.Topics {
-		asked := &req.Topics[i]
-		k := topic{null: asked.Topic == nil, id: asked.TopicID}
+		requested := &req.Topics[i]
+		k := topic{null: requested.Topic == nil, id: requested.TopicID}
 		if !k.null {
-			k.name = *asked.Topic
+			k.name = *requested.Topic
 		}
 		if !seen[k] {
 			seen[k] = true
-			resp.Topics = append(resp.Topics, s.oneTopic(c, image, asked, listener, req))
+			resp.Topics = append(resp.Topics, s.describeRequestedTopic(c, image, requested, listener, req))
 		}
 	}
 	return resp
@@ -105,7 +105,7 @@ func (s *Service) autoCreate(t *task.T, r *conn.Request, req *kmsg.MetadataReque
 			continue
 		}
 		seen[*topic.Topic] = true
-		if c := callerOf(r); !c.sees(*topic.Topic) || !c.CanCreate(*topic.Topic) {
+		if c := callerOf(r); !c.canDescribeTopic(*topic.Topic) || !c.CanCreate(*topic.Topic) {
 			continue
 		}
 		// The topic of share state is created only for a broker that needs it.
@@ -116,40 +116,40 @@ func (s *Service) autoCreate(t *task.T, r *conn.Request, req *kmsg.MetadataReque
 	s.createMissing(t, r, missing)
 }
 
-func (s *Service) oneTopic(c *caller, image *meta.Image, asked *kmsg.MetadataRequestTopic, listener string, req *kmsg.MetadataRequest) kmsg.MetadataResponseTopic {
+func (s *Service) describeRequestedTopic(c *caller, image *meta.Image, requested *kmsg.MetadataRequestTopic, listener string, req *kmsg.MetadataRequest) kmsg.MetadataResponseTopic {
 	missing := kmsg.NewMetadataResponseTopic()
-	missing.Topic, missing.TopicID = asked.Topic, asked.TopicID
+	missing.Topic, missing.TopicID = requested.Topic, requested.TopicID
 	missing.AuthorizedOperations = operationsOmitted
-	byID := asked.TopicID != meta.UUID{}
+	byID := requested.TopicID != meta.UUID{}
 	switch {
-	case req.Version < 12 && (byID || asked.Topic == nil), asked.Topic == nil && !byID:
+	case req.Version < 12 && (byID || requested.Topic == nil), requested.Topic == nil && !byID:
 		missing.ErrorCode = kerr.InvalidRequest.Code
-		if req.Version < 12 && asked.Topic == nil {
+		if req.Version < 12 && requested.Topic == nil {
 			missing.Topic = ptr("")
 		}
 		return missing
 	case byID:
 		missing.Topic, missing.ErrorCode = nil, kerr.UnknownTopicID.Code
-		if topic := image.TopicByID(asked.TopicID); topic != nil {
+		if topic := image.TopicByID(requested.TopicID); topic != nil {
 			if missing.ErrorCode = c.Authorize(acl.Describe, acl.Topic(topic.Name)); missing.ErrorCode == 0 {
 				return s.describeTopic(c, image, topic, listener, req)
 			}
 		}
 		return missing
 	}
-	if missing.ErrorCode = c.Authorize(acl.Describe, acl.Topic(*asked.Topic)); missing.ErrorCode != 0 {
+	if missing.ErrorCode = c.Authorize(acl.Describe, acl.Topic(*requested.Topic)); missing.ErrorCode != 0 {
 		return missing
 	}
-	if topic := image.Topic(*asked.Topic); topic != nil {
+	if topic := image.Topic(*requested.Topic); topic != nil {
 		return s.describeTopic(c, image, topic, listener, req)
 	}
-	missing.IsInternal = isInternal(*asked.Topic)
+	missing.IsInternal = isInternal(*requested.Topic)
 	missing.ErrorCode = kerr.UnknownTopicOrPartition.Code
-	if controller.CheckTopicName(*asked.Topic) != "" {
+	if controller.CheckTopicName(*requested.Topic) != "" {
 		missing.ErrorCode = kerr.InvalidTopicException.Code
 	}
 	if s.shouldCreate(req) {
-		missing.ErrorCode = cmp.Or(c.AuthorizeCreate(*asked.Topic), missing.ErrorCode)
+		missing.ErrorCode = cmp.Or(c.AuthorizeCreate(*requested.Topic), missing.ErrorCode)
 	}
 	return missing
 }

@@ -92,7 +92,7 @@ func (s *Service) fetchGroup(t *task.T, c *caller, rg *kmsg.OffsetFetchRequestGr
 	}
 	image := s.Image()
 	var unknown, denied []kmsg.OffsetFetchRequestGroupTopic
-	rg.Topics = onceEach(rg.Topics)
+	rg.Topics = distinctPartitions(rg.Topics)
 	topics := rg.Topics
 	if version >= offsetFetchByID && topics != nil {
 		topics, unknown = resolveTopics(image, rg.Topics)
@@ -118,7 +118,7 @@ func (s *Service) fetchGroup(t *task.T, c *caller, rg *kmsg.OffsetFetchRequestGr
 		return g
 	}
 	g := msg.(group.FetchReply).Group
-	g.Topics = slices.DeleteFunc(g.Topics, func(gt kmsg.OffsetFetchResponseGroupTopic) bool { return !c.sees(gt.Topic) })
+	g.Topics = slices.DeleteFunc(g.Topics, func(gt kmsg.OffsetFetchResponseGroupTopic) bool { return !c.canDescribeTopic(gt.Topic) })
 	if g.ErrorCode == 0 {
 		g.Topics = append(g.Topics, failedTopics(denied, kerr.TopicAuthorizationFailed.Code)...)
 	}
@@ -128,8 +128,8 @@ func (s *Service) fetchGroup(t *task.T, c *caller, rg *kmsg.OffsetFetchRequestGr
 	return g
 }
 
-// onceEach removes repeated partitions.
-func onceEach(topics []kmsg.OffsetFetchRequestGroupTopic) []kmsg.OffsetFetchRequestGroupTopic {
+// distinctPartitions removes repeated partitions.
+func distinctPartitions(topics []kmsg.OffsetFetchRequestGroupTopic) []kmsg.OffsetFetchRequestGroupTopic {
 	type partition struct {
 		topic string
 		id    meta.UUID
@@ -149,9 +149,9 @@ func onceEach(topics []kmsg.OffsetFetchRequestGroupTopic) []kmsg.OffsetFetchRequ
 }
 
 // resolveTopics looks up topics by id and fills in their names. It returns the unknown ones separately.
-func resolveTopics(image *meta.Image, asked []kmsg.OffsetFetchRequestGroupTopic) (known, unknown []kmsg.OffsetFetchRequestGroupTopic) {
+func resolveTopics(image *meta.Image, requested []kmsg.OffsetFetchRequestGroupTopic) (known, unknown []kmsg.OffsetFetchRequestGroupTopic) {
 	known = []kmsg.OffsetFetchRequestGroupTopic{}
-	for _, rt := range asked {
+	for _, rt := range requested {
 		topic := image.TopicByID(rt.TopicID)
 		if topic == nil {
 			unknown = append(unknown, rt)

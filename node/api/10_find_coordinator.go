@@ -33,7 +33,7 @@ const (
 func (s *Service) findCoordinator(t *task.T, r *conn.Request, req *kmsg.FindCoordinatorRequest) kmsg.Response {
 	resp := kmsg.NewPtrFindCoordinatorResponse()
 	allowed := func(key string) bool {
-		return callerOf(r).Can(coordinated(req.CoordinatorType, key)) && validCoordinatorKey(req, key)
+		return callerOf(r).Can(coordinatorPermission(req.CoordinatorType, key)) && validCoordinatorKey(req, key)
 	}
 	wanted := req.Version < findCoordinatorKeys && allowed(req.CoordinatorKey) || slices.ContainsFunc(req.CoordinatorKeys, allowed)
 	// Try to create the topic once per request, not per key: an attempt may take seconds and still fail.
@@ -78,7 +78,7 @@ func (s *Service) coordinatorOf(r *conn.Request, req *kmsg.FindCoordinatorReques
 	default:
 		return fail(kerr.InvalidRequest)
 	}
-	if code := callerOf(r).Authorize(coordinated(req.CoordinatorType, key)); code != 0 {
+	if code := callerOf(r).Authorize(coordinatorPermission(req.CoordinatorType, key)); code != 0 {
 		return fail(kerr.TypedErrorForCode(code))
 	}
 	if !validCoordinatorKey(req, key) {
@@ -101,8 +101,8 @@ func (s *Service) coordinatorOf(r *conn.Request, req *kmsg.FindCoordinatorReques
 	return c
 }
 
-// coordinated returns the permission that a coordinator key needs.
-func coordinated(kind int8, key string) (acl.Operation, acl.Resource) {
+// coordinatorPermission returns the permission that a coordinator key needs.
+func coordinatorPermission(kind int8, key string) (acl.Operation, acl.Resource) {
 	switch kind {
 	case coordinatorTransaction:
 		return acl.Describe, acl.TransactionalID(key)

@@ -99,9 +99,9 @@ func validSoftware(s string) bool {
 	return true
 }
 
-// refuse responds in version 0 to an unsupported version of ApiVersions. Package conn closes the connection of
+// rejectVersion responds in version 0 to an unsupported version of ApiVersions. Package conn closes the connection of
 // any other unsupported request.
-func (s *Service) refuse(reply *conn.Reply) {
+func (s *Service) rejectVersion(reply *conn.Reply) {
 	resp := kmsg.NewPtrApiVersionsResponse()
 	resp.Version = 0
 	resp.ErrorCode = kerr.UnsupportedVersion.Code

@@ -58,10 +58,10 @@ func (s *Service) deleteRecords(t *task.T, r *conn.Request, req *kmsg.DeleteReco
 		for _, p := range topic.Partitions {
 			if part := op.parts[next]; !reported[part] {
 				reported[part] = true
-				answer := kmsg.NewDeleteRecordsResponseTopicPartition()
-				answer.Partition = p.Partition
-				answer.LowWatermark, answer.ErrorCode = part.answer()
-				out.Partitions = append(out.Partitions, answer)
+				result := kmsg.NewDeleteRecordsResponseTopicPartition()
+				result.Partition = p.Partition
+				result.LowWatermark, result.ErrorCode = part.result()
+				out.Partitions = append(out.Partitions, result)
 			}
 			next++
 		}
@@ -75,20 +75,20 @@ func (s *Service) deleteRecords(t *task.T, r *conn.Request, req *kmsg.DeleteReco
 // deleteAll advances the log start of every requested partition. As in Kafka, a repeated partition is handled
 // once, with its last offset.
 func (s *Service) deleteAll(t *task.T, c *caller, image *meta.Image, topics []kmsg.DeleteRecordsRequestTopic) (parts []*deletePart) {
-	type place struct {
+	type partitionKey struct {
 		topic string
 		index int32
 	}
-	offsets, done := make(map[place]int64), make(map[place]*deletePart)
+	offsets, done := make(map[partitionKey]int64), make(map[partitionKey]*deletePart)
 	for _, topic := range topics {
 		for _, p := range topic.Partitions {
-			offsets[place{topic.Topic, p.Partition}] = p.Offset
+			offsets[partitionKey{topic.Topic, p.Partition}] = p.Offset
 		}
 	}
 	var moving []*deletePart
 	for _, topic := range topics {
 		for _, p := range topic.Partitions {
-			at := place{topic.Topic, p.Partition}
+			at := partitionKey{topic.Topic, p.Partition}
 			if done[at] == nil {
 				done[at] = s.planDeletion(t, c, image, topic.Topic, p.Partition, offsets[at])
 				if done[at].move != nil {
@@ -130,7 +130,7 @@ func (s *Service) planDeletion(t *task.T, c *caller, image *meta.Image, topic st
 	if isInternal(topic) {
 		return failed(kerr.InvalidTopicException.Code)
 	}
-	part, code := s.byName(image, topic, index)
+	part, code := s.localReplicaByName(image, topic, index)
 	if code != 0 {
 		return failed(code)
 	}
@@ -172,8 +172,8 @@ func (op *deleteOp) record(t *task.T, s *Service, until clock.Instant) {
 	}
 }
 
-// look returns the partition's low watermark and error code, and whether they are final.
-func (p *deletePart) look() (low int64, code int16, done bool) {
+// status returns the partition's low watermark and error code, and whether they are final.
+func (p *deletePart) status() (low int64, code int16, done bool) {
 	if p.part == nil {
 		return p.low, p.code, true
 	}
@@ -184,8 +184,8 @@ func (p *deletePart) look() (low int64, code int16, done bool) {
 	return low, 0, low >= p.wanted.LogStart
 }
 
-func (p *deletePart) answer() (low int64, code int16) {
-	low, code, done := p.look()
+func (p *deletePart) result() (low int64, code int16) {
+	low, code, done := p.status()
 	if !done {
 		return low, kerr.RequestTimedOut.Code
 	}
@@ -211,7 +211,7 @@ func (op *deleteOp) Ready() bool {
 	first, count := op.awaited.Load(), int64(len(op.parts))
 	for n := range count {
 		i := (first + n) % count
-		if _, _, done := op.parts[i].look(); !done {
+		if _, _, done := op.parts[i].status(); !done {
 			op.awaited.Store(i)
 			return false
 		}

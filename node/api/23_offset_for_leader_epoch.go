@@ -36,7 +36,7 @@ func (s *Service) epochEnd(c *caller, image *meta.Image, topic string, p *kmsg.O
 			return out
 		}
 	}
-	part, code := s.byName(image, topic, p.Partition)
+	part, code := s.localReplicaByName(image, topic, p.Partition)
 	if code != 0 {
 		out.ErrorCode = code
 		return out

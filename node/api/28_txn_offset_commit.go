@@ -15,6 +15,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"seedlog/clock/task"
+	"seedlog/node/api/internal/wire"
 	"seedlog/node/conn"
 	"seedlog/node/coord"
 	"seedlog/node/group"
@@ -90,7 +91,7 @@ func (s *Service) commitInTxn(t *task.T, req *kmsg.TxnOffsetCommitRequest) (msg 
 // enlistOffsets checks that the group's partition of __consumer_offsets is in the transaction.
 func (s *Service) enlistOffsets(t *task.T, req *kmsg.TxnOffsetCommitRequest) (w coord.TxnWrite, code int16) {
 	switch {
-	case req.Group == "" || len(req.Group) > textMax:
+	case req.Group == "" || len(req.Group) > wire.TextMax:
 		return w, kerr.InvalidGroupID.Code
 	case !validTxnID(req.TransactionalID):
 		return w, kerr.InvalidRequest.Code
@@ -99,7 +100,7 @@ func (s *Service) enlistOffsets(t *task.T, req *kmsg.TxnOffsetCommitRequest) (w 
 	}
 	image := s.Image()
 	w.Partition, w.Producer = coord.GroupPartition(image, req.Group), txn.Producer{ID: req.ProducerID, Epoch: req.ProducerEpoch}
-	part, code := s.byName(image, coord.Topic, w.Partition)
+	part, code := s.localReplicaByName(image, coord.Topic, w.Partition)
 	if code != 0 {
 		return w, coord.CodeNotCoordinator
 	}

@@ -37,27 +37,27 @@ func (s *Service) describeConfigs(t *task.T, r *conn.Request, req *kmsg.Describe
 	}
 	seen := make(map[resource]bool)
 	for i := range req.Resources {
-		asked := &req.Resources[i]
-		key := resource{asked.ResourceType, asked.ResourceName, strings.Join(asked.ConfigNames, "\n")}
+		requested := &req.Resources[i]
+		key := resource{requested.ResourceType, requested.ResourceName, strings.Join(requested.ConfigNames, "\n")}
 		if seen[key] {
 			continue
 		}
 		seen[key] = true
 		out := kmsg.NewDescribeConfigsResponseResource()
-		out.ResourceType, out.ResourceName = asked.ResourceType, asked.ResourceName
+		out.ResourceType, out.ResourceName = requested.ResourceType, requested.ResourceName
 		var entries []config.Entry
 		code, message := resp.overflow()
 		if code == 0 {
-			code = callerOf(r).Authorize(acl.DescribeConfigs, acl.ConfigOwner(meta.ResourceType(asked.ResourceType), asked.ResourceName))
+			code = callerOf(r).Authorize(acl.DescribeConfigs, acl.ConfigOwner(meta.ResourceType(requested.ResourceType), requested.ResourceName))
 		}
 		if code == 0 {
-			entries, code, message = s.configsOf(image, asked)
+			entries, code, message = s.configsOf(image, requested)
 		}
 		if code != 0 {
 			out.ErrorCode, out.ErrorMessage = code, textOrNil(message)
 		}
 		for j := range entries {
-			if len(asked.ConfigNames) == 0 || slices.Contains(asked.ConfigNames, entries[j].Name) {
+			if len(requested.ConfigNames) == 0 || slices.Contains(requested.ConfigNames, entries[j].Name) {
 				out.Configs = append(out.Configs, configEntry(&entries[j], req))
 			}
 		}
@@ -67,10 +67,10 @@ func (s *Service) describeConfigs(t *task.T, r *conn.Request, req *kmsg.Describe
 }
 
 // configsOf returns the settings of a resource, or an error code and message.
-func (s *Service) configsOf(image *meta.Image, asked *kmsg.DescribeConfigsRequestResource) (entries []config.Entry, code int16, message string) {
+func (s *Service) configsOf(image *meta.Image, requested *kmsg.DescribeConfigsRequestResource) (entries []config.Entry, code int16, message string) {
 	cfg := s.Config()
-	name := asked.ResourceName
-	switch meta.ResourceType(asked.ResourceType) {
+	name := requested.ResourceName
+	switch meta.ResourceType(requested.ResourceType) {
 	case meta.TopicResource:
 		if bad := controller.CheckTopicName(name); bad != "" {
 			return nil, kerr.InvalidTopicException.Code, bad
@@ -83,7 +83,7 @@ func (s *Service) configsOf(image *meta.Image, asked *kmsg.DescribeConfigsReques
 		if name == "" {
 			return cfg.DescribeDynamic(image.Config(meta.BrokerResource, "").Map(), config.SourceDynamicDefault), 0, ""
 		}
-		if code, message := s.notMe(name); code != 0 {
+		if code, message := s.checkBrokerID(name); code != 0 {
 			return nil, code, message
 		}
 		return cfg.DescribeBroker(), 0, ""
@@ -93,17 +93,17 @@ func (s *Service) configsOf(image *meta.Image, asked *kmsg.DescribeConfigsReques
 		if name == "" {
 			return nil, kerr.InvalidRequest.Code, "The resource name must not be empty"
 		}
-		kind := meta.ResourceType(asked.ResourceType)
+		kind := meta.ResourceType(requested.ResourceType)
 		if kind == meta.GroupResource {
 			return cfg.DescribeGroup(image.Config(kind, name).Map()), 0, ""
 		}
 		return cfg.DescribeDynamic(image.Config(kind, name).Map(), sourceClientMetrics), 0, ""
 	}
-	return nil, kerr.InvalidRequest.Code, "Unsupported resource type: " + decimal(int64(asked.ResourceType))
+	return nil, kerr.InvalidRequest.Code, "Unsupported resource type: " + decimal(int64(requested.ResourceType))
 }
 
-// notMe refuses a broker id that is not this broker's.
-func (s *Service) notMe(name string) (int16, string) {
+// checkBrokerID refuses a broker id that is not this broker's.
+func (s *Service) checkBrokerID(name string) (int16, string) {
 	id, err := strconv.ParseInt(name, 10, 32)
 	switch {
 	case err != nil:

@@ -5,6 +5,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"seedlog/node/api/internal/wire"
 )
 
 const (
@@ -46,12 +48,12 @@ func (c *configsResponse) add(resource kmsg.DescribeConfigsResponseResource) {
 // AppendTo implements kmsg.Response.
 func (c *configsResponse) AppendTo(dst []byte) []byte {
 	const framingBytesMax = 10
-	w := wireWriter{buf: slices.Grow(dst, c.bytes+framingBytesMax), flexible: c.IsFlexible()}
-	w.int32(c.ThrottleMillis)
-	w.array(len(c.resources))
+	w := wire.Writer{Buf: slices.Grow(dst, c.bytes+framingBytesMax), Flexible: c.IsFlexible()}
+	w.Int32(c.ThrottleMillis)
+	w.Array(len(c.resources))
 	for _, encoded := range c.resources {
-		w.buf = append(w.buf, encoded...)
+		w.Buf = append(w.Buf, encoded...)
 	}
-	w.noTags()
-	return w.buf
+	w.NoTags()
+	return w.Buf
 }

@@ -28,7 +28,7 @@ func (s *Service) describeLogDirs(t *task.T, r *conn.Request, req *kmsg.Describe
 	impairment := s.Watchdog.Status().Impairment
 	impairment.Attach(&resp.UnknownTags)
 	s.Reports.AttachOwn(&resp.UnknownTags)
-	asked := askedLogs(req)
+	requested := requestedLogs(req)
 	for _, d := range s.Replicas.Dirs() {
 		dir := kmsg.NewDescribeLogDirsResponseDir()
 		dir.Dir, dir.TotalBytes, dir.UsableBytes = d.Dir.Path(), -1, -1
@@ -41,7 +41,7 @@ func (s *Service) describeLogDirs(t *task.T, r *conn.Request, req *kmsg.Describe
 			dir.UnknownTags.Set(partition.FullTag, nil)
 		}
 		dir.IsCordoned = s.Config().Cordoned(d.Dir.Path())
-		dir.Topics = s.logsOf(d, asked)
+		dir.Topics = s.describeLogs(d, requested)
 		if !impairment.DiskStalled { // on a stalled disk, Usage could hang too
 			if usage, err := s.Disk.Usage(t, d.Dir.Path()); err == nil {
 				dir.TotalBytes, dir.UsableBytes = usage.Total, usage.Free
@@ -58,23 +58,23 @@ type namedLog struct {
 	index int32
 }
 
-// askedLogs returns the set of requested partitions, or nil if all are requested.
-func askedLogs(req *kmsg.DescribeLogDirsRequest) map[namedLog]bool {
+// requestedLogs returns the set of requested partitions, or nil if all are requested.
+func requestedLogs(req *kmsg.DescribeLogDirsRequest) map[namedLog]bool {
 	if req.Topics == nil {
 		return nil
 	}
-	asked := make(map[namedLog]bool)
+	requested := make(map[namedLog]bool)
 	for _, t := range req.Topics {
 		for _, index := range t.Partitions {
-			asked[namedLog{t.Topic, index}] = true
+			requested[namedLog{t.Topic, index}] = true
 		}
 	}
-	return asked
+	return requested
 }
 
-// remoteOf returns the partition's tiered storage status. ok is true only if it is tiered and this broker
+// remoteStatus returns the partition's tiered storage status. ok is true only if it is tiered and this broker
 // leads it.
-func (s *Service) remoteOf(p *replica.Partition) (r partition.Remote, ok bool) {
+func (s *Service) remoteStatus(p *replica.Partition) (r partition.Remote, ok bool) {
 	stats := p.Tiering()
 	if !stats.Tiered {
 		return r, false
@@ -90,12 +90,12 @@ func (s *Service) remoteOf(p *replica.Partition) (r partition.Remote, ok bool) {
 	return r, leader == s.NodeID
 }
 
-// logsOf describes the requested partitions in a directory, sorted by name.
-func (s *Service) logsOf(d replica.Dir, asked map[namedLog]bool) []kmsg.DescribeLogDirsResponseDirTopic {
+// describeLogs describes the requested partitions in a directory, sorted by name.
+func (s *Service) describeLogs(d replica.Dir, requested map[namedLog]bool) []kmsg.DescribeLogDirsResponseDirTopic {
 	var topics []kmsg.DescribeLogDirsResponseDirTopic
-	for _, h := range s.hostedIn(d) {
+	for _, h := range s.logsIn(d) {
 		p, index := h.p, h.p.Key().Partition
-		if asked != nil && !asked[namedLog{p.Topic(), index}] {
+		if requested != nil && !requested[namedLog{p.Topic(), index}] {
 			continue
 		}
 		if len(topics) == 0 || topics[len(topics)-1].Topic != p.Topic() {
@@ -117,7 +117,7 @@ func (s *Service) logsOf(d replica.Dir, asked map[namedLog]bool) []kmsg.Describe
 		if damage != nil {
 			out.UnknownTags.Set(partition.DamageTag, damage)
 		}
-		if remote, ok := s.remoteOf(p); ok && !h.future {
+		if remote, ok := s.remoteStatus(p); ok && !h.future {
 			out.UnknownTags.Set(partition.RemoteTag, remote.Encode())
 		}
 		topic := &topics[len(topics)-1]
@@ -126,22 +126,22 @@ func (s *Service) logsOf(d replica.Dir, asked map[namedLog]bool) []kmsg.Describe
 	return topics
 }
 
-// hosted is a log in a directory: a current replica, or the future replica that will replace it (KIP-113).
-type hosted struct {
+// dirLog is a log in a directory: a current replica, or the future replica that will replace it (KIP-113).
+type dirLog struct {
 	p      *replica.Partition
 	log    *storage.Log
 	future bool
 }
 
-func (s *Service) hostedIn(d replica.Dir) []hosted {
-	var list []hosted
+func (s *Service) logsIn(d replica.Dir) []dirLog {
+	var list []dirLog
 	for _, p := range s.Replicas.Partitions() {
 		if p.Log().Dir() == d.Dir {
-			list = append(list, hosted{p, p.Log(), false})
+			list = append(list, dirLog{p, p.Log(), false})
 		} else if f := s.Replicas.FutureOf(p); f != nil && f.Dir() == d.Dir {
-			list = append(list, hosted{p, f, true})
+			list = append(list, dirLog{p, f, true})
 		}
 	}
-	slices.SortFunc(list, func(a, b hosted) int { return replica.ByName(a.p, b.p) })
+	slices.SortFunc(list, func(a, b dirLog) int { return replica.ByName(a.p, b.p) })
 	return list
 }

@@ -79,21 +79,21 @@ func (s *Service) describeTokens(_ *task.T, r *conn.Request, req *kmsg.DescribeD
 	case secret == "":
 		return &kmsg.DescribeDelegationTokenResponse{ErrorCode: kerr.DelegationTokenAuthDisabled.Code}
 	}
-	asked := map[string]bool{}
+	requested := map[string]bool{}
 	for _, o := range req.Owners {
-		asked[o.PrincipalType+":"+o.PrincipalName] = true
+		requested[o.PrincipalType+":"+o.PrincipalName] = true
 	}
 	resp := kmsg.NewPtrDescribeDelegationTokenResponse()
 	for token := range s.Image().DelegationTokens() {
-		wanted := req.Owners == nil || asked[token.Owner] || asked[token.Requester] || slices.ContainsFunc(token.Renewers, func(p string) bool { return asked[p] })
-		if wanted && callerOf(r).seesToken(token) {
+		wanted := req.Owners == nil || requested[token.Owner] || requested[token.Requester] || slices.ContainsFunc(token.Renewers, func(p string) bool { return requested[p] })
+		if wanted && callerOf(r).canDescribeToken(token) {
 			resp.TokenDetails = append(resp.TokenDetails, tokenDetail(token, secret))
 		}
 	}
 	return resp
 }
 
-func (c *caller) seesToken(t *meta.DelegationTokenRecord) bool {
+func (c *caller) canDescribeToken(t *meta.DelegationTokenRecord) bool {
 	return t.Involves(c.Principal) || c.Can(acl.Describe, acl.DelegationToken(t.TokenID)) || c.Can(acl.DescribeTokens, acl.User(t.Owner))
 }
 

@@ -38,22 +38,10 @@ func (s *Service) envelope(t *task.T, r *conn.Request, req *kmsg.EnvelopeRequest
 	} else if err != nil {
 		return fail(kerr.UnsupportedVersion.Code)
 	}
-	defer held.end()
+	defer held.release()
 	resp := e.handle(s, t, &inner, decoded)
 	if resp.SetVersion(opened.Version); control.NotController(resp) {
 		return fail(kerr.NotController.Code) // a Kafka broker retries only on the envelope's code
 	}
 	return opened.Respond(resp)
-}
-
-// measureEnvelope counts only the tags. The fields stay in the frame, and the inner request
-// reserves its own memory.
-func measureEnvelope(body []byte, _ int16) (int64, error) {
-	m := newMeter(body, true)
-	for range 3 {
-		m.nullableBytes()
-	}
-	m.ended()
-	m.elements = 2 // the envelope and its response
-	return m.cost(nil)
 }

@@ -40,7 +40,7 @@ func (s *Service) describeCluster(t *task.T, r *conn.Request, req *kmsg.Describe
 	if r.Version == 0 {
 		resp.EndpointType = brokerEndpoints
 	}
-	if err, why := s.wrongEndpoints(resp.EndpointType); err != nil {
+	if err, why := s.checkEndpointType(resp.EndpointType); err != nil {
 		resp.ErrorCode, resp.ErrorMessage = err.Code, &why
 		return resp
 	}
@@ -66,19 +66,19 @@ func (s *Service) describeCluster(t *task.T, r *conn.Request, req *kmsg.Describe
 	return resp
 }
 
-// wrongEndpoints returns an error unless the requested endpoint type matches this listener's role.
-func (s *Service) wrongEndpoints(asked int8) (err *kerr.Error, why string) {
+// checkEndpointType returns an error unless the requested endpoint type matches this listener's role.
+func (s *Service) checkEndpointType(requested int8) (err *kerr.Error, why string) {
 	own, name, other := int8(brokerEndpoints), "BROKER", "CONTROLLER"
 	if s.role == Controller {
 		own, name, other = controllerEndpoints, "CONTROLLER", "BROKER"
 	}
-	switch asked {
+	switch requested {
 	case own:
 		return nil, ""
 	case brokerEndpoints, controllerEndpoints:
 		return kerr.MismatchedEndpointType, fmt.Sprintf("The request was sent to an endpoint of type %s, but we wanted an endpoint of type %s", name, other)
 	}
-	return kerr.UnsupportedEndpointType, fmt.Sprintf("Unsupported endpoint type %d", asked)
+	return kerr.UnsupportedEndpointType, fmt.Sprintf("Unsupported endpoint type %d", requested)
 }
 
 // controllerNodes lists the registered controllers that can be reached on the listener.

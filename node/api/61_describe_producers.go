@@ -46,7 +46,7 @@ func (s *Service) describeProducers(_ *task.T, r *conn.Request, req *kmsg.Descri
 }
 
 func (s *Service) activeProducers(image *meta.Image, p txn.Partition) (list []kmsg.DescribeProducersResponseTopicPartitionActiveProducer, code int16) {
-	part, code := s.byName(image, p.Topic, p.Index)
+	part, code := s.localReplicaByName(image, p.Topic, p.Index)
 	if code != 0 {
 		return nil, code
 	}

@@ -42,6 +42,8 @@ func (s *Service) describeTransaction(t *task.T, c *caller, id string) kmsg.Desc
 		return kmsg.DescribeTransactionsResponseTransactionState{TransactionalID: id, ErrorCode: code}
 	}
 	state := msg.(kmsg.DescribeTransactionsResponseTransactionState)
-	state.Topics = slices.DeleteFunc(state.Topics, func(x kmsg.DescribeTransactionsResponseTransactionStateTopic) bool { return !c.sees(x.Topic) })
+	state.Topics = slices.DeleteFunc(state.Topics, func(x kmsg.DescribeTransactionsResponseTransactionStateTopic) bool {
+		return !c.canDescribeTopic(x.Topic)
+	})
 	return state
 }

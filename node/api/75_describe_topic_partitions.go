@@ -35,7 +35,7 @@ func (s *Service) describeTopicPartitions(t *task.T, r *conn.Request, req *kmsg.
 	c := callerOf(r)
 	var denied []kmsg.DescribeTopicPartitionsResponseTopic
 	names = slices.DeleteFunc(names, func(name string) bool {
-		hidden := !c.sees(name)
+		hidden := !c.canDescribeTopic(name)
 		if hidden && !all {
 			code := c.Authorize(acl.Describe, acl.Topic(name))
 			denied = append(denied, kmsg.DescribeTopicPartitionsResponseTopic{Topic: ptr(name), ErrorCode: code, AuthorizedOperations: operationsOmitted})

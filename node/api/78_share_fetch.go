@@ -12,6 +12,7 @@ import (
 
 	"seedlog/clock/task"
 	"seedlog/net"
+	"seedlog/node/api/internal/wire"
 	"seedlog/node/conn"
 	"seedlog/node/internal/limits/quota"
 	"seedlog/node/internal/share/delivery"
@@ -32,7 +33,7 @@ func (s *Service) shareFetch(t *task.T, r *conn.Request, reply *conn.Reply) {
 	limits, renewal := s.shareLimits(t, r, req), req.IsRenewAck
 	op, failure := s.beginShareFetch(t, r, req)
 	reply.ReleaseBody()
-	held.end()
+	held.release()
 	if op == nil {
 		if failure.Code == kerr.ShareSessionLimitReached.Code { // delay the response, or the client would retry at once
 			t.Sleep(limits.Deadline)
@@ -93,51 +94,51 @@ func (s *Service) sendShareFetch(t *task.T, r *conn.Request, reply *conn.Reply, 
 	for _, result := range results {
 		bytes += result.Bytes
 	}
-	w := wireWriter{buf: reply.Buffer(), flexible: true}
-	w.int32(s.throttle(t, r, s.chargeBytes(t, callerOf(r), quota.Fetch, bytes)))
-	w.failure(sharefetch.Failure{})
-	w.int32(lockMs)
+	w := wire.Writer{Buf: reply.Buffer(), Flexible: true}
+	w.Int32(s.throttle(t, r, s.chargeBytes(t, callerOf(r), quota.Fetch, bytes)))
+	encodeFailure(&w, sharefetch.Failure{})
+	w.Int32(lockMs)
 	var hints leaderHints
 	topics, cuts := byTopic(results), make([]int, 0, len(results))
-	w.array(len(topics))
+	w.Array(len(topics))
 	for _, topic := range topics {
-		w.uuid(topic[0].Key.Topic)
-		w.array(len(topic))
+		w.UUID(topic[0].Key.Topic)
+		w.Array(len(topic))
 		for _, result := range topic {
 			leader, epoch := s.shareLeader(r, &hints, result.Key, result.Failure.Code)
-			cuts = append(cuts, w.sharePartition(result, leader, epoch))
+			cuts = append(cuts, encodeSharePartition(&w, result, leader, epoch))
 		}
-		w.noTags()
+		w.NoTags()
 	}
-	w.endpoints(hints.endpoints)
-	w.noTags()
-	reply.Keep(w.buf)
-	reply.Send(insertRecords(reply.Parts(), w.buf, cuts, results))
+	w.Endpoints(hints.endpoints)
+	w.NoTags()
+	reply.Keep(w.Buf)
+	reply.Send(insertRecords(reply.Parts(), w.Buf, cuts, results))
 }
 
-func (w *wireWriter) failure(f sharefetch.Failure) {
-	w.int16(f.Code)
-	w.nullableText(f.Message, f.Message == "")
+func encodeFailure(w *wire.Writer, f sharefetch.Failure) {
+	w.Int16(f.Code)
+	w.NullableText(f.Message, f.Message == "")
 }
 
 // encodeSharePartition writes a result without its batches, and returns the position at which they belong.
-func (w *wireWriter) sharePartition(result *sharefetch.Result, leader, epoch int32) (cut int) {
-	w.int32(result.Key.Partition)
-	w.failure(result.Failure)
-	w.failure(result.AckFailure)
-	w.int32(leader)
-	w.int32(epoch)
-	w.noTags()
-	w.bytesLen(int(result.Bytes))
-	cut = len(w.buf)
-	w.array(len(result.Acquired))
+func encodeSharePartition(w *wire.Writer, result *sharefetch.Result, leader, epoch int32) (cut int) {
+	w.Int32(result.Key.Partition)
+	encodeFailure(w, result.Failure)
+	encodeFailure(w, result.AckFailure)
+	w.Int32(leader)
+	w.Int32(epoch)
+	w.NoTags()
+	w.BytesLen(int(result.Bytes))
+	cut = len(w.Buf)
+	w.Array(len(result.Acquired))
 	for _, a := range result.Acquired {
-		w.int64(a.First)
-		w.int64(a.Last)
-		w.int16(a.Count)
-		w.noTags()
+		w.Int64(a.First)
+		w.Int64(a.Last)
+		w.Int16(a.Count)
+		w.NoTags()
 	}
-	w.noTags()
+	w.NoTags()
 	return cut
 }
 

@@ -40,7 +40,7 @@ func (s *Service) shareAcknowledge(t *task.T, r *conn.Request, req *kmsg.ShareAc
 		resp.Topics = append(resp.Topics, topic)
 	}
 	for _, e := range hints.endpoints {
-		resp.NodeEndpoints = append(resp.NodeEndpoints, kmsg.ShareAcknowledgeResponseNodeEndpoint{NodeID: e.nodeID, Host: e.host, Port: e.port, Rack: textOrNil(e.rack)})
+		resp.NodeEndpoints = append(resp.NodeEndpoints, kmsg.ShareAcknowledgeResponseNodeEndpoint{NodeID: e.NodeID, Host: e.Host, Port: e.Port, Rack: textOrNil(e.Rack)})
 	}
 	return resp
 }

@@ -55,7 +55,7 @@ func (s *Service) initializedSharePartitions(t *task.T, c *caller, id string) (t
 	for _, k := range keys {
 		if len(topics) == 0 || topics[len(topics)-1].TopicID != k.Topic {
 			topic := s.Image().TopicByID(k.Topic)
-			if topic == nil || !c.sees(topic.Name) {
+			if topic == nil || !c.canDescribeTopic(topic.Name) {
 				continue
 			}
 			topics = append(topics, shareOffsetsTopic{Topic: topic.Name, TopicID: topic.ID})
@@ -69,12 +69,12 @@ func (s *Service) initializedSharePartitions(t *task.T, c *caller, id string) (t
 // namedSharePartitions returns an empty result for each requested partition. It sets the topic id only if the
 // topic exists and the caller may describe it.
 func (s *Service) namedSharePartitions(c *caller, named []kmsg.DescribeShareGroupOffsetsRequestGroupTopic) (topics []shareOffsetsTopic) {
-	for _, asked := range named {
-		out, denied := shareOffsetsTopic{Topic: asked.Topic}, c.Authorize(acl.Describe, acl.Topic(asked.Topic))
-		if topic := s.Image().Topic(asked.Topic); topic != nil && denied == 0 {
+	for _, requested := range named {
+		out, denied := shareOffsetsTopic{Topic: requested.Topic}, c.Authorize(acl.Describe, acl.Topic(requested.Topic))
+		if topic := s.Image().Topic(requested.Topic); topic != nil && denied == 0 {
 			out.TopicID = topic.ID
 		}
-		for index := range firstOfEach(asked.Partitions, func(index int32) int32 { return index }) {
+		for index := range firstOfEach(requested.Partitions, func(index int32) int32 { return index }) {
 			out.Partitions = append(out.Partitions, shareOffsetsPartition{Partition: index, StartOffset: -1, Lag: -1, ErrorCode: denied})
 		}
 		topics = append(topics, out)

@@ -50,26 +50,26 @@ func (s *Service) checkShareStarts(c *caller, topics []kmsg.AlterShareGroupOffse
 		partition int32
 	}
 	count := map[named]int{}
-	for _, asked := range topics {
-		for _, p := range asked.Partitions {
-			count[named{asked.Topic, p.Partition}]++
+	for _, requested := range topics {
+		for _, p := range requested.Partitions {
+			count[named{requested.Topic, p.Partition}]++
 		}
 	}
 	resp = kmsg.NewPtrAlterShareGroupOffsetsResponse()
-	for _, asked := range topics {
-		out := kmsg.AlterShareGroupOffsetsResponseTopic{Topic: asked.Topic, Partitions: make([]alteredPartition, len(asked.Partitions))}
-		topic, denied := s.Image().Topic(asked.Topic), c.Authorize(acl.Read, acl.Topic(asked.Topic))
+	for _, requested := range topics {
+		out := kmsg.AlterShareGroupOffsetsResponseTopic{Topic: requested.Topic, Partitions: make([]alteredPartition, len(requested.Partitions))}
+		topic, denied := s.Image().Topic(requested.Topic), c.Authorize(acl.Read, acl.Topic(requested.Topic))
 		if topic != nil && denied == 0 {
 			out.TopicID = topic.ID
 		}
-		for i, p := range asked.Partitions {
+		for i, p := range requested.Partitions {
 			place := &out.Partitions[i]
 			switch place.Partition = p.Partition; {
 			case denied != 0:
 				place.ErrorCode = denied
 			case topic.Partition(p.Partition) == nil:
 				place.ErrorCode = kerr.UnknownTopicOrPartition.Code
-			case p.StartOffset < -1 || count[named{asked.Topic, p.Partition}] > 1:
+			case p.StartOffset < -1 || count[named{requested.Topic, p.Partition}] > 1:
 				place.ErrorCode, place.ErrorMessage = kerr.InvalidRequest.Code, ptr("A partition needs one start offset, of at least -1.")
 			default:
 				starts, places = append(starts, sharegroup.Start{Topic: topic.ID, Partition: p.Partition, Offset: p.StartOffset}), append(places, place)

@@ -22,9 +22,9 @@ func (s *Service) deleteShareGroupOffsets(t *task.T, r *conn.Request, req *kmsg.
 	}
 	var topics []meta.UUID
 	var places []int
-	for asked := range firstOfEach(req.Topics, func(t kmsg.DeleteShareGroupOffsetsRequestTopic) string { return t.Topic }) {
-		out := kmsg.DeleteShareGroupOffsetsResponseTopic{Topic: asked.Topic, ErrorCode: callerOf(r).Authorize(acl.Read, acl.Topic(asked.Topic))}
-		switch topic := s.Image().Topic(asked.Topic); {
+	for requested := range firstOfEach(req.Topics, func(t kmsg.DeleteShareGroupOffsetsRequestTopic) string { return t.Topic }) {
+		out := kmsg.DeleteShareGroupOffsetsResponseTopic{Topic: requested.Topic, ErrorCode: callerOf(r).Authorize(acl.Read, acl.Topic(requested.Topic))}
+		switch topic := s.Image().Topic(requested.Topic); {
 		case out.ErrorCode != 0:
 		case topic == nil:
 			out.ErrorCode = kerr.UnknownTopicOrPartition.Code

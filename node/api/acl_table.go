@@ -1,6 +1,9 @@
 package api
 
-import "seedlog/node/internal/security/acl"
+import (
+	"seedlog/node/api/internal/wire"
+	"seedlog/node/internal/security/acl"
+)
 
 // aclEntries lists the keys of ACLs and client quotas, and Envelope.
 func aclEntries() []entry {
@@ -10,6 +13,6 @@ func aclEntries() []entry {
 		{key: 31, access: forwarded(acl.Alter), slow: true, at: both, min: 1, max: 3, maxFrame: mediumFrame, handle: on((*Service).deleteACLs)},
 		{key: 48, access: needs(acl.DescribeConfigs), min: 0, max: 1, maxFrame: 2 * smallFrame, handle: on((*Service).describeClientQuotas)},
 		{key: 49, access: forwarded(acl.AlterConfigs), slow: true, growth: 192, at: both, min: 0, max: 1, maxFrame: mediumFrame, handle: on((*Service).alterClientQuotas)},
-		{key: 58, access: needs(acl.ClusterAction), at: Controller, measure: measureEnvelope, min: 0, max: 0, maxFrame: namesFrame + smallFrame, handle: on((*Service).envelope)},
+		{key: 58, access: needs(acl.ClusterAction), at: Controller, measure: wire.MeasureEnvelope, min: 0, max: 0, maxFrame: namesFrame + smallFrame, handle: on((*Service).envelope)},
 	}
 }

@@ -22,6 +22,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"seedlog/clock/task"
+	"seedlog/node/api/internal/fetchsession"
 	"seedlog/node/conn"
 	"seedlog/node/event"
 	"seedlog/node/internal/limits/quota"
@@ -39,14 +40,14 @@ type Service struct {
 	wideProduces, wideFetches budget
 	nodes                     budget // memory for requests from other nodes
 
-	sessions    sessionCache
-	once        once
-	denials     denialLog
-	producerIDs producerIDs
-	produces    task.Shards[free[produceOp]]
-	fetches     task.Shards[free[fetchOp]]
-	codecs      codecs
-	tooFewAgain task.Int64 // the clock.Instant from which the next TooFewBrokers event may be emitted
+	sessions          fetchsession.Cache
+	attempts          attemptLedger
+	denials           denialLog
+	producerIDs       producerIDs
+	produces          task.Shards[freeList[produceOp]]
+	fetches           task.Shards[freeList[fetchOp]]
+	codecs            codecs
+	nextTooFewBrokers task.Int64 // the clock.Instant from which the next TooFewBrokers event may be emitted
 
 	streamsFailures creationFailures
 }
@@ -56,19 +57,19 @@ func New(d Deps, role Role) *Service {
 	s := &Service{Deps: d, role: role}
 	s.budget.init(d.RT, d.DecodeBytesMax, -1)
 	s.nodes.init(d.RT, d.DecodeBytesMax, -1)
-	s.slow.init(d.RT, d.DecodeBytesMax, waitingShares*d.DecodeBytesMax)
-	s.wideFetches.init(d.RT, d.DecodeBytesMax, waitingShares*d.DecodeBytesMax)
+	s.slow.init(d.RT, d.DecodeBytesMax, queuedBudgets*d.DecodeBytesMax)
+	s.wideFetches.init(d.RT, d.DecodeBytesMax, queuedBudgets*d.DecodeBytesMax)
 	s.wideProduces.init(d.RT, d.DecodeBytesMax, 0) // never waits: its frame may hold memory that followers' fetches need
-	s.sessions.init(d.RT, d.Rand, d.Config().FetchSessionSlots)
-	s.once.mu.Init(d.RT, "api.once")
+	s.sessions.Init(d.RT, d.Rand, d.Config().FetchSessionSlots)
+	s.attempts.mu.Init(d.RT, "api.once")
 	s.denials.mu.Init(d.RT, "api.denials")
 	s.streamsFailures.mu.Init(d.RT, "api.streamsFailures")
 	if s.Usage == nil {
 		s.Usage = throttle.NewUsage(d.RT, d.Config().Quotas, d.Events)
 	}
 	s.producerIDs.init(d.RT)
-	initFree(&s.produces, d.RT, "api.produces")
-	initFree(&s.fetches, d.RT, "api.fetches")
+	initFreeLists(&s.produces, d.RT, "api.produces")
+	initFreeLists(&s.fetches, d.RT, "api.fetches")
 	s.codecs.init(d.RT)
 	for _, e := range table() {
 		if e.at&role == 0 || e.txn && d.Txns == nil {
@@ -98,12 +99,12 @@ func (s *Service) Supports(key, version int16) (ok, flexible bool) {
 	return version >= e.min && version <= e.max, version >= e.flexible
 }
 
-// waitingShares limits the memory that queued slow requests may wait for, as a multiple of their budget.
+// queuedBudgets limits the memory that queued slow requests may wait for, as a multiple of their budget.
 // Divided by growthText, this bounds their frames to 64 MiB.
-const waitingShares = 6
+const queuedBudgets = 6
 
-// passedOnBytes is the allowance for the header that a broker adds when it forwards a request.
-const passedOnBytes = 1 << 10
+// forwardedHeaderBytes is the allowance for the header that a broker adds when it forwards a request.
+const forwardedHeaderBytes = 1 << 10
 
 // MaxFrame is the largest frame that is read for the key, in bytes.
 func (s *Service) MaxFrame(key, version int16) int32 {
@@ -111,18 +112,18 @@ func (s *Service) MaxFrame(key, version int16) int32 {
 	if e == nil {
 		return smallFrame
 	}
-	most := e.maxFrame
+	limit := e.maxFrame
 	if s.role == Controller {
-		most += passedOnBytes
+		limit += forwardedHeaderBytes
 	}
-	return min(most, s.Config().SocketRequestMaxBytes)
+	return min(limit, s.Config().SocketRequestMaxBytes)
 }
 
 // Serve handles one request.
 func (s *Service) Serve(t *task.T, r *conn.Request, reply *conn.Reply) {
 	e := s.entry(r.Key)
 	if e == nil || r.Version < e.min || r.Version > e.max {
-		s.refuse(reply)
+		s.rejectVersion(reply)
 		return
 	}
 	c := s.identify(r.Conn)
@@ -131,7 +132,7 @@ func (s *Service) Serve(t *task.T, r *conn.Request, reply *conn.Reply) {
 		reply.Close("the ACLs are not loaded yet, and " + c.Principal + " is not in super.users")
 		return
 	}
-	if s.turnsAway(r, reply) {
+	if s.rejectIfWithdrawn(r, reply) {
 		return
 	}
 	if c.limits[quota.RequestTime].Rate != 0 {
@@ -158,7 +159,7 @@ func (s *Service) Serve(t *task.T, r *conn.Request, reply *conn.Reply) {
 	} else {
 		s.respond(t, r, reply, resp)
 	}
-	held.end()
+	held.release()
 }
 
 // malformed ends a connection whose request does not decode.

@@ -52,7 +52,7 @@ func (s *Service) createMissing(t *task.T, r *conn.Request, names []string) {
 	}
 	for _, topic := range resp.(*kmsg.CreateTopicsResponse).Topics {
 		if topic.ErrorCode == kerr.InvalidReplicationFactor.Code {
-			s.tooFewBrokers(t.Now(), topic.Topic)
+			s.warnTooFewBrokers(t.Now(), topic.Topic)
 		}
 	}
 }
@@ -74,16 +74,16 @@ func txnTopicConfig(cfg *config.Config) []kmsg.CreateTopicsRequestTopicConfig {
 	}
 }
 
-// tooFewEvery limits the rate of TooFewBrokers events, because clients retry many times a second.
-const tooFewEvery = time.Minute
+// tooFewBrokersInterval limits the rate of TooFewBrokers events, because clients retry many times a second.
+const tooFewBrokersInterval = time.Minute
 
-// tooFewBrokers warns the operator that a topic's replication factor cannot be met. Clients do not learn the
+// warnTooFewBrokers warns the operator that a topic's replication factor cannot be met. Clients do not learn the
 // cause: they only see that the topic or coordinator is not available yet, and retry forever.
-func (s *Service) tooFewBrokers(now clock.Instant, topic string) {
-	if now < clock.Instant(s.tooFewAgain.Load()) {
+func (s *Service) warnTooFewBrokers(now clock.Instant, topic string) {
+	if now < clock.Instant(s.nextTooFewBrokers.Load()) {
 		return
 	}
-	s.tooFewAgain.Store(int64(now.Add(tooFewEvery)))
+	s.nextTooFewBrokers.Store(int64(now.Add(tooFewBrokersInterval)))
 	setting := "default.replication.factor"
 	if topic == coord.Topic {
 		setting = "offsets.topic.replication.factor"

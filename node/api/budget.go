@@ -11,12 +11,12 @@ import (
 // holds more than half of the budget must wait before it takes more. Because one request may take the whole
 // budget, small requests have an extra reserve. Each owner may use half of the reserve.
 type budget struct {
-	mu     task.Mutex
-	total  int64
-	most   int64 // limits the bytes that requests wait for, since each keeps its frame meanwhile; negative is unlimited
-	all    demand
-	owners map[string]demand
-	freed  task.Signal
+	mu        task.Mutex
+	total     int64
+	wantedMax int64 // limits the bytes that requests wait for, since each keeps its frame meanwhile; negative is unlimited
+	all       demand
+	owners    map[string]demand
+	freed     task.Signal
 }
 
 // demand is the bytes that requests hold, and the bytes that they wait for.
@@ -29,10 +29,10 @@ const (
 	reserveParts = 8
 )
 
-func (b *budget) init(rt task.Runtime, total, most int64) {
+func (b *budget) init(rt task.Runtime, total, wantedMax int64) {
 	b.mu.Init(rt, "api.budget")
 	b.freed.Init(rt, "api.budget.freed")
-	b.total, b.most, b.owners = total, most, map[string]demand{}
+	b.total, b.wantedMax, b.owners = total, wantedMax, map[string]demand{}
 }
 
 // fits reports whether an owner may take n bytes now; mu is held.
@@ -46,7 +46,7 @@ func (b *budget) fits(own demand, n int64) bool {
 // mayWait reports whether the queue has room for a request. One owner may fill three quarters of the queue. mu
 // must be held.
 func (b *budget) mayWait(own demand, n int64) bool {
-	return b.most < 0 || b.all.wanted+n <= b.most && own.wanted <= b.most/4*3
+	return b.wantedMax < 0 || b.all.wanted+n <= b.wantedMax && own.wanted <= b.wantedMax/4*3
 }
 
 // add changes an owner's demand; mu is held.
@@ -87,8 +87,8 @@ func (b *budget) reserve(t *task.T, owner string, n int64) error {
 	}
 }
 
-// wanted reports whether any request is waiting for memory.
-func (b *budget) wanted() bool {
+// hasWaiters reports whether any request is waiting for memory.
+func (b *budget) hasWaiters() bool {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	return b.all.wanted > 0
@@ -104,8 +104,8 @@ func (b *budget) release(owner string, n int64) {
 	}
 }
 
-// hold is the memory that one request has reserved from a budget.
-type hold struct {
+// reservation is the memory that one request has reserved from a budget.
+type reservation struct {
 	budget *budget
 	owner  string
 	bytes  int64
@@ -113,27 +113,27 @@ type hold struct {
 
 // take reserves bytes from b, waiting if necessary. It first releases the previous reservation, because two
 // requests that both need more could otherwise deadlock.
-func (h *hold) take(t *task.T, b *budget, owner string, bytes int64) error {
-	h.end()
+func (h *reservation) take(t *task.T, b *budget, owner string, bytes int64) error {
+	h.release()
 	if err := b.reserve(t, owner, bytes); err != nil {
 		return err
 	}
-	*h = hold{b, owner, bytes}
+	*h = reservation{b, owner, bytes}
 	return nil
 }
 
-// keep reduces the reservation to at most bytes.
-func (h *hold) keep(bytes int64) {
+// shrink reduces the reservation to at most bytes.
+func (h *reservation) shrink(bytes int64) {
 	if bytes < h.bytes {
 		h.budget.release(h.owner, h.bytes-bytes)
 		h.bytes = bytes
 	}
 }
 
-// end releases the reservation, which may be empty.
-func (h *hold) end() {
+// release releases the reservation, which may be empty.
+func (h *reservation) release() {
 	if h.bytes > 0 {
 		h.budget.release(h.owner, h.bytes)
-		*h = hold{}
+		*h = reservation{}
 	}
 }

@@ -10,42 +10,42 @@ import (
 
 // A request that waits for memory keeps its frame, which blocks other requests. The queue is therefore
 // bounded.
-func TestOnlySoMuchMayWaitForMemory(t *testing.T) {
+func TestTheQueueForMemoryIsBounded(t *testing.T) {
 	rt := live.New(live.Options{})
 	live.Main(rt, func(tk *task.T) {
 		var none, some budget
 		none.init(rt, 10, 0)
 		some.init(rt, 10, 8)
-		var a, b hold
+		var a, b reservation
 		if a.take(tk, &none, "a", 8) != nil || b.take(tk, &some, "b", 8) != nil {
 			t.Fatal("there is room")
 		}
-		var c hold
+		var c reservation
 		if err := c.take(tk, &none, "c", 3); !errors.Is(err, errBusy) {
 			t.Errorf("nobody may wait, and somebody did: %v", err)
 		}
 		waiting := task.NewGroup(rt, "waiting")
 		waiting.Go("six", func(tk *task.T) {
-			var h hold
+			var h reservation
 			if err := h.take(tk, &some, "h", 6); err != nil {
 				t.Error(err)
 			}
-			h.end()
+			h.release()
 		})
-		for !some.wanted() {
+		for !some.hasWaiters() {
 			tk.Yield()
 		}
 		if err := c.take(tk, &some, "c", 3); !errors.Is(err, errBusy) {
 			t.Errorf("6 of 8 wait, and 3 more did: %v", err)
 		}
-		a.keep(7)
+		a.shrink(7)
 		if err := c.take(tk, &none, "c", 3); err != nil {
 			t.Errorf("what was not kept is not free: %v", err)
 		}
-		b.end()
+		b.release()
 		waiting.Wait(tk)
-		if some.wanted() || len(some.owners) != 0 {
-			t.Errorf("%v is held, somebody waits: %v", some.owners, some.wanted())
+		if some.hasWaiters() || len(some.owners) != 0 {
+			t.Errorf("%v is held, somebody waits: %v", some.owners, some.hasWaiters())
 		}
 	})
 }

@@ -6,6 +6,7 @@ import (
 
 	"seedlog/clock"
 	"seedlog/clock/task"
+	"seedlog/node/api/internal/wire"
 	"seedlog/node/conn"
 	"seedlog/node/internal/limits/quota"
 	"seedlog/node/internal/limits/throttle"
@@ -90,7 +91,7 @@ func (c *caller) authorizeData(op acl.Operation, topic string) int16 {
 		if c.topics == nil {
 			c.topics = map[string]acl.Operations{}
 		}
-		if len(c.topics) < cachedTopicsMax && len(topic) <= sessionNameMax {
+		if len(c.topics) < cachedTopicsMax && len(topic) <= wire.TopicNameMax {
 			c.topics[strings.Clone(topic)] = ops
 		}
 	}
@@ -118,7 +119,7 @@ func (c *caller) authorizeTopic(op acl.Operation, found *meta.Topic, name string
 	return c.Authorize(op, acl.Topic(name))
 }
 
-func (c *caller) sees(topic string) bool { return c.Can(acl.Describe, acl.Topic(topic)) }
+func (c *caller) canDescribeTopic(topic string) bool { return c.Can(acl.Describe, acl.Topic(topic)) }
 
 func (c *caller) topicOperations(name string) int32 {
 	return int32(c.Operations(acl.Topic(name))) & allTopicOperations

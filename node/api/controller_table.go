@@ -33,7 +33,7 @@ const decideMaxMs = 30_000
 // decide passes a broker's request to this node's controller. If no decision is reached, it returns
 // refuse(code), whose code makes the broker retry with the current quorum leader.
 func (s *Service) decide(t *task.T, r *conn.Request, req kmsg.Request, refuse func(code int16) kmsg.Response) kmsg.Response {
-	resp, _, err := s.ask(t, r, req, t.Now().Add(millis(decideMaxMs)))
+	resp, _, err := s.submit(t, r, req, t.Now().Add(millis(decideMaxMs)))
 	if err != nil {
 		return refuse(errorCode(err))
 	}

@@ -4,7 +4,6 @@ import (
 	"errors"
 	"fmt"
 
-	"github.com/twmb/franz-go/pkg/kbin"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"seedlog/clock/task"
@@ -20,15 +19,19 @@ const (
 	growthFlexible = 128
 )
 
+// growthText is the growth factor for the strings that a wire.Layout finds. Real large requests consist
+// mostly of names, which take far less memory than tiny elements do. The factor covers a string's copies in
+// the request, an error message and the response buffer.
+const growthText = 24
+
 var (
 	errOverBudget = errors.New("decoding the request would exceed the memory limit")
 	errStopping   = errors.New("the broker is stopping")
 	errBusy       = errors.New("too many requests of this kind wait for memory")
-	errLongText   = errors.New("a string is longer than 32767 bytes")
 )
 
 // decode reserves memory and decodes the body. The caller must release held.
-func (s *Service) decode(t *task.T, e *entry, r *conn.Request) (req kmsg.Request, held hold, err error) {
+func (s *Service) decode(t *task.T, e *entry, r *conn.Request) (req kmsg.Request, held reservation, err error) {
 	needs, err := e.cost(r)
 	if err != nil {
 		return nil, held, err
@@ -45,7 +48,7 @@ func (s *Service) decode(t *task.T, e *entry, r *conn.Request) (req kmsg.Request
 	req = kmsg.RequestForKey(r.Key)
 	req.SetVersion(r.Version)
 	if err := req.ReadFrom(r.Body); err != nil {
-		held.end()
+		held.release()
 		return nil, held, fmt.Errorf("%s version %d does not decode: %w", kmsg.NameForKey(r.Key), r.Version, err)
 	}
 	return req, held, nil
@@ -62,9 +65,8 @@ func (e *entry) cost(r *conn.Request) (int64, error) {
 	}
 	size, text := int64(len(r.Body)), int64(0)
 	if e.layout != nil && size > smallFrame {
-		body := wireReader{Reader: kbin.Reader{Src: r.Body}, flexible: r.Version >= e.flexible}
-		text = int64(e.layout(&body, r.Version))
-		if err := body.err(); err != nil {
+		var err error
+		if text, err = e.layout.TextBytes(r.Body, r.Version, r.Version >= e.flexible); err != nil {
 			return 0, err
 		}
 	}

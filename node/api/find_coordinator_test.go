@@ -15,11 +15,11 @@ import (
 	"seedlog/node/meta"
 )
 
-// nobodyDecides is a Proposer that always times out.
-type nobodyDecides struct{ asked int }
+// unreachableController is a Proposer that always times out.
+type unreachableController struct{ attempts int }
 
-func (n *nobodyDecides) Propose(*task.T, kmsg.Request, clock.Instant) (kmsg.Response, int64, error) {
-	n.asked++
+func (n *unreachableController) Propose(*task.T, kmsg.Request, clock.Instant) (kmsg.Response, int64, error) {
+	n.attempts++
 	return nil, -1, control.ErrTimeout
 }
 
@@ -30,8 +30,8 @@ func TestCoordinatorsOfManyGroupsTakeOneAttempt(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	nobody := &nobodyDecides{}
-	s := New(Deps{RT: rt, Config: func() *config.Config { return cfg }, Image: meta.Empty, Control: nobody}, Broker)
+	proposer := &unreachableController{}
+	s := New(Deps{RT: rt, Config: func() *config.Config { return cfg }, Image: meta.Empty, Control: proposer}, Broker)
 	req := kmsg.NewPtrFindCoordinatorRequest()
 	req.Version, req.CoordinatorKeys = 4, []string{"a", "b", "c"}
 	live.Main(rt, func(t *task.T) {
@@ -42,13 +42,13 @@ func TestCoordinatorsOfManyGroupsTakeOneAttempt(t *testing.T) {
 			}
 		}
 	})
-	if err != nil || nobody.asked != 1 {
-		t.Errorf("%d attempts, answered with %v", nobody.asked, err)
+	if err != nil || proposer.attempts != 1 {
+		t.Errorf("%d attempts, answered with %v", proposer.attempts, err)
 	}
 	// A service without a transaction coordinator creates no topic for one.
 	req.CoordinatorType = coordinatorTransaction
 	live.Main(rt, func(t *task.T) { s.findCoordinator(t, &conn.Request{Version: 4, Caller: new(caller)}, req) })
-	if nobody.asked != 1 {
-		t.Errorf("%d attempts after transactional ids", nobody.asked)
+	if proposer.attempts != 1 {
+		t.Errorf("%d attempts after transactional ids", proposer.attempts)
 	}
 }

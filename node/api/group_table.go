@@ -4,6 +4,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"seedlog/clock/task"
+	"seedlog/node/api/internal/wire"
 	"seedlog/node/conn"
 	"seedlog/node/internal/security/acl"
 )
@@ -11,13 +12,13 @@ import (
 // groupEntries lists the APIs of the group coordinator.
 func groupEntries() []entry {
 	return []entry{
-		{key: 8, access: perResource(), measure: measureOffsetCommit, min: 2, max: 10, maxFrame: largeFrame, handle: on((*Service).offsetCommit)},
+		{key: 8, access: perResource(), measure: wire.MeasureOffsetCommit, min: 2, max: 10, maxFrame: largeFrame, handle: on((*Service).offsetCommit)},
 		{key: 9, access: perResource(), min: 1, max: 10, maxFrame: mediumFrame, handle: on((*Service).offsetFetch)},
 		{key: 10, access: perResource(), min: 0, max: 6, maxFrame: mediumFrame, handle: on((*Service).findCoordinator)},
-		{key: 11, access: needs(acl.Read), measure: measureJoinGroup, min: 0, max: 9, maxFrame: largeFrame, raw: reading((*Service).joinGroup)},
+		{key: 11, access: needs(acl.Read), measure: wire.MeasureJoinGroup, min: 0, max: 9, maxFrame: largeFrame, raw: withEarlyRelease((*Service).joinGroup)},
 		{key: 12, access: needs(acl.Read), min: 0, max: 4, maxFrame: smallFrame, handle: on((*Service).heartbeat)},
 		{key: 13, access: needs(acl.Read), min: 0, max: 5, maxFrame: mediumFrame, handle: on((*Service).leaveGroup)},
-		{key: 14, access: needs(acl.Read), measure: measureSyncGroup, min: 0, max: 5, maxFrame: largeFrame, raw: reading((*Service).syncGroup)},
+		{key: 14, access: needs(acl.Read), measure: wire.MeasureSyncGroup, min: 0, max: 5, maxFrame: largeFrame, raw: withEarlyRelease((*Service).syncGroup)},
 		{key: 15, access: perResource(), min: 0, max: 6, maxFrame: mediumFrame, handle: on((*Service).describeGroups)},
 		{key: 16, access: perResource(), min: 0, max: 5, maxFrame: smallFrame, handle: on((*Service).listGroups)},
 		{key: 42, access: perResource(), slow: true, min: 0, max: 3, maxFrame: mediumFrame, handle: on((*Service).deleteGroups)},
@@ -30,10 +31,10 @@ func groupEntries() []entry {
 	}
 }
 
-// reading adapts a handler that may wait for minutes, such as for the other members of a group. The handler
+// withEarlyRelease adapts a handler that may wait for minutes, such as for the other members of a group. The handler
 // calls read once the request has been consumed. That releases the frame and the memory reserved for decoding,
 // which other clients may be waiting for.
-func reading[R kmsg.Request](fn func(s *Service, t *task.T, r *conn.Request, req R, read func()) kmsg.Response) func(*Service, *task.T, *conn.Request, *conn.Reply) {
+func withEarlyRelease[R kmsg.Request](fn func(s *Service, t *task.T, r *conn.Request, req R, read func()) kmsg.Response) func(*Service, *task.T, *conn.Request, *conn.Reply) {
 	return func(s *Service, t *task.T, r *conn.Request, reply *conn.Reply) {
 		req, held, err := s.decode(t, s.entry(r.Key), r)
 		if err != nil {
@@ -44,10 +45,10 @@ func reading[R kmsg.Request](fn func(s *Service, t *task.T, r *conn.Request, req
 		if resp == nil {
 			resp = fn(s, t, r, req.(R), func() {
 				reply.ReleaseBody()
-				held.end()
+				held.release()
 			})
 		}
 		s.respond(t, r, reply, resp)
-		held.end()
+		held.release()
 	}
 }

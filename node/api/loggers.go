@@ -29,7 +29,7 @@ func (s *Service) loggerLevels() map[string]string {
 }
 
 func (s *Service) describeLoggers(node string) (entries []config.Entry, code int16, message string) {
-	if code, message := s.notMyLoggers(node); code != 0 {
+	if code, message := s.checkLoggerNodeID(node); code != 0 {
 		return nil, code, message
 	}
 	levels := s.loggerLevels()
@@ -39,7 +39,7 @@ func (s *Service) describeLoggers(node string) (entries []config.Entry, code int
 	return entries, 0, ""
 }
 
-func (s *Service) notMyLoggers(node string) (code int16, message string) {
+func (s *Service) checkLoggerNodeID(node string) (code int16, message string) {
 	switch id, err := strconv.ParseInt(node, 10, 32); {
 	case err != nil:
 		return kerr.InvalidRequest.Code, "Node id must be an integer, but it is: " + node
@@ -98,7 +98,7 @@ func (s *Service) checkLoggerChanges(from *caller, res kmsg.IncrementalAlterConf
 	if code := from.Authorize(needs, acl.Cluster()); code != 0 {
 		return code, ""
 	}
-	if code, message := s.notMyLoggers(res.ResourceName); code != 0 {
+	if code, message := s.checkLoggerNodeID(res.ResourceName); code != 0 {
 		return code, message
 	}
 	levels, seen := s.loggerLevels(), map[string]bool{}

@@ -26,7 +26,7 @@ func (s *Service) propose(t *task.T, r *conn.Request, req kmsg.Request, timeoutM
 		return nil, control.ErrTimeout
 	}
 	began := t.Now()
-	resp, offset, err := s.askForClient(t, r, req, began.Add(millis(min(int64(timeoutMs), proposeMaxMs))))
+	resp, offset, err := s.submitForClient(t, r, req, began.Add(millis(min(int64(timeoutMs), proposeMaxMs))))
 	if err != nil {
 		return nil, err
 	}
@@ -78,18 +78,18 @@ func (s *Service) forClient(c *caller, req kmsg.Request) *control.ClientRequest 
 	return &control.ClientRequest{Request: req, Caller: c.Subject, ClientID: c.clientID, Needs: s.entry(req.Key()).access.op}
 }
 
-// askForClient calls submit with the ACLs and the quota of r's client. If r is nil, the request is the
+// submitForClient calls submit with the ACLs and the quota of r's client. If r is nil, the request is the
 // broker's own.
-func (s *Service) askForClient(t *task.T, r *conn.Request, req kmsg.Request, until clock.Instant) (kmsg.Response, int64, error) {
+func (s *Service) submitForClient(t *task.T, r *conn.Request, req kmsg.Request, until clock.Instant) (kmsg.Response, int64, error) {
 	_, isRouter := s.Control.(forwarder)
-	_, isHost := s.Control.(inTerm)
+	_, isHost := s.Control.(epochProposer)
 	if r == nil || !isRouter && !isHost && !callerOf(r).Restricted() { // other Proposers expect kmsg's types
-		return s.ask(t, r, req, until)
+		return s.submit(t, r, req, until)
 	}
 	var delayMs task.Int64
 	client := s.forClient(callerOf(r), req)
 	client.Charge = s.mutationCharger(callerOf(r).limits[quota.Mutations], req, &delayMs)
-	resp, offset, err := s.ask(t, r, client, until)
+	resp, offset, err := s.submit(t, r, client, until)
 	setThrottle(resp, int32(delayMs.Load()))
 	return resp, offset, err
 }
@@ -141,10 +141,10 @@ func visible(image *meta.Image, req kmsg.Request, resp kmsg.Response) bool {
 			}
 		}
 	case *kmsg.CreatePartitionsResponse:
-		asked := req.(*kmsg.CreatePartitionsRequest)
+		requested := req.(*kmsg.CreatePartitionsRequest)
 		for i := range r.Topics {
 			topic := image.Topic(r.Topics[i].Topic)
-			if r.Topics[i].ErrorCode == 0 && topic != nil && !asked.ValidateOnly && len(topic.Partitions) < partitionsAsked(asked, topic.Name) {
+			if r.Topics[i].ErrorCode == 0 && topic != nil && !requested.ValidateOnly && len(topic.Partitions) < requestedPartitionCount(requested, topic.Name) {
 				return false
 			}
 		}
@@ -152,7 +152,7 @@ func visible(image *meta.Image, req kmsg.Request, resp kmsg.Response) bool {
 	return true
 }
 
-func partitionsAsked(req *kmsg.CreatePartitionsRequest, topic string) int {
+func requestedPartitionCount(req *kmsg.CreatePartitionsRequest, topic string) int {
 	for i := range req.Topics {
 		if req.Topics[i].Topic == topic {
 			return int(req.Topics[i].Count)

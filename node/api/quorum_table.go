@@ -70,7 +70,7 @@ func (s *Service) byLeader(t *task.T, r *conn.Request, req kmsg.Request, timeout
 // controller listener.
 func (s *Service) fetchByRole(t *task.T, r *conn.Request, reply *conn.Reply) {
 	if s.role == Broker {
-		s.fetchRequest(t, r, reply)
+		s.fetchPartitions(t, r, reply)
 		return
 	}
 	s.fetchMetadata(t, r, reply)
@@ -85,7 +85,7 @@ func (s *Service) fetchMetadata(t *task.T, r *conn.Request, reply *conn.Reply) {
 		return
 	}
 	fetch := req.(*kmsg.FetchRequest)
-	held.end()
+	held.release()
 	if code := callerOf(r).authorizeNode(); code != 0 {
 		s.respond(t, r, reply, &kmsg.FetchResponse{ErrorCode: code})
 		return

@@ -1,8 +1,8 @@
 package api
 
-// Only a broker can read its own key stores. It therefore checks changes to its TLS and SASL
-// settings itself, and removes the resources that fail before the controller sees the request.
-// The same goes for cordoned.log.dirs.
+// Only a broker can read its own key stores and log directories. It therefore validates changes to its TLS and
+// SASL settings and to cordoned.log.dirs itself, and removes invalid resources before the controller sees the
+// request.
 
 import (
 	"maps"

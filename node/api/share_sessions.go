@@ -16,7 +16,7 @@ const shareMemberIDMax = 36
 func shareFetchEntries() []entry {
 	return []entry{
 		{key: 78, access: perResource(), min: 1, max: 2, maxFrame: mediumFrame, raw: (*Service).shareFetch},
-		{key: 79, access: perResource(), min: 1, max: 2, maxFrame: mediumFrame, raw: reading((*Service).shareAcknowledge)},
+		{key: 79, access: perResource(), min: 1, max: 2, maxFrame: mediumFrame, raw: withEarlyRelease((*Service).shareAcknowledge)},
 	}
 }
 
@@ -44,12 +44,12 @@ func (s *Service) prepareShareRequest(r *conn.Request, group, member *string, sh
 		r.Conn.OnClose(c.shares.Disconnected)
 	}
 	share.Group, share.Member, share.Connection = *group, *member, c.shares
-	share.Resolve = func(k replica.Key) (*replica.Partition, int32, int16) { return s.ledForShares(c, k) }
+	share.Resolve = func(k replica.Key) (*replica.Partition, int32, int16) { return s.resolveSharePartition(c, k) }
 	return sharefetch.Failure{}
 }
 
-// ledForShares implements sharefetch.Request.Resolve.
-func (s *Service) ledForShares(c *caller, k replica.Key) (led *replica.Partition, epoch int32, code int16) {
+// resolveSharePartition implements sharefetch.Request.Resolve.
+func (s *Service) resolveSharePartition(c *caller, k replica.Key) (led *replica.Partition, epoch int32, code int16) {
 	topic := s.Image().TopicByID(k.Topic)
 	if topic == nil {
 		return nil, 0, kerr.UnknownTopicID.Code
@@ -58,7 +58,7 @@ func (s *Service) ledForShares(c *caller, k replica.Key) (led *replica.Partition
 	if code = c.authorizeData(acl.Read, topic.Name); code != 0 {
 		return nil, 0, code
 	}
-	if led, code = s.byName(s.Image(), topic.Name, k.Partition); code != 0 {
+	if led, code = s.localReplicaByName(s.Image(), topic.Name, k.Partition); code != 0 {
 		return nil, 0, code
 	} else if led.Key() != k {
 		return nil, 0, kerr.UnknownTopicID.Code

@@ -4,6 +4,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"seedlog/clock/task"
+	"seedlog/node/api/internal/wire"
 	"seedlog/node/conn"
 	"seedlog/node/internal/security/acl"
 )
@@ -52,7 +53,7 @@ type entry struct {
 	// measure estimates the memory of a decoded body, for APIs where the growth factors are too coarse.
 	measure func(body []byte, version int16) (int64, error)
 	// layout locates the strings in a body; see wire.LayoutOf.
-	layout layout
+	layout wire.Layout
 	// handle serves a request that kmsg has decoded. If raw is set instead, it decodes and responds itself.
 	handle handler
 	raw    func(s *Service, t *task.T, r *conn.Request, reply *conn.Reply)
@@ -100,7 +101,7 @@ func table() []entry {
 		if e.key == int16(kmsg.Produce) {
 			e.listedMin = 0
 		}
-		if e.layout = layoutOf(kmsg.Key(e.key)); e.layout != nil {
+		if e.layout = wire.LayoutOf(kmsg.Key(e.key)); e.layout != nil {
 			e.maxFrame = max(e.maxFrame, namesFrame)
 		}
 		e.flexible = firstFlexible(e.key, e.max)

@@ -11,7 +11,3 @@ import (
 func unsafeText(b []byte) string { return kbin.UnsafeString(b) }
 
 func millis(ms int64) time.Duration { return time.Duration(ms) * time.Millisecond }
-
-// textMax is the maximum length of a protocol string, in bytes. A compact string could be longer, but would
-// not fit the two-byte length in records and in older response versions.
-const textMax = 1<<15 - 1

@@ -7,12 +7,13 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"seedlog/node/api/internal/wire"
 	"seedlog/node/conn"
 )
 
 // A compact string has a variable-size length, but a string in a coordinator record has a two-byte one.
 // Requests that produce records must reject a longer string in any field.
-func TestStringsThatFitIntoNoRecordAreRefused(t *testing.T) {
+func TestStringsTooLongForARecordAreRefused(t *testing.T) {
 	commit := func(group, metadata string) kmsg.Request {
 		req := kmsg.NewPtrOffsetCommitRequest()
 		req.Version, req.Group = 8, group
@@ -37,7 +38,7 @@ func TestStringsThatFitIntoNoRecordAreRefused(t *testing.T) {
 		req.Version, req.InstanceID = 4, &instance
 		return req
 	}
-	fits, long := strings.Repeat("x", textMax), strings.Repeat("x", textMax+1)
+	fits, long := strings.Repeat("x", wire.TextMax), strings.Repeat("x", wire.TextMax+1)
 	for _, c := range []struct {
 		name string
 		req  kmsg.Request
@@ -45,11 +46,11 @@ func TestStringsThatFitIntoNoRecordAreRefused(t *testing.T) {
 	}{
 		{"the longest that fit", commit(fits, fits), nil},
 		{"the same of another request", join(fits, fits), nil},
-		{"a string", commit(long, ""), errLongText},
-		{"a string that may be null, in an array in an array", commit("", long), errLongText},
-		{"a string in an array", join(long, ""), errLongText},
-		{"a string behind an array", join("", long), errLongText},
-		{"a string that may be null", sync(long), errLongText},
+		{"a string", commit(long, ""), wire.ErrLongText},
+		{"a string that may be null, in an array in an array", commit("", long), wire.ErrLongText},
+		{"a string in an array", join(long, ""), wire.ErrLongText},
+		{"a string behind an array", join("", long), wire.ErrLongText},
+		{"a string that may be null", sync(long), wire.ErrLongText},
 	} {
 		e := serviceOf(t, Broker).entry(c.req.Key())
 		r := &conn.Request{Key: c.req.Key(), Version: c.req.GetVersion(), Body: c.req.AppendTo(nil)}

@@ -69,7 +69,7 @@ func (s *Service) fetchAllowance(t *task.T, c *caller, maxBytes int32) (allowed 
 
 func (op *fetchOp) limitToQuota(t *task.T) {
 	if op.overQuota = false; !op.fromReplica() {
-		op.maxBytes, op.overQuota = op.s.fetchAllowance(t, op.caller, op.maxBytes)
+		op.MaxBytes, op.overQuota = op.s.fetchAllowance(t, op.caller, op.MaxBytes)
 	}
 }
 
@@ -79,8 +79,8 @@ func (op *fetchOp) chargeQuota(t *task.T) time.Duration {
 		return 0
 	}
 	var bytes int64
-	for _, result := range op.out.results {
-		bytes += result.data.Size
+	for _, result := range op.out.Results {
+		bytes += result.Data.Size
 	}
 	return op.s.chargeBytes(t, op.caller, quota.Fetch, bytes)
 }

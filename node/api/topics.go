@@ -6,6 +6,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"seedlog/node/api/internal/wire"
 	"seedlog/node/conn"
 	"seedlog/node/meta"
 	"seedlog/node/replica"
@@ -34,8 +35,8 @@ func aliveBroker(image *meta.Image, id int32, listener string) (meta.Endpoint, *
 }
 
 // aliveBrokers lists the brokers that can be reached on the listener, by id.
-func aliveBrokers(image *meta.Image, listener string) []endpoint {
-	var out []endpoint
+func aliveBrokers(image *meta.Image, listener string) []wire.Endpoint {
+	var out []wire.Endpoint
 	for b := range image.Brokers() {
 		if e, _, ok := aliveBroker(image, b.ID, listener); ok {
 			out = append(out, brokerEndpoint(b, e))
@@ -44,10 +45,10 @@ func aliveBrokers(image *meta.Image, listener string) []endpoint {
 	return out
 }
 
-func brokerEndpoint(b *meta.Broker, e meta.Endpoint) endpoint {
-	p := endpoint{nodeID: b.ID, host: e.Host, port: int32(e.Port), noRack: b.Rack == nil}
+func brokerEndpoint(b *meta.Broker, e meta.Endpoint) wire.Endpoint {
+	p := wire.Endpoint{NodeID: b.ID, Host: e.Host, Port: int32(e.Port), NoRack: b.Rack == nil}
 	if b.Rack != nil {
-		p.rack = *b.Rack
+		p.Rack = *b.Rack
 	}
 	return p
 }
@@ -55,15 +56,15 @@ func brokerEndpoint(b *meta.Broker, e meta.Endpoint) endpoint {
 // controllerID returns the broker to which clients should send controller requests. Any broker can forward
 // them. The active controller is preferred if it is a broker, since that saves the forwarding. The next choice
 // is this broker, if it is alive.
-func (s *Service) controllerID(brokers []endpoint) int32 {
+func (s *Service) controllerID(brokers []wire.Endpoint) int32 {
 	leader, _ := s.Quorum.Leader()
 	best := int32(-1)
 	for i, b := range brokers {
 		switch {
-		case b.nodeID == leader:
+		case b.NodeID == leader:
 			return leader
-		case b.nodeID == s.NodeID, i == 0:
-			best = b.nodeID
+		case b.NodeID == s.NodeID, i == 0:
+			best = b.NodeID
 		}
 	}
 	return best
@@ -83,7 +84,7 @@ func offlineReplicas(image *meta.Image, p *meta.Partition, listener string) []in
 
 // leaderHints collects NodeEndpoints for partitions whose requests reached a broker that is not their leader.
 type leaderHints struct {
-	endpoints []endpoint
+	endpoints []wire.Endpoint
 }
 
 // hint returns a partition's current leader and leader epoch, and remembers the leader's endpoint.
@@ -93,7 +94,7 @@ func (h *leaderHints) hint(image *meta.Image, k replica.Key, listener string) (l
 		return -1, -1, false
 	}
 	e, b, alive := aliveBroker(image, p.Leader, listener)
-	if alive && !slices.ContainsFunc(h.endpoints, func(o endpoint) bool { return o.nodeID == b.ID }) {
+	if alive && !slices.ContainsFunc(h.endpoints, func(o wire.Endpoint) bool { return o.NodeID == b.ID }) {
 		h.endpoints = append(h.endpoints, brokerEndpoint(b, e))
 	}
 	return p.Leader, p.LeaderEpoch, true
@@ -104,9 +105,9 @@ func wantsHint(code int16) bool {
 	return code == kerr.NotLeaderForPartition.Code || code == kerr.FencedLeaderEpoch.Code
 }
 
-// hosted returns the local replica of a partition. The error is NOT_LEADER_OR_FOLLOWER if the partition exists
+// localReplica returns the local replica of a partition. The error is NOT_LEADER_OR_FOLLOWER if the partition exists
 // only on other brokers.
-func (s *Service) hosted(image *meta.Image, k replica.Key) (*replica.Partition, int16) {
+func (s *Service) localReplica(image *meta.Image, k replica.Key) (*replica.Partition, int16) {
 	p, err := s.Replicas.Partition(k)
 	if err == nil {
 		return p, 0
@@ -118,16 +119,16 @@ func (s *Service) hosted(image *meta.Image, k replica.Key) (*replica.Partition, 
 	return nil, code
 }
 
-// byName finds the replica of a named partition.
-func (s *Service) byName(image *meta.Image, topic string, index int32) (*replica.Partition, int16) {
+// localReplicaByName finds the replica of a named partition.
+func (s *Service) localReplicaByName(image *meta.Image, topic string, index int32) (*replica.Partition, int16) {
 	t := image.Topic(topic)
 	if t.Partition(index) == nil {
 		return nil, kerr.UnknownTopicOrPartition.Code
 	}
-	if s.gaveUp(t.Partition(index)) {
+	if s.withdrawnFrom(t.Partition(index)) {
 		return nil, kerr.NotLeaderForPartition.Code
 	}
-	return s.hosted(image, replica.Key{Topic: t.ID, Partition: index})
+	return s.localReplica(image, replica.Key{Topic: t.ID, Partition: index})
 }
 
 func clientID(r *conn.Request) string {
@@ -145,8 +146,8 @@ func textOrNil(s string) *string {
 	if s == "" {
 		return nil
 	}
-	if len(s) > textMax {
-		s = strings.ToValidUTF8(s[:textMax], "")
+	if len(s) > wire.TextMax {
+		s = strings.ToValidUTF8(s[:wire.TextMax], "")
 	}
 	return &s
 }

@@ -4,6 +4,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"seedlog/clock/task"
+	"seedlog/node/api/internal/wire"
 	"seedlog/node/internal/security/acl"
 	"seedlog/node/txn"
 )
@@ -23,7 +24,7 @@ func txnEntries() []entry {
 }
 
 // validTxnID reports whether a record can have the transactional id as its key.
-func validTxnID(id string) bool { return id != "" && len(id) <= textMax }
+func validTxnID(id string) bool { return id != "" && len(id) <= wire.TextMax }
 
 // decideTxn passes a command to the transaction coordinator. knowsFenced is set if the client understands
 // PRODUCER_FENCED.

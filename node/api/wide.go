@@ -4,6 +4,7 @@ import (
 	"errors"
 
 	"seedlog/clock/task"
+	"seedlog/node/api/internal/wire"
 	"seedlog/node/conn"
 )
 
@@ -14,7 +15,7 @@ import (
 const (
 	// A Fetch of more than wideFetchBytes is wide. wideFetchGrowth is its memory per byte, including the response
 	// and the garbage from growing slices.
-	wideFetchBytes  = keepParts * fetchPartMin
+	wideFetchBytes  = keepParts * wire.FetchPartMin
 	wideFetchGrowth = 48
 	// wideFetchWaitMs is how long a wide Fetch may wait for records; it equals the default fetch.max.wait.ms. The
 	// limit drops to a tenth while another request holds its frame and waits for the same budget.
@@ -23,8 +24,8 @@ const (
 	wideProducePart = 512
 )
 
-// decodeHeld decodes the request, first reserving memory if it is wide.
-func (op *fetchOp) decodeHeld(t *task.T, r *conn.Request) error {
+// reserveAndDecode decodes the request, first reserving memory if it is wide.
+func (op *fetchOp) reserveAndDecode(t *task.T, r *conn.Request) error {
 	if len(r.Body) > wideFetchBytes {
 		b := &op.s.wideFetches
 		if fromNode(r) {
@@ -34,7 +35,7 @@ func (op *fetchOp) decodeHeld(t *task.T, r *conn.Request) error {
 			return err
 		}
 	}
-	return op.decode(r.Body, r.Version)
+	return op.Decode(r.Body, r.Version)
 }
 
 // waitMaxMs caps how long the request waits for records, because a disconnect goes unnoticed during the wait.
@@ -42,23 +43,23 @@ func (op *fetchOp) waitMaxMs() int64 {
 	switch {
 	case op.held.bytes == 0:
 		return op.s.Config().ConnectionsMaxIdleMs
-	case op.held.budget.wanted():
+	case op.held.budget.hasWaiters():
 		return wideFetchWaitMs / 10
 	}
 	return wideFetchWaitMs
 }
 
-// decodeHeld decodes the request, reserving memory if it is wide. The frame size does not reveal the number of
+// reserveAndDecode decodes the request, reserving memory if it is wide. The frame size does not reveal the number of
 // partitions, so it retries with ten times the limit until they fit.
-func (op *produceOp) decodeHeld(t *task.T, body []byte, version int16) error {
-	err := op.decode(body, version, keepParts)
-	for most := keepParts; errors.Is(err, errTooManyPartitions) && most < partitionsMax; {
-		most = min(10*most, partitionsMax)
-		if err := op.held.take(t, &op.s.wideProduces, op.owner, int64(most)*wideProducePart); err != nil {
+func (op *produceOp) reserveAndDecode(t *task.T, body []byte, version int16) error {
+	err := op.Decode(body, version, keepParts)
+	for limit := keepParts; errors.Is(err, wire.ErrTooManyPartitions) && limit < wire.PartitionsMax; {
+		limit = min(10*limit, wire.PartitionsMax)
+		if err := op.held.take(t, &op.s.wideProduces, op.owner, int64(limit)*wideProducePart); err != nil {
 			return err
 		}
-		err = op.decode(body, version, most)
+		err = op.Decode(body, version, limit)
 	}
-	op.held.keep(int64(len(op.parts)+len(op.topics)) * wideProducePart)
+	op.held.shrink(int64(len(op.Parts)+len(op.Topics)) * wideProducePart)
 	return err
 }

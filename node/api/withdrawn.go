@@ -20,15 +20,15 @@ const commandLineClient = "seedlog"
 
 var errWithdrawn = errors.New("this broker is isolated or its disk hangs")
 
-// gaveUp reports whether this broker has withdrawn and rejects clients' requests for the partition.
-func (s *Service) gaveUp(p *meta.Partition) bool {
+// withdrawnFrom reports whether this broker has withdrawn and rejects clients' requests for the partition.
+func (s *Service) withdrawnFrom(p *meta.Partition) bool {
 	status := s.Watchdog.Status()
 	return status.Withdrawn && p != nil && (len(p.ISR) > 1 || status.Isolated && len(p.Replicas) > 1)
 }
 
-// turnsAway closes a client's connection if this broker has withdrawn and the request is for a coordinator or
+// rejectIfWithdrawn closes a client's connection if this broker has withdrawn and the request is for a coordinator or
 // looks one up. It reports whether it did so.
-func (s *Service) turnsAway(r *conn.Request, reply *conn.Reply) bool {
+func (s *Service) rejectIfWithdrawn(r *conn.Request, reply *conn.Reply) bool {
 	switch kmsg.Key(r.Key) {
 	case kmsg.FindCoordinator, kmsg.OffsetCommit, kmsg.OffsetFetch, kmsg.JoinGroup, kmsg.SyncGroup, kmsg.Heartbeat, kmsg.LeaveGroup,
 		kmsg.ConsumerGroupHeartbeat, kmsg.StreamsGroupHeartbeat, kmsg.InitProducerID, kmsg.AddPartitionsToTxn, kmsg.AddOffsetsToTxn, kmsg.EndTxn, kmsg.TxnOffsetCommit:
@@ -43,9 +43,9 @@ func (s *Service) turnsAway(r *conn.Request, reply *conn.Reply) bool {
 	return true
 }
 
-// withdrawFrom removes a withdrawn broker's leaderships from a Metadata response. It also closes the
+// hideLeaderships removes a withdrawn broker's leaderships from a Metadata response. It also closes the
 // connection after the response, so that the client turns to another broker.
-func (s *Service) withdrawFrom(r *conn.Request, image *meta.Image, resp *kmsg.MetadataResponse) {
+func (s *Service) hideLeaderships(r *conn.Request, image *meta.Image, resp *kmsg.MetadataResponse) {
 	if !s.Watchdog.Status().Withdrawn {
 		return
 	}
@@ -54,7 +54,7 @@ func (s *Service) withdrawFrom(r *conn.Request, image *meta.Image, resp *kmsg.Me
 	}
 	for _, topic := range resp.Topics {
 		for i := range topic.Partitions {
-			if p := &topic.Partitions[i]; p.Leader == s.NodeID && s.gaveUp(image.Partition(topic.TopicID, p.Partition)) {
+			if p := &topic.Partitions[i]; p.Leader == s.NodeID && s.withdrawnFrom(image.Partition(topic.TopicID, p.Partition)) {
 				p.Leader, p.ErrorCode = meta.NoLeader, kerr.LeaderNotAvailable.Code
 			}
 		}

@@ -37,8 +37,8 @@ const (
 	pollTime = stallTime / 5
 )
 
-// passage returns how long it takes to transfer bytes at graceRate.
-func passage(bytes int) time.Duration { return time.Duration(bytes/graceRate) * time.Second }
+// transferTime returns how long it takes to transfer bytes at graceRate.
+func transferTime(bytes int) time.Duration { return time.Duration(bytes/graceRate) * time.Second }
 
 // arrival is the large frame that a connection is reading. The reading task writes its fields, except
 // those that are under the Budget's mu.
@@ -66,7 +66,7 @@ type arrival struct {
 
 	// Under the Budget's mu.
 	charge charge
-	place  int // the index in Budget.arriving
+	index  int // the index in Budget.arriving
 }
 
 // progress records when a frame last advanced by a step.
@@ -138,16 +138,16 @@ func (a *arrival) mayWrite(now clock.Instant) { a.alive.stalledAt.Store(int64(no
 // final buffer's size, so that all copying adds up to at most a third of it.
 func (a *arrival) nextCharge() charge {
 	next := charge{a.owner, earned, bufferSize(a.size)}
-	for n := 1 << class(a.size) / growth; n > max(a.read, smallMax); n /= growth {
+	for n := 1 << sizeClass(a.size) / growth; n > max(a.read, smallMax); n /= growth {
 		next.kind, next.bytes = growing, int64(n)
 	}
 	return next
 }
 
-// largeBody reads a frame into memory from the budget.
-func (c *Conn) largeBody(t *task.T, size int, budget *Budget) (frame, error) {
+// readLargeBody reads a frame into memory from the budget.
+func (c *Conn) readLargeBody(t *task.T, size int, budget *Budget) (frame, error) {
 	if size > graceBytes { // write held responses before the frame's deadline starts: the client can delay a write
-		if err := c.release(t); err != nil {
+		if err := c.flushHeld(t); err != nil {
 			return frame{}, err
 		}
 	}
@@ -183,7 +183,7 @@ func (c *Conn) largeBody(t *task.T, size int, budget *Budget) (frame, error) {
 }
 
 func (c *Conn) grace(bytes int) time.Duration {
-	return time.Duration(c.s.cfg.FrameGraceMs)*time.Millisecond + passage(bytes)
+	return time.Duration(c.s.cfg.FrameGraceMs)*time.Millisecond + transferTime(bytes)
 }
 
 // enlarge moves the frame from a full buffer to the next one. On an error it returns full.
@@ -214,7 +214,7 @@ func (c *Conn) awaitBuffer(t *task.T, budget *Budget) ([]byte, error) {
 	a := &c.in.arrival
 	if c.held.responses > 0 {
 		a.mayWrite(t.Now())
-		if err := c.release(t); err != nil {
+		if err := c.flushHeld(t); err != nil {
 			return nil, err
 		}
 		a.alive.publish()

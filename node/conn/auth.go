@@ -83,12 +83,12 @@ func (c *Conn) authenticate(t *task.T) error {
 		return nil
 	}
 	for range authRequestsMax {
-		size, key, version, err := c.head(t)
+		size, key, version, err := c.readHead(t)
 		switch {
 		case err != nil:
 			return err
 		case key != keyApiVersions && key != keySASLHandshake:
-			return refuse("%s before SASL authentication: check the client's security.protocol", name(key, version))
+			return refuse("%s before SASL authentication: check the client's security.protocol", requestName(key, version))
 		case size > authFrameMax:
 			return refuse("frame of %d bytes before SASL authentication, at most %d are allowed", size, authFrameMax)
 		case key == keySASLHandshake:

@@ -13,9 +13,9 @@ import (
 const (
 	// stallTime is how long a frame may make too little progress while another waits for memory.
 	stallTime = 2 * time.Second
-	// patience is how long a frame waits for memory before it closes the connections of stalled frames. It then
+	// sweepDelay is how long a frame waits for memory before it closes the connections of stalled frames. It then
 	// checks for stalled frames at the same interval.
-	patience = 500 * time.Millisecond
+	sweepDelay = 500 * time.Millisecond
 	// A frame of at most 1/ordinaryParts of the limit gets its whole buffer at once if there is no room for a
 	// growing buffer.
 	ordinaryParts = 64
@@ -24,7 +24,7 @@ const (
 	refusalsMax = 16
 	// purgeSweeps is the number of sweeps that a purge lasts. It is enough for the frames that replace stalled
 	// ones to stall too.
-	purgeSweeps = int(2 * stallTime / (patience / 2))
+	purgeSweeps = int(2 * stallTime / (sweepDelay / 2))
 )
 
 // Budget is the memory that the large frames of many connections share.
@@ -72,7 +72,7 @@ type claim struct {
 
 // compareClaims puts smaller frames first, then those that are nearer to their end, then older claims.
 func compareClaims(x, y *claim) int {
-	return cmp.Or(cmp.Compare(class(x.a.size), class(y.a.size)), cmp.Compare(y.a.read, x.a.read), cmp.Compare(x.number, y.number))
+	return cmp.Or(cmp.Compare(sizeClass(x.a.size), sizeClass(y.a.size)), cmp.Compare(y.a.read, x.a.read), cmp.Compare(x.number, y.number))
 }
 
 // NewBudget returns a budget of limit bytes. One frame at a time may exceed it.
@@ -108,7 +108,7 @@ func (b *Budget) grow(t *task.T, a *arrival) []byte {
 	b.enqueue(c)
 	for !c.granted {
 		b.mu.Unlock()
-		reason := t.Park(t.Now().Add(patience))
+		reason := t.Park(t.Now().Add(sweepDelay))
 		if reason == task.TimedOut {
 			b.closeStalled(t.Now())
 		}
@@ -173,7 +173,7 @@ func (b *Budget) admitOverflow(a *arrival) bool {
 
 func (b *Budget) track(a *arrival, next charge) {
 	if a.charge.bytes == 0 {
-		a.place = len(b.arriving)
+		a.index = len(b.arriving)
 		b.arriving = append(b.arriving, a)
 	}
 	a.charge = next
@@ -239,7 +239,7 @@ func (b *Budget) finish(a *arrival, bytes []byte) buffer {
 	}
 	b.mu.Lock()
 	last := len(b.arriving) - 1
-	b.arriving[a.place], b.arriving[last].place = b.arriving[last], a.place
+	b.arriving[a.index], b.arriving[last].index = b.arriving[last], a.index
 	b.arriving[last] = nil
 	b.arriving = b.arriving[:last]
 	held := a.charge
@@ -283,7 +283,7 @@ func (buf buffer) release() {
 func (b *Budget) stalledConns(now clock.Instant) (conns []*Conn) {
 	leastHeld, smallest := b.shares.limit, math.MaxInt
 	for _, c := range b.queue {
-		if now.Sub(c.since) >= patience {
+		if now.Sub(c.since) >= sweepDelay {
 			leastHeld, smallest = min(leastHeld, b.shares.heldBy(c.a.owner)), min(smallest, c.a.size)
 		}
 	}
@@ -311,7 +311,7 @@ func (b *Budget) closeStalled(now clock.Instant) {
 	var stalled []*Conn
 	b.mu.Lock()
 	if now >= b.sweepAt {
-		b.sweepAt = now.Add(patience / 2)
+		b.sweepAt = now.Add(sweepDelay / 2)
 		b.purging = max(b.purging-1, 0)
 		if stalled = b.stalledConns(now); len(stalled) > 0 {
 			b.purging = purgeSweeps

@@ -16,21 +16,21 @@ type Conn struct {
 	// State is for the Service to keep between requests. Only the task that runs Serve may use it.
 	State any
 
-	s      *server
-	nc     net.Conn
-	id     int64
-	place  int // the index in s.conns
-	idle   time.Duration
-	in     input
-	client *string // the client id that was seen last
-	writes bool    // the writing task was started
+	s             *server
+	nc            net.Conn
+	id            int64
+	index         int // the index in s.conns
+	idle          time.Duration
+	in            input
+	client        *string // the client id that was seen last
+	writerStarted bool    // the writing task was started
 
-	seat seat
+	slot slotState
 
 	principal     string
 	owner         string
 	authenticated bool
-	seated        bool // the connection has a slot, and the server knows its owner
+	hasSlot       bool // the connection has a slot, and the server knows its owner
 	origin        Origin
 	session       session
 	muted         time.Duration // see Mute
@@ -73,7 +73,7 @@ func (c *Conn) run(t *task.T) {
 	err := c.admit(t)
 	c.owner, c.authenticated = OwnerOf(c.principal, c.RemoteHost()), true
 	for err == nil {
-		err = c.one(t)
+		err = c.serveNext(t)
 	}
 	c.Flush(t) // requests before a bad frame still get their responses
 	c.shut(err)
@@ -82,8 +82,8 @@ func (c *Conn) run(t *task.T) {
 	}
 }
 
-// one reads and serves one request.
-func (c *Conn) one(t *task.T) error {
+// serveNext reads and serves one request.
+func (c *Conn) serveNext(t *task.T) error {
 	if c.closing != nil {
 		_ = c.await(t, 0, 0) // the connection ends either way
 		return c.closing
@@ -91,7 +91,7 @@ func (c *Conn) one(t *task.T) error {
 	if err := c.pause(t); err != nil {
 		return err
 	}
-	size, key, version, err := c.head(t)
+	size, key, version, err := c.readHead(t)
 	if err != nil {
 		return err
 	}
@@ -101,26 +101,26 @@ func (c *Conn) one(t *task.T) error {
 	return c.serve(t, size, key, version)
 }
 
-// serve reads and serves the request that head announced.
+// serve reads and serves the request whose start readHead has parsed.
 func (c *Conn) serve(t *task.T, size int, key, version int16) error {
 	if err := c.classify(t, size, key, version); err != nil {
 		return err
 	}
-	if err := c.takeSeat(t); err != nil {
+	if err := c.acquireSlot(t); err != nil {
 		return err
 	}
 	// A Produce may start while earlier ones are waiting. Any other request runs alone.
-	most, bytes := 0, int64(0)
+	limit, bytes := 0, int64(0)
 	if key == keyProduce {
-		most, bytes = c.s.cfg.PipelineMax-1, max(c.s.cfg.PipelineBytes-int64(size), 0)
+		limit, bytes = c.s.cfg.PipelineMax-1, max(c.s.cfg.PipelineBytes-int64(size), 0)
 	}
 	// Held responses are complete, so no client can tell that a small Fetch ran before they were written.
 	if key != keyFetch || c.held.responses == 0 || 4+size > smallMax {
-		if err := c.await(t, most, bytes); err != nil {
+		if err := c.await(t, limit, bytes); err != nil {
 			return err
 		}
 	}
-	f, err := c.body(t, size)
+	f, err := c.readBody(t, size)
 	if err != nil {
 		return err
 	}
@@ -140,8 +140,8 @@ func (c *Conn) serve(t *task.T, size int, key, version int16) error {
 	if key != keyProduce {
 		return c.await(t, 0, 0)
 	}
-	if !c.writes {
-		c.writes = true
+	if !c.writerStarted {
+		c.writerStarted = true
 		c.s.group.Go(c.s.taskName("writer", c.id), c.write)
 	}
 	return nil
@@ -161,7 +161,7 @@ func (c *Conn) begin(t *task.T, key, version int16, f frame) (*Reply, error) {
 	}
 	if err != nil {
 		c.releaseFrame(&f)
-		return nil, refuse("%s: %v", name(key, version), err)
+		return nil, refuse("%s: %v", requestName(key, version), err)
 	}
 	now := t.Now()
 	c.mu.Lock()
@@ -171,7 +171,7 @@ func (c *Conn) begin(t *task.T, key, version int16, f frame) (*Reply, error) {
 		return nil, errStopped
 	}
 	defer c.mu.Unlock()
-	r := c.reply()
+	r := c.newReply()
 	r.frame, r.cost = f, int64(len(f.bytes))
 	r.budget, r.owner = c.budget(), c.owner
 	r.tags = flexible && key != keyApiVersions
@@ -186,9 +186,9 @@ func (c *Conn) begin(t *task.T, key, version int16, f frame) (*Reply, error) {
 	return r, nil
 }
 
-// reply returns a spare Reply, or a new one. A Reply that was completed after Serve returned is never reused,
+// newReply returns a spare Reply, or a new one. A Reply that was completed after Serve returned is never reused,
 // so that completing it twice cannot respond to another request.
-func (c *Conn) reply() *Reply {
+func (c *Conn) newReply() *Reply {
 	n := len(c.spare)
 	if n == 0 {
 		return new(Reply)
@@ -240,7 +240,7 @@ func (c *Conn) served(r *Reply) (late bool) {
 
 // await waits until the requests in flight are within the given count and bytes. A count of 0 also waits for
 // the last write to finish.
-func (c *Conn) await(t *task.T, most int, bytes int64) error {
+func (c *Conn) await(t *task.T, limit int, bytes int64) error {
 	for {
 		c.mu.Lock()
 		c.waiting = nil
@@ -248,7 +248,7 @@ func (c *Conn) await(t *task.T, most int, bytes int64) error {
 		case c.closed:
 			c.mu.Unlock()
 			return errStopped
-		case len(c.queue) == 0 && !c.writing, most > 0 && len(c.queue) <= most && c.queued <= bytes:
+		case len(c.queue) == 0 && !c.writing, limit > 0 && len(c.queue) <= limit && c.queued <= bytes:
 			c.mu.Unlock()
 			return nil
 		}

@@ -24,7 +24,7 @@ func TestEchoWithEveryHeaderVersion(t *testing.T) {
 		}{{0, 3, ""}, {0, 9, "\x00"}, {3, 1, ""}, {3, 12, "\x00"}, {18, 0, ""}, {18, 4, ""}, {7, 0, ""}} {
 			for _, n := range []int{0, 1, 700, 5000, 9000, 100_000} {
 				body := bytes.Repeat([]byte{byte(n)}, n)
-				if err := c.ask(t, q.key, q.version, body); err != nil {
+				if err := c.send(t, q.key, q.version, body); err != nil {
 					return err
 				}
 				if err := c.expect(t, c.corr, append([]byte(q.tags), body...)); err != nil {
@@ -142,7 +142,7 @@ func TestBadFramesCloseTheConnectionWithAnEvent(t *testing.T) {
 			if err := c.write(t, b.frame); err != nil {
 				return err
 			}
-			if err := c.gone(t); err != nil {
+			if err := c.expectClosed(t); err != nil {
 				return fmt.Errorf("%s: %w", b.name, err)
 			}
 			ev, err := e.events.closed(t, i)
@@ -176,11 +176,11 @@ func TestProducesRunWhileOneIsParkedAndRepliesKeepTheirOrder(t *testing.T) {
 			return err
 		}
 		for range 10 {
-			if err := c.ask(t, 0, 3, make([]byte, 3000)); err != nil {
+			if err := c.send(t, 0, 3, make([]byte, 3000)); err != nil {
 				return err
 			}
 		}
-		if err := c.ask(t, 3, 1, nil); err != nil {
+		if err := c.send(t, 3, 1, nil); err != nil {
 			return err
 		}
 		if err := e.svc.waitParked(t, 10); err != nil {
@@ -225,7 +225,7 @@ func TestAnotherRequestStartsWhenEarlierRepliesAreOut(t *testing.T) {
 			if err != nil {
 				return err
 			}
-			if err := errors.Join(c.ask(t, first, 1, nil), c.ask(t, 3, 1, []byte("x"))); err != nil {
+			if err := errors.Join(c.send(t, first, 1, nil), c.send(t, 3, 1, []byte("x"))); err != nil {
 				return err
 			}
 			if err := e.svc.waitParked(t, 1); err != nil {
@@ -257,7 +257,7 @@ func TestPipelineIsBounded(t *testing.T) {
 			return err
 		}
 		for range 12 {
-			if err := c.ask(t, 0, 3, nil); err != nil {
+			if err := c.send(t, 0, 3, nil); err != nil {
 				return err
 			}
 		}
@@ -298,7 +298,7 @@ func TestNoneHasNoReplyAndCloseComesAfterEarlierReplies(t *testing.T) {
 			return err
 		}
 		for _, body := range []string{"none", "none", "a", "park", "none", "b", "close"} {
-			if err := c.ask(t, 0, 3, []byte(body)); err != nil {
+			if err := c.send(t, 0, 3, []byte(body)); err != nil {
 				return err
 			}
 		}
@@ -310,7 +310,7 @@ func TestNoneHasNoReplyAndCloseComesAfterEarlierReplies(t *testing.T) {
 		}
 		t.Sleep(t.Now().Add(2 * time.Millisecond))
 		e.svc.take(0).SendBody([]byte("parked"))
-		if err := errors.Join(c.expect(t, 4, []byte("parked")), c.expect(t, 6, []byte("b")), c.gone(t)); err != nil {
+		if err := errors.Join(c.expect(t, 4, []byte("parked")), c.expect(t, 6, []byte("b")), c.expectClosed(t)); err != nil {
 			return err
 		}
 		ev, err := e.events.closed(t, 0)
@@ -338,6 +338,6 @@ func TestSecondReplyPanics(t *testing.T) {
 		if err != nil {
 			return err
 		}
-		return errors.Join(c.ask(t, 3, 1, nil), c.gone(t))
+		return errors.Join(c.send(t, 3, 1, nil), c.expectClosed(t))
 	})
 }

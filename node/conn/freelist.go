@@ -11,20 +11,20 @@ type freeList struct {
 	classes     [32][][]byte // indexed by size class
 }
 
-// class returns the size class for n bytes: the base-2 logarithm of n, rounded up.
-func class(n int) int { return bits.Len(uint(n - 1)) }
+// sizeClass returns the size class for n bytes: the base-2 logarithm of n, rounded up.
+func sizeClass(n int) int { return bits.Len(uint(n - 1)) }
 
 // bufferSize is the capacity of a buffer for n bytes: a power of two if it can be reused.
 func bufferSize(n int) int64 {
 	if n > retainMax {
 		return int64(n)
 	}
-	return 1 << class(n)
+	return 1 << sizeClass(n)
 }
 
 // take returns a free buffer for n bytes, or nil.
 func (f *freeList) take(n int) []byte {
-	list := &f.classes[class(n)]
+	list := &f.classes[sizeClass(n)]
 	last := len(*list) - 1
 	if last < 0 {
 		return nil
@@ -43,8 +43,8 @@ func (f *freeList) put(buf []byte) {
 	if size == 0 || size > min(f.limit, retainMax) {
 		return
 	}
-	own := class(cap(buf))
-	for other := 0; other <= class(retainMax) && f.kept+size > f.limit; {
+	own := sizeClass(cap(buf))
+	for other := 0; other <= sizeClass(retainMax) && f.kept+size > f.limit; {
 		if other == own || f.take(1<<other) == nil {
 			other++
 		}
@@ -58,7 +58,7 @@ func (f *freeList) put(buf []byte) {
 // setLimit drops the largest buffers until the others fit.
 func (f *freeList) setLimit(limit int64) {
 	f.limit = limit
-	for c := class(retainMax); c >= 0 && f.kept > limit; {
+	for c := sizeClass(retainMax); c >= 0 && f.kept > limit; {
 		if f.take(1<<c) == nil {
 			c--
 		}

@@ -85,10 +85,10 @@ func FuzzStream(f *testing.F) {
 			if err != nil {
 				panic(err)
 			}
-			c := &client0{nc}
+			c := &fuzzClient{nc}
 			w := g.Sub("writer")
 			w.Go("writer", func(t *task.T) { nc.Write(t, []net.Part{{Bytes: stream}}, clock.Never) })
-			for c.answer(tk) {
+			for c.receive(tk) {
 				answers++
 			}
 			nc.Close()
@@ -108,9 +108,9 @@ func FuzzStream(f *testing.F) {
 	})
 }
 
-type client0 struct{ nc net.Conn }
+type fuzzClient struct{ nc net.Conn }
 
-func (c *client0) answer(t *task.T) bool {
+func (c *fuzzClient) receive(t *task.T) bool {
 	cl := client{nc: c.nc}
 	head, err := cl.readN(t, 4)
 	if err == nil {

@@ -268,8 +268,8 @@ func frameOf(key, version int16, corr int32, id *string, flexible bool, body []b
 	return b
 }
 
-// ask writes a request with the next correlation id.
-func (c *client) ask(t *task.T, key, version int16, body []byte) error {
+// send writes a request with the next correlation id.
+func (c *client) send(t *task.T, key, version int16, body []byte) error {
 	c.corr++
 	_, flexible := (*fakeService)(nil).Supports(key, version)
 	id := "tester"
@@ -288,8 +288,8 @@ func (c *client) readN(t *task.T, n int) ([]byte, error) {
 	return b, nil
 }
 
-// answer reads a response and returns its correlation id and body.
-func (c *client) answer(t *task.T) (int32, []byte, error) {
+// receive reads a response and returns its correlation id and body.
+func (c *client) receive(t *task.T) (int32, []byte, error) {
 	head, err := c.readN(t, 4)
 	if err != nil {
 		return 0, nil, err
@@ -303,7 +303,7 @@ func (c *client) answer(t *task.T) (int32, []byte, error) {
 
 // expect reads a reply and compares it.
 func (c *client) expect(t *task.T, corr int32, want []byte) error {
-	got, body, err := c.answer(t)
+	got, body, err := c.receive(t)
 	if err != nil {
 		return fmt.Errorf("reply %d: %w", corr, err)
 	}
@@ -313,8 +313,8 @@ func (c *client) expect(t *task.T, corr int32, want []byte) error {
 	return nil
 }
 
-// gone checks that the server closes the connection without sending more bytes.
-func (c *client) gone(t *task.T) error {
+// expectClosed checks that the server closes the connection without sending more bytes.
+func (c *client) expectClosed(t *task.T) error {
 	b := make([]byte, 100)
 	n, err := c.nc.Read(t, b, t.Now().Add(10*time.Minute))
 	if n > 0 {

@@ -73,8 +73,8 @@ func parseHeader(frame []byte, version int) (h header, body []byte, err error) {
 	return h, b, nil
 }
 
-// name formats an API key and version for error messages.
-func name(key, version int16) string {
+// requestName formats an API key and version for error messages.
+func requestName(key, version int16) string {
 	s := kmsg.NameForKey(key)
 	if s == "" || s == "Unknown" {
 		s = "key " + strconv.Itoa(int(key))

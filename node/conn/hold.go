@@ -47,8 +47,8 @@ func (c *Conn) hold(r *Reply, key int16, requestBytes int) bool {
 	return true
 }
 
-// release writes the held responses.
-func (c *Conn) release(t *task.T) error {
+// flushHeld writes the held responses.
+func (c *Conn) flushHeld(t *task.T) error {
 	if c.held.responses == 0 {
 		return nil
 	}
@@ -59,7 +59,7 @@ func (c *Conn) release(t *task.T) error {
 // Flush writes the responses to earlier requests that were held to share a write with this one.
 // Serve calls it before a wait that may be long. Only the task that runs Serve may call it.
 func (c *Conn) Flush(t *task.T) {
-	if err := c.release(t); err != nil {
+	if err := c.flushHeld(t); err != nil {
 		c.shut(err)
 	}
 }
@@ -72,7 +72,7 @@ func (c *Conn) readArrived(t *task.T, p []byte) (int, error) {
 	}
 	n, err := c.nc.Read(t, p, net.NoWait)
 	if errors.Is(err, net.ErrTimeout) {
-		return 0, c.release(t)
+		return 0, c.flushHeld(t)
 	}
 	return n, err
 }

@@ -68,7 +68,7 @@ func TestAHeldResponseIsWrittenBeforeABadFrameClosesTheConnection(t *testing.T) 
 			return err
 		}
 		defer c.nc.Close()
-		return errors.Join(c.write(t, append(pipelined(keyProduce, 1), 0xff, 0xff, 0xff, 0xff)), c.expect(t, 1, []byte{0}), c.gone(t))
+		return errors.Join(c.write(t, append(pipelined(keyProduce, 1), 0xff, 0xff, 0xff, 0xff)), c.expect(t, 1, []byte{0}), c.expectClosed(t))
 	})
 }
 

@@ -9,7 +9,7 @@ import (
 	"seedlog/clock/task"
 )
 
-func TestTheOldestUnreadAnswerMakesRoom(t *testing.T) {
+func TestTheOldestUnreadResponseIsEvicted(t *testing.T) {
 	const size = 1 << 20
 	onSim(t, 4, calm, func(e *env) {
 		e.svc.serve = func(t *task.T, r *Request, reply *Reply) { reply.SendBody(make([]byte, size)) }
@@ -21,7 +21,7 @@ func TestTheOldestUnreadAnswerMakesRoom(t *testing.T) {
 			if err != nil {
 				return err
 			}
-			if err := c.ask(t, 3, 1, nil); err != nil {
+			if err := c.send(t, 3, 1, nil); err != nil {
 				return err
 			}
 			clients = append(clients, c)
@@ -36,7 +36,7 @@ func TestTheOldestUnreadAnswerMakesRoom(t *testing.T) {
 			if err := clients[2].expect(t, corr+1, make([]byte, size)); err != nil {
 				return err
 			}
-			if err := clients[2].ask(t, 3, 1, nil); err != nil {
+			if err := clients[2].send(t, 3, 1, nil); err != nil {
 				return err
 			}
 		}

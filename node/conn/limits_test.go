@@ -31,12 +31,12 @@ func TestIdleConnectionIsClosed(t *testing.T) {
 		}
 		// Regular requests keep the connection open, and so does a parked request.
 		for range 4 {
-			if err := errors.Join(c.ask(t, 3, 1, nil), c.expect(t, c.corr, []byte("other"))); err != nil {
+			if err := errors.Join(c.send(t, 3, 1, nil), c.expect(t, c.corr, []byte("other"))); err != nil {
 				return err
 			}
 			t.Sleep(t.Now().Add(8 * time.Second))
 		}
-		if err := c.ask(t, 0, 3, nil); err != nil {
+		if err := c.send(t, 0, 3, nil); err != nil {
 			return err
 		}
 		t.Sleep(t.Now().Add(35 * time.Second))
@@ -45,7 +45,7 @@ func TestIdleConnectionIsClosed(t *testing.T) {
 			return err
 		}
 		began := t.Now()
-		if err := c.gone(t); err != nil {
+		if err := c.expectClosed(t); err != nil {
 			return err
 		}
 		if d := t.Now().Sub(began); d < 9*time.Second || d > 21*time.Second {
@@ -90,7 +90,7 @@ func TestFramesThatTrickleInAreCutOff(t *testing.T) {
 
 // A client that announces a large frame and then goes silent is closed at the first piece's deadline, not the
 // whole frame's.
-func TestALargeFrameThatDoesNotComeIsCutOff(t *testing.T) {
+func TestAnAnnouncedFrameThatNeverArrivesTimesOut(t *testing.T) {
 	onSim(t, 3, calm, func(e *env) { e.cfg.IdleMaxMs, e.cfg.FrameGraceMs = 60_000, 5_000 }, func(e *env, t *task.T) error {
 		c, err := e.dial(t)
 		if err != nil {
@@ -124,7 +124,7 @@ func TestClientThatNeverReadsIsClosedAndHoldsBoundedMemory(t *testing.T) {
 			return err
 		}
 		for range 1000 {
-			if c.ask(t, 0, 3, make([]byte, 1000)) != nil {
+			if c.send(t, 0, 3, make([]byte, 1000)) != nil {
 				break
 			}
 		}
@@ -148,7 +148,7 @@ func TestBudgetMakesFramesWaitTheirTurn(t *testing.T) {
 			clients = append(clients, c)
 			w := t.Group().Sub("w")
 			w.Go("w", func(t *task.T) {
-				if err := c.ask(t, 0, 3, make([]byte, 3<<19)); err != nil {
+				if err := c.send(t, 0, 3, make([]byte, 3<<19)); err != nil {
 					e.t.Error(err)
 				}
 			})
@@ -190,7 +190,7 @@ func TestReleasedBodyGivesItsMemoryBack(t *testing.T) {
 			return err
 		}
 		for i := range 3 {
-			if err := c.ask(t, 0, 3, make([]byte, 100_000)); err != nil {
+			if err := c.send(t, 0, 3, make([]byte, 100_000)); err != nil {
 				return err
 			}
 			if err := e.svc.waitParked(t, i+1); err != nil {
@@ -206,16 +206,16 @@ func TestReleasedBodyGivesItsMemoryBack(t *testing.T) {
 
 // A client that does not read its response must not block others, so the request frame is released as soon as
 // the response is ready.
-func TestAnAnswerThatIsNotReadHoldsNoFrame(t *testing.T) {
+func TestAnUnreadResponseHoldsNoFrame(t *testing.T) {
 	onSim(t, 4, calm, func(e *env) {
 		e.svc.serve = func(t *task.T, r *Request, reply *Reply) { reply.SendBody(make([]byte, 4<<20)) }
 	}, func(e *env, t *task.T) error {
 		e.budget.shares.limit = 1 << 20
-		deaf, err := e.dial(t)
+		nonReader, err := e.dial(t)
 		if err != nil {
 			return err
 		}
-		if err := deaf.ask(t, 3, 1, make([]byte, 600_000)); err != nil {
+		if err := nonReader.send(t, 3, 1, make([]byte, 600_000)); err != nil {
 			return err
 		}
 		t.Sleep(t.Now().Add(time.Second))
@@ -226,7 +226,7 @@ func TestAnAnswerThatIsNotReadHoldsNoFrame(t *testing.T) {
 		if err != nil {
 			return err
 		}
-		if err := c.ask(t, 3, 1, make([]byte, 600_000)); err != nil {
+		if err := c.send(t, 3, 1, make([]byte, 600_000)); err != nil {
 			return err
 		}
 		return c.expect(t, 1, make([]byte, 4<<20))
@@ -234,10 +234,10 @@ func TestAnAnswerThatIsNotReadHoldsNoFrame(t *testing.T) {
 }
 
 func TestMaxConnections(t *testing.T) {
-	var most task.Int64 // atomic, because the TCP case runs on real goroutines
+	var limit task.Int64 // atomic, because the TCP case runs on real goroutines
 	onBoth(t, func(e *env) {
-		most.Store(2)
-		e.cfg.MaxConnections = func() int { return int(most.Load()) }
+		limit.Store(2)
+		e.cfg.MaxConnections = func() int { return int(limit.Load()) }
 	}, func(e *env, t *task.T) error {
 		var cs []*client
 		for range 3 {
@@ -245,7 +245,7 @@ func TestMaxConnections(t *testing.T) {
 			if err != nil {
 				return err
 			}
-			if err := c.ask(t, 3, 1, []byte("hello")); err != nil {
+			if err := c.send(t, 3, 1, []byte("hello")); err != nil {
 				return err
 			}
 			cs = append(cs, c)
@@ -263,7 +263,7 @@ func TestMaxConnections(t *testing.T) {
 		// The limit can be raised while the listener is full.
 		c, err := e.dial(t)
 		if err == nil {
-			err = c.ask(t, 3, 1, []byte("hello"))
+			err = c.send(t, 3, 1, []byte("hello"))
 		}
 		if err != nil {
 			return err
@@ -271,7 +271,7 @@ func TestMaxConnections(t *testing.T) {
 		if _, err := c.nc.Read(t, make([]byte, 1), t.Now().Add(20*time.Millisecond)); !errors.Is(err, net.ErrTimeout) {
 			return fmt.Errorf("third connection: %v", err)
 		}
-		most.Store(3)
+		limit.Store(3)
 		return c.expect(t, 1, []byte("hello"))
 	})
 }
@@ -286,7 +286,7 @@ func TestMaxConnectionsPerIP(t *testing.T) {
 		if err != nil {
 			return err
 		}
-		return errors.Join(b.gone(t), a.ask(t, 3, 1, nil), a.expect(t, 1, nil))
+		return errors.Join(b.expectClosed(t), a.send(t, 3, 1, nil), a.expect(t, 1, nil))
 	})
 }
 
@@ -304,7 +304,7 @@ func TestStopEndsEverythingAndLateRangesAreReleased(t *testing.T) {
 				return err
 			}
 			for range 3 {
-				if err := c.ask(t, 0, 3, make([]byte, 20_000)); err != nil {
+				if err := c.send(t, 0, 3, make([]byte, 20_000)); err != nil {
 					return err
 				}
 			}
@@ -341,7 +341,7 @@ func TestRangesOfRepliesAreSentAndReleased(t *testing.T) {
 		if err != nil {
 			return err
 		}
-		if err := c.ask(t, 3, 9, nil); err != nil {
+		if err := c.send(t, 3, 9, nil); err != nil {
 			return err
 		}
 		if err := e.svc.waitParked(t, 1); err != nil {
@@ -492,7 +492,7 @@ func (c *deadlineConn) Write(_ *task.T, _ []net.Part, until clock.Instant) error
 }
 
 // The write deadline grows with the size of the response. A small response that follows does not move it.
-func TestALargeAnswerHasTimeToLeave(t *testing.T) {
+func TestALargeResponseGetsALongerWriteDeadline(t *testing.T) {
 	live.Main(live.New(live.Options{}), func(tk *task.T) {
 		nc := new(deadlineConn)
 		c := &Conn{s: &server{rt: tk.Runtime()}, nc: nc, idle: time.Minute}

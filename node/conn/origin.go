@@ -34,7 +34,7 @@ func OwnerOf(principal, host string) string {
 	return principal
 }
 
-// classify reads the client id of the request that head announced, and sets the origin.
+// classify reads the client id of the request whose start readHead has parsed, and sets the origin.
 func (c *Conn) classify(t *task.T, size int, key, version int16) error {
 	c.origin = FromClient
 	if c.s.cfg.Origin == nil || key == keyProduce || !c.authenticated || size < headerMin+2 {

@@ -139,8 +139,8 @@ func (c *Conn) makeRoom(n int) {
 	in.r, in.w = 0, copy(in.small, rest)
 }
 
-// head waits for the next frame and returns its size, key and version, all checked.
-func (c *Conn) head(t *task.T) (size int, key, version int16, err error) {
+// readHead waits for the next frame and returns its size, key and version, all checked.
+func (c *Conn) readHead(t *task.T) (size int, key, version int16, err error) {
 	in := &c.in
 	if err := c.fill(t, 4); err != nil {
 		return 0, 0, 0, err
@@ -155,16 +155,16 @@ func (c *Conn) head(t *task.T) (size int, key, version int16, err error) {
 	key = int16(binary.BigEndian.Uint16(in.small[in.r+4:]))
 	version = int16(binary.BigEndian.Uint16(in.small[in.r+6:]))
 	if ok, _ := c.s.svc.Supports(key, version); !ok && key != keyApiVersions {
-		return 0, 0, 0, refuse("%s is not served", name(key, version))
+		return 0, 0, 0, refuse("%s is not served", requestName(key, version))
 	}
-	if most := c.s.svc.MaxFrame(key, version); n > most {
-		return 0, 0, 0, refuse("frame of %d bytes for %s, at most %d are allowed", n, name(key, version), most)
+	if limit := c.s.svc.MaxFrame(key, version); n > limit {
+		return 0, 0, 0, refuse("frame of %d bytes for %s, at most %d are allowed", n, requestName(key, version), limit)
 	}
 	return int(n), key, version, nil
 }
 
-// body reads the rest of the frame that head announced.
-func (c *Conn) body(t *task.T, size int) (frame, error) {
+// readBody reads the rest of the frame whose start readHead has parsed.
+func (c *Conn) readBody(t *task.T, size int) (frame, error) {
 	in := &c.in
 	if 4+size <= smallMax {
 		if err := c.fill(t, 4+size); err != nil {
@@ -177,7 +177,7 @@ func (c *Conn) body(t *task.T, size int) (frame, error) {
 		in.r += 4 + size
 		return f, nil
 	}
-	return c.largeBody(t, size, c.budget())
+	return c.readLargeBody(t, size, c.budget())
 }
 
 // releaseFrame frees the memory of a frame. It is idempotent.

@@ -20,17 +20,17 @@ const (
 // and Close, once. These never wait, because the connection's own tasks do the writing. If the connection has
 // closed, the response is dropped and its file ranges are released.
 type Reply struct {
-	req    Request
-	parts  []net.Part
-	buf    []byte // the memory that Buffer returns
-	why    string // the reason passed to Close
-	tags   bool   // the response header ends with (empty) tags
-	head   [9]byte
-	frame  frame // holds the request's body
-	cost   int64 // bytes counted against PipelineBytes
-	large  bool  // the response is counted in Budget.unread
-	budget *Budget
-	owner  string
+	req         Request
+	parts       []net.Part
+	buf         []byte // the memory that Buffer returns
+	closeReason string // the reason passed to Close
+	tags        bool   // the response header ends with (empty) tags
+	head        [9]byte
+	frame       frame // holds the request's body
+	cost        int64 // bytes counted against PipelineBytes
+	large       bool  // the response is counted in Budget.unread
+	budget      *Budget
+	owner       string
 
 	// Conn.mu guards the following fields. A reply can be written once it is complete and Serve has returned.
 	state  int
@@ -55,14 +55,14 @@ func (r *Reply) Send(parts []net.Part) {
 	}
 	if n+4 > math.MaxInt32 {
 		releaseParts(parts)
-		r.Close(fmt.Sprintf("reply of %d bytes to %s", n, name(r.req.Key, r.req.Version)))
+		r.Close(fmt.Sprintf("reply of %d bytes to %s", n, requestName(r.req.Key, r.req.Version)))
 		return
 	}
 	r.parts = parts
 	if r.large = held > bufferKept; r.large {
 		r.budget.unread.add(holding{r, r.req.Conn, r.owner, max(held, cap(r.buf))})
 	}
-	r.give(replySend)
+	r.complete(replySend)
 }
 
 // SendBody completes the reply with b as the response body, and keeps b for the next Buffer.
@@ -75,12 +75,12 @@ func (r *Reply) SendBody(b []byte) {
 func (r *Reply) Keep(b []byte) { r.buf = b }
 
 // None completes a request that has no response (Produce with acks=0).
-func (r *Reply) None() { r.give(replyNone) }
+func (r *Reply) None() { r.complete(replyNone) }
 
 // Close closes the connection after the earlier responses have been written.
 func (r *Reply) Close(reason string) {
-	r.why = reason
-	r.give(replyClose)
+	r.closeReason = reason
+	r.complete(replyClose)
 }
 
 // SendParts is Send of parts whose bytes are in b, and keeps b for the next Buffer.
@@ -107,13 +107,13 @@ func (r *Reply) DetachBody() {
 	big.release()
 }
 
-// give implements Send, None and Close.
-func (r *Reply) give(state int) {
+// complete implements Send, None and Close.
+func (r *Reply) complete(state int) {
 	c := r.req.Conn
 	c.mu.Lock()
 	if r.state != replyOpen {
 		c.mu.Unlock()
-		panic("conn: second reply to " + name(r.req.Key, r.req.Version))
+		panic("conn: second reply to " + requestName(r.req.Key, r.req.Version))
 	}
 	r.state = state
 	if !r.served {

@@ -168,7 +168,7 @@ func (x *exchange) readRequest(t *task.T, key int16, maxBytes int32) (*kbin.Read
 	}
 	body := &kbin.Reader{}
 	if x.request, body.Src, err = parseHeader(frame, headerVersion(key, h.version, flexible)); err != nil {
-		return nil, refuse("%s: %v", name(key, h.version), err)
+		return nil, refuse("%s: %v", requestName(key, h.version), err)
 	}
 	return body, nil
 }

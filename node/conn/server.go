@@ -28,16 +28,16 @@ type server struct {
 
 	holdBytes int
 
-	mu        task.Mutex
-	conns     []*Conn
-	spare     []*Conn // the connections without a slot, oldest first
-	reclaimAt clock.Instant
-	perIP     map[string]int
-	accepted  int64
-	stopping  bool
-	acceptor  *task.T // the accepting task, while it waits for room
-	main      *task.T
-	over      bool // accepting has ended
+	mu          task.Mutex
+	conns       []*Conn
+	spare       []*Conn // the connections without a slot, oldest first
+	reclaimAt   clock.Instant
+	perIP       map[string]int
+	accepted    int64
+	stopping    bool
+	acceptor    *task.T // the accepting task, while it waits for room
+	main        *task.T
+	acceptEnded bool // accepting has ended
 }
 
 // Serve accepts connections and serves them until t's group stops or ln is closed. Then it
@@ -63,7 +63,7 @@ func Serve(t *task.T, cfg Config, ln net.Listener, svc Service) {
 func (s *server) accepting() bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return !s.over
+	return !s.acceptEnded
 }
 
 func (s *server) stop() {
@@ -84,7 +84,7 @@ func (s *server) stop() {
 
 // accept is the accepting task.
 func (s *server) accept(t *task.T) {
-	for s.room(t) {
+	for s.awaitRoom(t) {
 		nc, err := s.ln.Accept(t)
 		if err == nil {
 			s.cfg.Buffers.Apply(nc)
@@ -101,7 +101,7 @@ func (s *server) accept(t *task.T) {
 		}
 	}
 	s.mu.Lock()
-	s.over = true
+	s.acceptEnded = true
 	s.mu.Unlock()
 	s.main.Wake()
 }
@@ -117,20 +117,20 @@ func (s *server) open(t *task.T, nc net.Conn) {
 	c.mu.Init(t.Runtime(), "conn.Conn")
 	c.principal, c.session = Anonymous, session{expires: clock.Never, deadline: clock.Never}
 	c.active = t.Now()
-	c.owner, c.seat.opened = c.RemoteHost(), c.active
+	c.owner, c.slot.opened = c.RemoteHost(), c.active
 	c.in = input{small: make([]byte, smallMin), gen: 1, until: c.active.Add(c.idle)}
 	ip := addrIP(nc.RemoteAddr())
-	most, limited := s.maxFrom(c.RemoteHost())
+	limit, limited := s.maxFrom(c.RemoteHost())
 	s.mu.Lock()
 	refused := s.stopping
 	var err error
-	if limited && s.perIP[ip] >= most {
+	if limited && s.perIP[ip] >= limit {
 		refused, err = true, fmt.Errorf("%w: %d", errPerIP, s.perIP[ip])
 	}
 	if !refused {
 		s.accepted++
-		c.id, c.place = s.accepted, len(s.conns)
-		if c.seat.slot = s.slotFree(); !c.seat.slot {
+		c.id, c.index = s.accepted, len(s.conns)
+		if c.slot.granted = s.slotFree(); !c.slot.granted {
 			s.spare = append(s.spare, c)
 		}
 		s.conns = append(s.conns, c)
@@ -152,8 +152,8 @@ func (s *server) closed(c *Conn) {
 	ip := addrIP(c.nc.RemoteAddr())
 	s.mu.Lock()
 	last := len(s.conns) - 1
-	s.conns[c.place] = s.conns[last]
-	s.conns[c.place].place = c.place
+	s.conns[c.index] = s.conns[last]
+	s.conns[c.index].index = c.index
 	s.conns[last] = nil
 	s.conns = s.conns[:last]
 	if s.perIP[ip]--; s.perIP[ip] == 0 {

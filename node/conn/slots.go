@@ -13,33 +13,33 @@ import (
 )
 
 const (
-	// fullLook is how often a full listener checks again for room.
-	fullLook = 250 * time.Millisecond
+	// fullPollInterval is how often a full listener checks again for room.
+	fullPollInterval = 250 * time.Millisecond
 	// silentTime is how long a connection that has sent no request keeps its slot while another client waits.
 	silentTime = 2 * time.Second
-	// hoardTime is how long an idle connection keeps its slot while another client waits, if its owner has more
+	// majorityIdleTime is how long an idle connection keeps its slot while another client waits, if its owner has more
 	// than half of the slots.
-	hoardTime = 10 * time.Second
+	majorityIdleTime = 10 * time.Second
 )
 
-// seat is a connection's slot state. server.mu guards it.
-type seat struct {
+// slotState is a connection's slot state. server.mu guards it.
+type slotState struct {
 	opened  clock.Instant
 	owner   string  // "" until the first request
-	slot    bool    // the connection counts against MaxConnections
+	granted bool    // the connection counts against MaxConnections
 	node    bool    // the peer is another node
 	waiting *task.T // the reading task, while it waits for a slot
-	gone    bool
+	closed  bool
 }
 
 // slotFree reports whether another connection may have a slot; mu is held.
 func (s *server) slotFree() bool {
-	most := s.cfg.MaxConnections()
-	return most <= 0 || len(s.conns)-len(s.spare) < most
+	limit := s.cfg.MaxConnections()
+	return limit <= 0 || len(s.conns)-len(s.spare) < limit
 }
 
-// room waits until another connection may be accepted. It returns false if the server stops.
-func (s *server) room(t *task.T) bool {
+// awaitRoom waits until another connection may be accepted. It returns false if the server stops.
+func (s *server) awaitRoom(t *task.T) bool {
 	for {
 		s.mu.Lock()
 		s.acceptor = nil
@@ -52,9 +52,9 @@ func (s *server) room(t *task.T) bool {
 			return true
 		}
 		// The next connection may be another node's, so one spare place is kept free.
-		i := slices.IndexFunc(s.spare, func(c *Conn) bool { return !c.seat.node })
+		i := slices.IndexFunc(s.spare, func(c *Conn) bool { return !c.slot.node })
 		var oldest *Conn
-		if i >= 0 && t.Now().Sub(s.spare[i].seat.opened) >= s.spare[i].seat.spareTime() {
+		if i >= 0 && t.Now().Sub(s.spare[i].slot.opened) >= s.spare[i].slot.spareTime() {
 			oldest = s.spare[i]
 		}
 		s.acceptor = t
@@ -62,7 +62,7 @@ func (s *server) room(t *task.T) bool {
 		if oldest != nil {
 			oldest.shut(refuse("the listener is full (max.connections), and too many connections wait")) // wakes t
 		}
-		if t.Park(t.Now().Add(fullLook)) == task.Stopping {
+		if t.Park(t.Now().Add(fullPollInterval)) == task.Stopping {
 			return false
 		}
 	}
@@ -70,36 +70,36 @@ func (s *server) room(t *task.T) bool {
 
 // spareTime returns how long a connection may stay without a slot when the listener needs its place. A
 // connection that may still be in its handshake gets longer.
-func (s *seat) spareTime() time.Duration {
+func (s *slotState) spareTime() time.Duration {
 	if s.owner == "" {
 		return silentTime
 	}
-	return fullLook
+	return fullPollInterval
 }
 
-// takeSeat waits until the current request may be served.
-func (c *Conn) takeSeat(t *task.T) error {
-	if c.seated || !c.authenticated {
+// acquireSlot waits until the current request may be served.
+func (c *Conn) acquireSlot(t *task.T) error {
+	if c.hasSlot || !c.authenticated {
 		return nil
 	}
 	for s := c.s; ; {
 		s.mu.Lock()
-		c.seat.owner, c.seat.node, c.seat.waiting = c.owner, c.origin != FromClient, nil
-		if !c.seat.slot && !c.seat.gone && s.slotFree() {
+		c.slot.owner, c.slot.node, c.slot.waiting = c.owner, c.origin != FromClient, nil
+		if !c.slot.granted && !c.slot.closed && s.slotFree() {
 			s.giveSlot(c)
 		}
-		seat := c.seat
-		if !seat.slot && !seat.node {
-			c.seat.waiting = t
+		slot := c.slot
+		if !slot.granted && !slot.node {
+			c.slot.waiting = t
 		}
 		s.mu.Unlock()
-		if c.seated = seat.slot; seat.slot || seat.node {
+		if c.hasSlot = slot.granted; slot.granted || slot.node {
 			return nil
 		}
-		if err := c.release(t); err != nil {
+		if err := c.flushHeld(t); err != nil {
 			return err
 		}
-		if seat.gone || t.Park(t.Now().Add(fullLook)) == task.Stopping {
+		if slot.closed || t.Park(t.Now().Add(fullPollInterval)) == task.Stopping {
 			return errStopped
 		}
 		s.reclaim(t.Now())
@@ -108,27 +108,27 @@ func (c *Conn) takeSeat(t *task.T) error {
 
 // giveSlot moves a connection from a spare place to a slot; mu is held.
 func (s *server) giveSlot(c *Conn) {
-	c.seat.slot = true
+	c.slot.granted = true
 	s.spare = slices.DeleteFunc(s.spare, func(o *Conn) bool { return o == c })
 }
 
 // vacate frees the place of a closed connection, and returns the task that gets its slot; mu is held.
 func (s *server) vacate(c *Conn) *task.T {
-	c.seat.gone = true
+	c.slot.closed = true
 	s.spare = slices.DeleteFunc(s.spare, func(o *Conn) bool { return o == c })
-	i := slices.IndexFunc(s.spare, func(o *Conn) bool { return o.seat.waiting != nil })
+	i := slices.IndexFunc(s.spare, func(o *Conn) bool { return o.slot.waiting != nil })
 	if i < 0 || !s.slotFree() {
 		return nil
 	}
 	next := s.spare[i]
 	s.giveSlot(next)
-	return next.seat.waiting
+	return next.slot.waiting
 }
 
 // slotHolder is a connection with a snapshot of its slot state.
 type slotHolder struct {
 	conn *Conn
-	seat seat
+	slot slotState
 }
 
 // reclaim gives waiting clients the slots of silent connections.
@@ -137,29 +137,29 @@ func (s *server) reclaim(now clock.Instant) {
 	slots := map[string]int{}
 	s.mu.Lock()
 	if now >= s.reclaimAt {
-		s.reclaimAt = now.Add(fullLook / 2)
+		s.reclaimAt = now.Add(fullPollInterval / 2)
 		for _, c := range s.conns {
-			if c.seat.slot && !c.seat.node {
-				holders = append(holders, slotHolder{c, c.seat})
-				slots[c.seat.owner]++
-			} else if !c.seat.slot && c.seat.waiting != nil {
-				waiters = append(waiters, slotHolder{c, c.seat})
+			if c.slot.granted && !c.slot.node {
+				holders = append(holders, slotHolder{c, c.slot})
+				slots[c.slot.owner]++
+			} else if !c.slot.granted && c.slot.waiting != nil {
+				waiters = append(waiters, slotHolder{c, c.slot})
 			}
 		}
 	}
 	s.mu.Unlock()
 	for _, h := range holders {
-		owner := h.seat.owner
+		owner := h.slot.owner
 		w := -1
-		if owner == "" && now.Sub(h.seat.opened) >= silentTime {
+		if owner == "" && now.Sub(h.slot.opened) >= silentTime {
 			w = len(waiters) - 1
-		} else if owner != "" && 2*slots[owner] > len(holders) && h.conn.idleFor(now, hoardTime) {
-			w = slices.IndexFunc(waiters, func(w slotHolder) bool { return slots[w.seat.owner]+1 < slots[owner] })
+		} else if owner != "" && 2*slots[owner] > len(holders) && h.conn.idleFor(now, majorityIdleTime) {
+			w = slices.IndexFunc(waiters, func(w slotHolder) bool { return slots[w.slot.owner]+1 < slots[owner] })
 		}
 		if w >= 0 {
 			s.transfer(h.conn, waiters[w].conn)
 			slots[owner]--
-			slots[waiters[w].seat.owner]++
+			slots[waiters[w].slot.owner]++
 			waiters = slices.Delete(waiters, w, w+1)
 		}
 	}
@@ -168,8 +168,8 @@ func (s *server) reclaim(now clock.Instant) {
 // transfer closes a connection and gives its slot to one that waits.
 func (s *server) transfer(from, to *Conn) {
 	s.mu.Lock()
-	waiting := to.seat.waiting
-	wanted := waiting != nil && !to.seat.slot && !to.seat.gone && !from.seat.gone
+	waiting := to.slot.waiting
+	wanted := waiting != nil && !to.slot.granted && !to.slot.closed && !from.slot.closed
 	if wanted {
 		s.giveSlot(to)
 	}

@@ -40,7 +40,7 @@ func (e *env) servedWithin(t *task.T, limit time.Duration, key int16, size int) 
 		return err
 	}
 	defer c.nc.Close()
-	if err := errors.Join(c.ask(t, key, 3, make([]byte, size)), c.expect(t, 1, []byte("ok"))); err != nil {
+	if err := errors.Join(c.send(t, key, 3, make([]byte, size)), c.expect(t, 1, []byte("ok"))); err != nil {
 		return err
 	}
 	if took := t.Now().Sub(began); took > limit {
@@ -163,7 +163,7 @@ func TestAFrameBehindALongQueueGetsFreeMemory(t *testing.T) {
 		waiters.Go("other", func(t *task.T) { served = b.grow(t, frame("other")) != nil })
 		t.Sleep(t.Now().Add(time.Second))
 		held[0].release()
-		t.Sleep(t.Now().Add(2 * patience))
+		t.Sleep(t.Now().Add(2 * sweepDelay))
 		waiters.Stop()
 		waiters.Wait(t)
 		if !served || len(b.queue) > 0 {
@@ -252,7 +252,7 @@ func TestNodesDoNotWaitForTheMemoryOfClients(t *testing.T) {
 		if err != nil {
 			return err
 		}
-		return errors.Join(c.ask(t, 0, 3, make([]byte, 20_000)), e.svc.waitParked(t, 1), e.servedWithin(t, time.Second, keyFetch, 20_000))
+		return errors.Join(c.send(t, 0, 3, make([]byte, 20_000)), e.svc.waitParked(t, 1), e.servedWithin(t, time.Second, keyFetch, 20_000))
 	})
 }
 
@@ -265,7 +265,7 @@ func TestAFullListenerServesNodes(t *testing.T) {
 		for range 8 {
 			c, err := e.dial(t)
 			if err == nil {
-				err = c.ask(t, 3, 1, nil)
+				err = c.send(t, 3, 1, nil)
 			}
 			if err != nil {
 				return err
@@ -277,7 +277,7 @@ func TestAFullListenerServesNodes(t *testing.T) {
 			return err
 		}
 		first := clients[0] // keeps its slot
-		return errors.Join(first.expect(t, 1, []byte("ok")), first.ask(t, 3, 1, nil), first.expect(t, 2, []byte("ok")))
+		return errors.Join(first.expect(t, 1, []byte("ok")), first.send(t, 3, 1, nil), first.expect(t, 2, []byte("ok")))
 	})
 }
 
@@ -313,16 +313,16 @@ func TestOnlyAnIdleConnectionGivesUpItsSlot(t *testing.T) {
 		if err := errors.Join(err1, err2, err3); err != nil {
 			return err
 		}
-		if err := errors.Join(delayed.ask(t, keyFetch, 3, nil), idle.ask(t, 3, 1, nil), idle.expect(t, 1, []byte("ok"))); err != nil {
+		if err := errors.Join(delayed.send(t, keyFetch, 3, nil), idle.send(t, 3, 1, nil), idle.expect(t, 1, []byte("ok"))); err != nil {
 			return err
 		}
-		t.Sleep(t.Now().Add(hoardTime + time.Second))
+		t.Sleep(t.Now().Add(majorityIdleTime + time.Second))
 		e.client = e.server // another address
 		if err := e.servedWithin(t, time.Second, 3, 10); err != nil {
 			return err
 		}
 		e.svc.take(0).SendBody([]byte("ok"))
-		return errors.Join(delayed.expect(t, 1, []byte("ok")), sending.expect(t, 1, []byte("ok")), idle.gone(t))
+		return errors.Join(delayed.expect(t, 1, []byte("ok")), sending.expect(t, 1, []byte("ok")), idle.expectClosed(t))
 	})
 }
 

@@ -88,25 +88,25 @@ func swarmClient(e *env, t *task.T, draw func() uint64) (int, error) {
 	defer c.nc.Close()
 	const requests = 60
 	sizes := []int{1, 2, 100, 3000, 9000, 70_000}
-	type ask struct {
+	type request struct {
 		key  int16
 		body []byte
 	}
-	asks := make([]ask, requests)
-	for i := range asks {
+	planned := make([]request, requests)
+	for i := range planned {
 		kind := byte(draw() % 9)
 		if i == requests-1 && draw()%2 == 0 {
 			kind = 9
 		}
-		a := ask{key: []int16{0, 0, 0, 1, 1, 3}[draw()%6], body: bytes.Repeat([]byte{byte(i)}, 5+sizes[draw()%6])}
+		a := request{key: []int16{0, 0, 0, 1, 1, 3}[draw()%6], body: bytes.Repeat([]byte{byte(i)}, 5+sizes[draw()%6])}
 		a.body[0] = kind
 		binary.BigEndian.PutUint32(a.body[1:], uint32(i))
-		asks[i] = a
+		planned[i] = a
 	}
 	w := t.Group().Sub("asks")
 	w.Go("asks", func(t *task.T) {
-		for _, a := range asks {
-			if c.ask(t, a.key, 1, a.body) != nil {
+		for _, a := range planned {
+			if c.send(t, a.key, 1, a.body) != nil {
 				return
 			}
 		}
@@ -114,14 +114,14 @@ func swarmClient(e *env, t *task.T, draw func() uint64) (int, error) {
 	defer w.Wait(t)
 	defer c.nc.Close()
 	got := 0
-	for i, a := range asks {
+	for i, a := range planned {
 		if a.body[0] == 3 && a.key == 0 {
 			continue // this request has no response
 		}
 		if i == requests-1 && a.body[0] == 9 && e.cfg.PipelineMax > 0 {
 			return got, nil // the server may respond or close the connection
 		}
-		corr, body, err := c.answer(t)
+		corr, body, err := c.receive(t)
 		if err != nil {
 			return got, nil
 		}

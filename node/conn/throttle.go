@@ -68,10 +68,10 @@ func (s *server) paceAccepts(t *task.T) {
 }
 
 // maxFrom returns the connection limit of an address.
-func (s *server) maxFrom(host string) (most int, limited bool) {
+func (s *server) maxFrom(host string) (limit int, limited bool) {
 	if s.cfg.Limiter != nil {
 		return s.cfg.Limiter.MaxFrom(host), true
 	}
-	most = s.cfg.MaxConnectionsPerIP()
-	return most, most > 0
+	limit = s.cfg.MaxConnectionsPerIP()
+	return limit, limit > 0
 }

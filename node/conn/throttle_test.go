@@ -31,7 +31,7 @@ func TestIdleTimeoutClosesAMutedConnection(t *testing.T) {
 			return err
 		}
 		began := t.Now()
-		if err := errors.Join(c.ask(t, 3, 1, nil), c.expect(t, 1, []byte("ok")), c.ask(t, 3, 1, nil), c.gone(t)); err != nil {
+		if err := errors.Join(c.send(t, 3, 1, nil), c.expect(t, 1, []byte("ok")), c.send(t, 3, 1, nil), c.expectClosed(t)); err != nil {
 			return err
 		}
 		if d := t.Now().Sub(began); d < 10*time.Second || d > 21*time.Second {
@@ -52,7 +52,7 @@ func TestMutedConnectionStaysOpenWhileAResponseIsDue(t *testing.T) {
 			return err
 		}
 		began := t.Now()
-		if err := errors.Join(c.ask(t, keyProduce, 3, nil), c.ask(t, 3, 1, nil)); err != nil {
+		if err := errors.Join(c.send(t, keyProduce, 3, nil), c.send(t, 3, 1, nil)); err != nil {
 			return err
 		}
 		t.Sleep(began.Add(25 * time.Second))

@@ -41,7 +41,7 @@ func (c *Conn) flush(t *task.T) error {
 		}
 		c.batch = c.batch[:0]
 		if err == nil && last != nil {
-			err = refuse("%s", last.why)
+			err = refuse("%s", last.closeReason)
 		}
 		if last != nil {
 			c.retire(last)
@@ -93,7 +93,7 @@ func (c *Conn) writeBatch(t *task.T) error {
 	}
 	// A client that does not read times out as idle, but a slow reader gets time for the transfer. The deadline is
 	// extended in large steps, because each change resets a timer.
-	if now, least := t.Now(), c.idle+passage(c.outBytes); c.writeUntil.Sub(now) < least {
+	if now, least := t.Now(), c.idle+transferTime(c.outBytes); c.writeUntil.Sub(now) < least {
 		c.writeUntil = now.Add(least + c.idle/8)
 	}
 	err := c.nc.Write(t, c.out, c.writeUntil)

@@ -25,14 +25,14 @@ import (
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
 // inBoth runs a test on goroutines, and in the simulator with several seeds.
-func inBoth(t *testing.T, story func(w *world)) {
+func inBoth(t *testing.T, test func(w *world)) {
 	t.Run("live", func(t *testing.T) {
 		rt := live.New(live.Options{Chaos: 3})
-		live.Main(rt, func(tk *task.T) { story(newWorld(t, tk)) })
+		live.Main(rt, func(tk *task.T) { test(newWorld(t, tk)) })
 	})
 	t.Run("sim", func(t *testing.T) {
 		for seed := range uint64(20) {
-			if err := sched.Main(seed, func(tk *task.T) { story(newWorld(t, tk)) }); err != nil {
+			if err := sched.Main(seed, func(tk *task.T) { test(newWorld(t, tk)) }); err != nil {
 				t.Fatal(err)
 			}
 		}
@@ -204,7 +204,7 @@ func TestReadersWaitForTheCommitToo(t *testing.T) {
 	})
 }
 
-func TestACommitThatTakesTooLongIsToldSo(t *testing.T) {
+func TestASlowCommitTimesOut(t *testing.T) {
 	for seed := range uint64(5) {
 		err := sched.Main(seed, func(tk *task.T) {
 			w := newWorld(t, tk)
@@ -252,12 +252,12 @@ func TestLoadingIsAnError(t *testing.T) {
 		w.lead(1)
 		w.want("commit", w.commit(1), int16(0))
 		w.boot()
-		w.log.stall(true)
+		w.log.blockReads(true)
 		w.c.Lead(0, 2, w.log)
 		w.want("while it loads", w.commit(2), CodeLoadInProgress)
 		_, code := w.c.All(w.t, func(k group.Ticket) group.Command { return group.List{Ticket: k, Req: kmsg.NewPtrListGroupsRequest()} })
 		w.want("list while it loads", code, CodeLoadInProgress)
-		w.log.stall(false)
+		w.log.blockReads(false)
 		w.until("it serves", func() bool { return w.c.Loaded(0) })
 		w.want("fetch", w.fetch(), int64(1))
 		w.c.Resign(0, 1)
@@ -282,7 +282,7 @@ func TestTimersDriveAGroup(t *testing.T) {
 }
 
 // A request that waits in a rebalance gets a response when the shard ends, and does not delay the shutdown.
-func TestStoppingAnswersThoseWhoWait(t *testing.T) {
+func TestStoppingFailsParkedRequests(t *testing.T) {
 	inBoth(t, func(w *world) {
 		w.lead(1)
 		first := w.join("", 60000, 60000)
@@ -325,19 +325,19 @@ func TestARequestIsReadBeforeItsMemoryIsUsedAgain(t *testing.T) {
 		w.want("while it waits", w.state(), "PreparingRebalance")
 		again := w.join(first.MemberID, 60000, 60000)
 		second.Wait(w.t)
-		var told []string
+		var subscriptions []string
 		for _, m := range again.Members {
-			told = append(told, string(m.ProtocolMetadata))
+			subscriptions = append(subscriptions, string(m.ProtocolMetadata))
 		}
-		slices.Sort(told)
-		w.want("what the leader is told", fmt.Sprintf("%q", told), `["" "subscription"]`)
+		slices.Sort(subscriptions)
+		w.want("what the leader is told", fmt.Sprintf("%q", subscriptions), `["" "subscription"]`)
 		w.close()
 	})
 }
 
 // commits starts one concurrent commit for each offset, in order. It returns when the first is being appended
 // and the others are queued. The returned function waits for their error codes.
-func (w *world) commits(offsets ...int64) (answers func() []int16) {
+func (w *world) commits(offsets ...int64) (results func() []int16) {
 	codes := make([]int16, len(offsets))
 	clients := task.NewGroup(w.t.Runtime(), "clients")
 	s := w.c.shard(0)
@@ -356,14 +356,14 @@ func (w *world) commits(offsets ...int64) (answers func() []int16) {
 }
 
 // Queued requests get a response when the shard ends.
-func TestTheEndAnswersThoseInTheQueue(t *testing.T) {
+func TestAnEndingShardFailsQueuedRequests(t *testing.T) {
 	inBoth(t, func(w *world) {
 		w.lead(1)
-		w.log.stick(true)
-		answers := w.commits(1, 2, 3)
+		w.log.blockAppends(true)
+		results := w.commits(1, 2, 3)
 		w.log.lose()
-		w.log.stick(false)
-		for i, code := range answers() {
+		w.log.blockAppends(false)
+		for i, code := range results() {
 			w.want(fmt.Sprint("commit ", i+1), code, CodeNotCoordinator)
 		}
 		w.close()
@@ -371,15 +371,15 @@ func TestTheEndAnswersThoseInTheQueue(t *testing.T) {
 }
 
 // If a shard loses its log while it handles a notification, the next request still gets a response.
-func TestALossOverWhatWasToldLosesNoRequest(t *testing.T) {
+func TestLosingTheLogDuringANotificationFailsQueuedRequests(t *testing.T) {
 	inBoth(t, func(w *world) {
 		w.lead(1)
-		w.log.stick(true)
-		answers := w.commits(1, 2, 3)
+		w.log.blockAppends(true)
+		results := w.commits(1, 2, 3)
 		w.c.TopicsDeleted([]string{"t"})
 		w.log.refuse(errGone)
-		w.log.stick(false)
-		codes := answers()
+		w.log.blockAppends(false)
+		codes := results()
 		w.want("the commit before", codes[0], int16(0))
 		w.want("the next request", codes[1], CodeNotCoordinator)
 		w.want("the one after it", codes[2], CodeNotCoordinator)
@@ -389,15 +389,15 @@ func TestALossOverWhatWasToldLosesNoRequest(t *testing.T) {
 
 // A notification is handled before later requests. An offset committed after a topic's deletion belongs to the
 // next topic of that name, and must survive.
-func TestWhatWasToldComesFirst(t *testing.T) {
+func TestNotificationsPrecedeLaterRequests(t *testing.T) {
 	inBoth(t, func(w *world) {
 		w.lead(1)
-		w.log.stick(true)
-		answers := w.commits(1)
+		w.log.blockAppends(true)
+		results := w.commits(1)
 		w.c.TopicsDeleted([]string{"t"})
 		next := w.commits(2)
-		w.log.stick(false)
-		w.want("commit to the old topic", answers()[0], int16(0))
+		w.log.blockAppends(false)
+		w.want("commit to the old topic", results()[0], int16(0))
 		w.want("commit to the new one", next()[0], int16(0))
 		w.want("fetch", w.fetch(), int64(2))
 		w.close()
@@ -417,18 +417,18 @@ func TestTheNextEpochEndsACoordinator(t *testing.T) {
 			done.Set()
 		})
 		w.until("it waits", func() bool { return w.state() == "PreparingRebalance" })
-		w.log.stall(true)
+		w.log.blockReads(true)
 		w.c.Lead(0, 2, w.log)
 		w.until("it is answered while the next one loads", done.IsSet)
 		w.want("the second", code, CodeNotCoordinator)
-		w.log.stall(false)
+		w.log.blockReads(false)
 		w.close()
 		done.Wait(w.t, clock.Never)
 	})
 }
 
 // A client's task that is told to stop does not wait for the group.
-func TestAStoppingClientLeaves(t *testing.T) {
+func TestAStoppingClientDoesNotWait(t *testing.T) {
 	inBoth(t, func(w *world) {
 		w.lead(1)
 		w.want("join", w.join("", 60000, 60000).ErrorCode, int16(0))

@@ -118,6 +118,6 @@ func groupBuilder(build func(group.Ticket) group.Command) func(ticket) group.Com
 // TopicsDeleted notifies every shard that topics were deleted. It does not wait.
 func (c *Coordinator) TopicsDeleted(topics []string) {
 	for _, s := range c.all() {
-		s.tell(group.TopicsDeleted{Topics: topics})
+		s.notify(group.TopicsDeleted{Topics: topics})
 	}
 }

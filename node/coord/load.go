@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"seedlog/clock/task"
+	"seedlog/node/internal/retry"
 	"seedlog/storage/record"
 )
 
@@ -64,7 +65,8 @@ func (s *shard[C, K]) awaitRepair(t *task.T, err error) bool {
 // read retries while this broker leads the partition. A read error does not take the log offline,
 // so no other broker would take over from a shard that gave up.
 func (s *shard[C, K]) read(t *task.T, offset int64) ([]byte, error) {
-	for backoff := loadBackoffMin; ; backoff = min(2*backoff, loadBackoffMax) {
+	backoff := retry.Backoff{Min: loadBackoffMin, Max: loadBackoffMax}
+	for pause := backoff.Next(0); ; pause = backoff.Next(pause) {
 		start, _ := s.log.Bounds()
 		b, err := s.log.Read(t, max(offset, start), task.Knob[int32](t.Runtime(), "coordinator-load-bytes", 64, loadBytes))
 		if err == nil {
@@ -77,7 +79,7 @@ func (s *shard[C, K]) read(t *task.T, offset int64) ([]byte, error) {
 			continue
 		}
 		s.c.report(LoadDelayed{Partition: s.partition, Offset: offset, Err: err})
-		t.Park(t.Now().Add(backoff))
+		t.Park(t.Now().Add(pause))
 	}
 }
 

@@ -49,7 +49,7 @@ func (s *shard[C, K]) do(o *op[C]) (any, int16) {
 		s.mu.Lock()
 		state, msg, code := o.state, o.msg, o.code
 		if state != opDone && t.Stopping() && state != opHandling {
-			s.forget(o)
+			s.abandon(o)
 			s.mu.Unlock()
 			return nil, CodeNotCoordinator
 		}
@@ -80,9 +80,9 @@ func (s *shard[C, K]) refusal() int16 {
 	return 0
 }
 
-// forget removes an operation from the mailbox. If it is already parked, its reply is discarded later. mu must
+// abandon removes an operation from the mailbox. If it is already parked, its reply is discarded later. mu must
 // be held.
-func (s *shard[C, K]) forget(o *op[C]) {
+func (s *shard[C, K]) abandon(o *op[C]) {
 	for i, q := range s.mailbox {
 		if q == o {
 			s.mailbox = append(s.mailbox[:i], s.mailbox[i+1:]...)
@@ -92,10 +92,10 @@ func (s *shard[C, K]) forget(o *op[C]) {
 	o.state = opDone
 }
 
-// tell submits a command that has no reply.
-func (s *shard[C, K]) tell(c C) {
+// notify submits a command that has no reply.
+func (s *shard[C, K]) notify(c C) {
 	s.mu.Lock()
-	s.told = append(s.told, c)
+	s.notifications = append(s.notifications, c)
 	runner := s.task
 	s.mu.Unlock()
 	wake(runner)
@@ -131,11 +131,11 @@ func (s *shard[C, K]) backlog() int {
 
 // take returns the pending notifications or, if there are none, the next request. If the log is lost while a
 // notification is handled, all requests are therefore still in the mailbox, where end fails them.
-func (s *shard[C, K]) take() (told []C, o *op[C]) {
+func (s *shard[C, K]) take() (notifications []C, o *op[C]) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if told, s.told = s.told, nil; told != nil {
-		return told, nil
+	if notifications, s.notifications = s.notifications, nil; notifications != nil {
+		return notifications, nil
 	}
 	if len(s.mailbox) > 0 {
 		o = s.mailbox[0]
@@ -147,11 +147,11 @@ func (s *shard[C, K]) take() (told []C, o *op[C]) {
 	if len(s.mailbox) == 0 {
 		s.mailbox = nil
 	}
-	return told, o
+	return notifications, o
 }
 
-// answer stores an operation's result, and wakes its task if that is still waiting.
-func (s *shard[C, K]) answer(o *op[C], msg any, code int16) {
+// complete stores an operation's result, and wakes its task if that is still waiting.
+func (s *shard[C, K]) complete(o *op[C], msg any, code int16) {
 	s.mu.Lock()
 	waits := o.state != opDone
 	o.state, o.msg, o.code = opDone, msg, code

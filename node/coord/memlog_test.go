@@ -13,18 +13,18 @@ var errGone = errors.New("leadership is gone")
 
 // memLog is an in-memory Log. Tests control its high watermark, errors and delays.
 type memLog struct {
-	rt      task.Runtime
-	mu      task.Mutex
-	batches [][]byte
-	bases   []int64
-	end     int64
-	hw      int64
-	held    bool
-	stalled bool // reads block
-	stuck   bool // appends block
-	gone    bool
-	next    error // the error of the next append
-	wakes   []func()
+	rt             task.Runtime
+	mu             task.Mutex
+	batches        [][]byte
+	bases          []int64
+	end            int64
+	hw             int64
+	held           bool
+	readsBlocked   bool // reads block
+	appendsBlocked bool // appends block
+	gone           bool
+	next           error // the error of the next append
+	wakes          []func()
 }
 
 func newMemLog(rt task.Runtime) *memLog {
@@ -38,7 +38,7 @@ func (l *memLog) Append(t *task.T, batch []byte) (int64, error) {
 	err := l.next
 	l.next = nil
 	l.mu.Unlock()
-	l.while(t, &l.stuck)
+	l.waitWhile(t, &l.appendsBlocked)
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	switch {
@@ -50,11 +50,11 @@ func (l *memLog) Append(t *task.T, batch []byte) (int64, error) {
 	return l.add(append([]byte(nil), batch...)), nil
 }
 
-// while waits until the flag is cleared or the task stops.
-func (l *memLog) while(t *task.T, hindrance *bool) {
+// waitWhile waits until the flag is cleared or the task stops.
+func (l *memLog) waitWhile(t *task.T, blocked *bool) {
 	for {
 		l.mu.Lock()
-		on := *hindrance
+		on := *blocked
 		l.mu.Unlock()
 		if !on || !t.Sleep(t.Now().Add(time.Millisecond)) {
 			return
@@ -98,7 +98,7 @@ func (l *memLog) Bounds() (int64, int64) {
 }
 
 func (l *memLog) Read(t *task.T, offset int64, max int32) ([]byte, error) {
-	l.while(t, &l.stalled)
+	l.waitWhile(t, &l.readsBlocked)
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	after, _ := slices.BinarySearch(l.bases, offset+1)
@@ -141,9 +141,9 @@ func (l *memLog) hold(on bool) {
 // lose ends the leadership, so that pending records are never committed.
 func (l *memLog) lose() { l.change(func() { l.gone = true }) }
 
-func (l *memLog) stall(on bool) { l.change(func() { l.stalled = on }) }
+func (l *memLog) blockReads(on bool) { l.change(func() { l.readsBlocked = on }) }
 
-func (l *memLog) stick(on bool) { l.change(func() { l.stuck = on }) }
+func (l *memLog) blockAppends(on bool) { l.change(func() { l.appendsBlocked = on }) }
 
 // refuse makes the next append fail with err.
 func (l *memLog) refuse(err error) { l.change(func() { l.next = err }) }

@@ -39,7 +39,7 @@ func (s *shard[C, K]) writeMarker(t *task.T, k ticket, o *op[C]) error {
 			return err
 		}
 		delete(s.waiting, k)
-		s.answer(o, nil, code)
+		s.complete(o, nil, code)
 		return nil
 	}
 	s.written = base + 1

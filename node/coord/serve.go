@@ -15,7 +15,7 @@ func (s *shard[C, K]) serve(t *task.T) error {
 	s.phase = phaseServing
 	s.mu.Unlock()
 	for !s.ending(t) {
-		busy, err := s.turn(t)
+		busy, err := s.runOnce(t)
 		if err != nil {
 			return err
 		}
@@ -37,9 +37,9 @@ func (s *shard[C, K]) wakeAt(t *task.T) clock.Instant {
 	return min(s.clock.Reaches(next), s.deferred[0].until)
 }
 
-// turn handles the queued requests, and then fires the timers that were due when it began. A request that
+// runOnce handles the queued requests, and then fires the timers that were due when it began. A request that
 // arrived before a deadline is thus handled in time. It reports whether there was any work.
-func (s *shard[C, K]) turn(t *task.T) (busy bool, err error) {
+func (s *shard[C, K]) runOnce(t *task.T) (busy bool, err error) {
 	if err := s.deliver(t); err != nil {
 		return true, err
 	}
@@ -67,12 +67,12 @@ func (s *shard[C, K]) turn(t *task.T) (busy bool, err error) {
 func (s *shard[C, K]) handleNext(t *task.T) (handled bool, err error) {
 	for {
 		s.core.refresh()
-		told, o := s.take()
-		if o == nil && len(told) == 0 {
+		notifications, o := s.take()
+		if o == nil && len(notifications) == 0 {
 			return handled, nil
 		}
 		handled = true
-		for _, c := range told {
+		for _, c := range notifications {
 			if err := s.effects(t, s.core.handle(s.now(t), 0, c)); err != nil {
 				return true, err
 			}
@@ -90,7 +90,7 @@ func (s *shard[C, K]) handleNext(t *task.T) (handled bool, err error) {
 
 // deliver sends the replies and starts the actions whose records are committed, and watches for the rest.
 func (s *shard[C, K]) deliver(t *task.T) error {
-	if err := s.release(t); err != nil {
+	if err := s.sendCommitted(t); err != nil {
 		return err
 	}
 	if err := s.startActions(); err != nil {

@@ -32,15 +32,15 @@ type shard[C any, K comparable] struct {
 	epoch     int32
 	log       Log
 
-	mu       task.Mutex
-	task     *task.T // nil until the task starts
-	phase    phase
-	failure  error // the error that ended the shard
-	stopped  bool
-	mailbox  []*op[C]
-	told     []C  // commands that have no reply
-	watching bool // the log will wake the task
-	inflight int  // requests taken from the mailbox and not yet completed
+	mu            task.Mutex
+	task          *task.T // nil until the task starts
+	phase         phase
+	failure       error // the error that ended the shard
+	stopped       bool
+	mailbox       []*op[C]
+	notifications []C  // commands that have no reply
+	watching      bool // the log will wake the task
+	inflight      int  // requests taken from the mailbox and not yet completed
 
 	// Only the shard's task uses the following fields.
 	core     core[C, K]
@@ -210,9 +210,9 @@ func (s *shard[C, K]) apply(t *task.T, fx effects[C, K]) {
 	}
 }
 
-// release sends the deferred replies whose records are committed, and fails those that have timed out. The
+// sendCommitted sends the deferred replies whose records are committed, and fails those that have timed out. The
 // shard counts as stalled while replies wait and none commits.
-func (s *shard[C, K]) release(t *task.T) error {
+func (s *shard[C, K]) sendCommitted(t *task.T) error {
 	n := 0
 	now := t.Now()
 	if len(s.deferred) == 0 {
@@ -229,19 +229,19 @@ func (s *shard[C, K]) release(t *task.T) error {
 		}
 		switch {
 		case done:
-			s.answer(d.op, d.msg, 0)
+			s.complete(d.op, d.msg, 0)
 		case now >= d.until:
-			s.answer(d.op, nil, CodeNotAvailable)
+			s.complete(d.op, nil, CodeNotAvailable)
 		default:
-			s.dropReleased(n)
+			s.dropSent(n)
 			return nil
 		}
 	}
-	s.dropReleased(n)
+	s.dropSent(n)
 	return nil
 }
 
-func (s *shard[C, K]) dropReleased(n int) {
+func (s *shard[C, K]) dropSent(n int) {
 	rest := copy(s.deferred, s.deferred[n:])
 	clear(s.deferred[rest:])
 	s.deferred = s.deferred[:rest]
@@ -256,7 +256,7 @@ func (s *shard[C, K]) startActions() error {
 		}
 		s.running.Go(s.running.Name(), func(t *task.T) {
 			if c, ok := a.run(t); ok {
-				s.tell(c)
+				s.notify(c)
 			}
 		})
 	}
@@ -299,19 +299,19 @@ func (s *shard[C, K]) end(err error) {
 	s.phase, s.failure = phaseEnded, err
 	left := s.mailbox
 	s.inflight += len(left)
-	s.mailbox, s.told = nil, nil
+	s.mailbox, s.notifications = nil, nil
 	s.mu.Unlock()
 	s.core.unloaded()
 	for _, d := range s.deferred {
-		s.answer(d.op, nil, CodeNotCoordinator)
+		s.complete(d.op, nil, CodeNotCoordinator)
 	}
 	s.deferred = nil
 	for _, ticket := range slices.Sorted(maps.Keys(s.waiting)) { //order: sorted
-		s.answer(s.waiting[ticket], nil, CodeNotCoordinator)
+		s.complete(s.waiting[ticket], nil, CodeNotCoordinator)
 	}
 	clear(s.waiting)
 	for _, o := range left {
-		s.answer(o, nil, CodeNotCoordinator)
+		s.complete(o, nil, CodeNotCoordinator)
 	}
 	s.c.report(ShardEnded{Partition: s.partition, Epoch: s.epoch, Err: err})
 }

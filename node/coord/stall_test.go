@@ -26,7 +26,7 @@ func (l *slowLog) Append(t *task.T, batch []byte) (int64, error) {
 }
 
 // onSlowLog runs a test in the simulator, with classic members and with KIP-848 members.
-func onSlowLog(t *testing.T, story func(w *world, log *slowLog, classic bool)) {
+func onSlowLog(t *testing.T, test func(w *world, log *slowLog, classic bool)) {
 	for seed := range uint64(4) {
 		err := sched.Main(seed, func(tk *task.T) {
 			w := newWorld(t, tk)
@@ -34,7 +34,7 @@ func onSlowLog(t *testing.T, story func(w *world, log *slowLog, classic bool)) {
 			log := &slowLog{memLog: w.log}
 			w.c.Lead(0, 1, log)
 			w.until("the shard serves", func() bool { return w.c.Loaded(0) })
-			story(w, log, seed%2 == 0)
+			test(w, log, seed%2 == 0)
 			w.close()
 		})
 		if err != nil {

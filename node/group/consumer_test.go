@@ -40,8 +40,8 @@ func (h *host) publish(body meta.Body) {
 	h.shard.SetConfig(h.cfg)
 }
 
-// ask handles a command that has the newest ticket, and returns its reply, or nil if the reply is delayed.
-func (h *host) ask(c Command) (reply any) {
+// call handles a command that has the newest ticket, and returns its reply, or nil if the reply is delayed.
+func (h *host) call(c Command) (reply any) {
 	h.onReply = func(k Ticket, msg any) {
 		if k == h.next {
 			reply = msg
@@ -64,7 +64,7 @@ func beatOf(member string, epoch int32, owned ...int32) *kmsg.ConsumerGroupHeart
 }
 
 func (h *host) beat(req *kmsg.ConsumerGroupHeartbeatRequest) *kmsg.ConsumerGroupHeartbeatResponse {
-	return h.ask(ConsumerHeartbeat{Ticket: h.ticket("heartbeat"), Req: req}).(*kmsg.ConsumerGroupHeartbeatResponse)
+	return h.call(ConsumerHeartbeat{Ticket: h.ticket("heartbeat"), Req: req}).(*kmsg.ConsumerGroupHeartbeatResponse)
 }
 
 // expectBeat sends a heartbeat. want is the expected error name, or the epoch and the partitions of each
@@ -85,7 +85,7 @@ func (h *host) expectBeat(req *kmsg.ConsumerGroupHeartbeatRequest, want string) 
 
 func (h *host) joinClassic(member string, instance *string, owned ...int32) *kmsg.JoinGroupResponse {
 	sub := kmsg.ConsumerMemberMetadata{Version: 1, Topics: []string{"t"}, OwnedPartitions: []kmsg.ConsumerMemberMetadataOwnedPartition{{Topic: "t", Partitions: owned}}}
-	r, _ := h.ask(Join{Ticket: h.ticket("join"), Req: &kmsg.JoinGroupRequest{
+	r, _ := h.call(Join{Ticket: h.ticket("join"), Req: &kmsg.JoinGroupRequest{
 		Version: 3, Group: "g", MemberID: member, InstanceID: instance, SessionTimeoutMillis: 30_000, RebalanceTimeoutMillis: 10_000,
 		ProtocolType: "consumer", Protocols: []kmsg.JoinGroupRequestProtocol{{Name: "range", Metadata: sub.AppendTo(nil)}},
 	}}).(*kmsg.JoinGroupResponse)
@@ -99,7 +99,7 @@ func (h *host) commitTo(group string, partitions int32) string {
 		topic.Partitions = append(topic.Partitions, kmsg.OffsetCommitRequestTopicPartition{Partition: i})
 	}
 	req := &kmsg.OffsetCommitRequest{Version: 9, Group: group, Generation: -1, Topics: []kmsg.OffsetCommitRequestTopic{topic}}
-	return errName(h.ask(Commit{h.ticket("commit"), req}).(*kmsg.OffsetCommitResponse).Topics[0].Partitions[0].ErrorCode)
+	return errName(h.call(Commit{h.ticket("commit"), req}).(*kmsg.OffsetCommitResponse).Topics[0].Partitions[0].ErrorCode)
 }
 
 func TestMemberThatDoesNotRevokeIsRemoved(t *testing.T) {
@@ -217,7 +217,7 @@ func TestMigrationDuringRebalanceAndFailover(t *testing.T) {
 	h.expectBeat(beatOf("a", 2), "2 [2 3]")
 	h.expectBeat(beatOf("a", -1), "ok")
 	h.boot()
-	got := replyText(h.ask(Heartbeat{h.ticket("heartbeat"), &kmsg.HeartbeatRequest{Group: "g", MemberID: id, Generation: generation}}))
+	got := replyText(h.call(Heartbeat{h.ticket("heartbeat"), &kmsg.HeartbeatRequest{Group: "g", MemberID: id, Generation: generation}}))
 	if got != "REBALANCE_IN_PROGRESS" {
 		t.Errorf("after a downgrade and a failover the heartbeat is answered %s", got)
 	}
@@ -255,7 +255,7 @@ func TestMemoryLimitRefusesOnlyGrowth(t *testing.T) {
 		t.Errorf("got %v, want %v", got, want)
 	}
 	for _, more := range []bool{true, true, false} {
-		if r := h.ask(Delete{h.ticket("delete"), "large"}).(DeleteReply); r.Code != 0 || r.More != more {
+		if r := h.call(Delete{h.ticket("delete"), "large"}).(DeleteReply); r.Code != 0 || r.More != more {
 			t.Fatalf("deletion: %+v, want More %v", r, more)
 		}
 	}

@@ -17,9 +17,9 @@ func (r readers) add(topic, group string, n int32) {
 	}
 }
 
-// doomed is an offset of a deleted topic. at is the log offset of its record, which distinguishes it from a
+// obsoleteOffset is an offset of a deleted topic. at is the log offset of its record, which distinguishes it from a
 // later commit.
-type doomed struct {
+type obsoleteOffset struct {
 	key OffsetKey
 	at  int64
 }
@@ -36,24 +36,24 @@ func (s *Shard) topicsDeleted(c TopicsDeleted) {
 	for _, id := range sortedKeys(groups) {
 		g := s.groups[id]
 		for _, k := range s.offsetKeys(g, func(topic string) bool { return gone[topic] }) {
-			s.doomed = append(s.doomed, doomed{k, s.lastWritten(g, k)})
+			s.obsolete = append(s.obsolete, obsoleteOffset{k, s.lastWritten(g, k)})
 		}
 	}
 	w := &sweep{}
-	s.sweepDoomed(w)
+	s.sweepObsolete(w)
 	if w.full() {
 		s.setTimer(TimerKey{Kind: TimerRetention}, s.now.Mono)
 	}
 	s.proposeSweep(w)
 }
 
-// sweepDoomed fills the batch with tombstones from the front of s.obsolete. An entry stays in the list until a
+// sweepObsolete fills the batch with tombstones from the front of s.obsolete. An entry stays in the list until a
 // later sweep finds the offset deleted, because the log may reject its tombstone.
-func (s *Shard) sweepDoomed(w *sweep) {
-	var swept []doomed
+func (s *Shard) sweepObsolete(w *sweep) {
+	var swept []obsoleteOffset
 	n := 0
-	for ; n < len(s.doomed) && !w.full(); n++ {
-		d := s.doomed[n]
+	for ; n < len(s.obsolete) && !w.full(); n++ {
+		d := s.obsolete[n]
 		g := s.groups[d.key.Group]
 		if g == nil {
 			continue
@@ -64,8 +64,8 @@ func (s *Shard) sweepDoomed(w *sweep) {
 		swept = append(swept, d)
 		w.offset(d.key)
 	}
-	s.doomed = s.doomed[n-len(swept):]
-	if copy(s.doomed, swept); len(s.doomed) == 0 {
-		s.doomed = nil
+	s.obsolete = s.obsolete[n-len(swept):]
+	if copy(s.obsolete, swept); len(s.obsolete) == 0 {
+		s.obsolete = nil
 	}
 }

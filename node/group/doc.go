@@ -10,10 +10,9 @@
 //	fx = shard.Appended(base, now)              // or Refused(code, now): replay, continue
 //	fx.Replies --> send once everything appended so far is committed
 //
-// Hard state is a function of the last record of each key, and of nothing else: legal compaction may drop what
-// it likes, replay ends at the same state, and [Shard.Dump] prints it. Live work and recovery share one path,
-// [Shard.Replay]. Soft state (who is waiting, who joined but is in no record yet, deadlines) dies with the
-// shard.
+// Hard state depends only on the last record of each key, so a compacted log replays to the same state.
+// [Shard.Dump] prints it. Both live changes and recovery go through [Shard.Replay]. Soft state, which is
+// waiting requests, deadlines and members that are in no record yet, is lost with the shard.
 //
 //	           join                        all joined, or time is up
 //	Empty ---------> PreparingRebalance --------------------------> CompletingRebalance

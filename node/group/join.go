@@ -166,7 +166,7 @@ func (s *Shard) addMember(g *group, c Join, ps []protocol, id string) {
 // park updates a member's protocols and timeouts, and holds its request until the next generation is formed.
 // It first fails the member's earlier request, which would otherwise never get a response.
 func (s *Shard) park(g *group, m *member, c Join, ps []protocol) {
-	s.answerJoin(m, joinError(m.join.version, m.id, codeRebalanceInProgress))
+	s.respondToJoin(m, joinError(m.join.version, m.id, codeRebalanceInProgress))
 	g.count(m, -1)
 	m.protocols = ps
 	g.count(m, 1)
@@ -226,7 +226,7 @@ func (s *Shard) replaceStatic(g *group, c Join, ps []protocol, oldID, newID stri
 	case g.state == Stable && g.vote() == str(g.protocol):
 		at := g.stateAtMs
 		if at < 0 {
-			at = s.stamp()
+			at = s.stateTimestamp()
 		}
 		s.propose(stage{
 			records: []Record{g.metadataRecord(g.generation, g.protocol, at, func(m *member) []byte { return m.assignment })},
@@ -249,14 +249,14 @@ func (s *Shard) replaced(g *group, m *member, oldLeader string) {
 	} else {
 		r.LeaderID, r.Members = oldLeader, nil
 	}
-	s.answerJoin(m, r)
+	s.respondToJoin(m, r)
 }
 
 // rename gives a static member's place to a new id and fences the old one.
 func (s *Shard) rename(g *group, instance, oldID, newID string) *member {
 	old := g.byID[oldID]
-	s.answerJoin(old, joinError(old.join.version, oldID, codeFencedInstance))
-	s.answerSync(old, syncError(old.sync.version, codeFencedInstance))
+	s.respondToJoin(old, joinError(old.join.version, oldID, codeFencedInstance))
+	s.respondToSync(old, syncError(old.sync.version, codeFencedInstance))
 	s.cancelSession(g, oldID)
 	s.emit(MemberFenced{g.id, instance, oldID, newID})
 

@@ -98,8 +98,8 @@ func (s *Shard) leaveOne(g *group, who kmsg.LeaveGroupRequestMember) int16 {
 	}
 	s.emit(MemberRemoved{g.id, id, reason})
 	if m := g.byID[id]; m != nil {
-		s.answerJoin(m, joinError(m.join.version, "", codeUnknownMember))
-		s.answerSync(m, syncError(m.sync.version, codeUnknownMember))
+		s.respondToJoin(m, joinError(m.join.version, "", codeUnknownMember))
+		s.respondToSync(m, syncError(m.sync.version, codeUnknownMember))
 	}
 	s.cancelSession(g, id)
 	g.remove(id)

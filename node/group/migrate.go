@@ -51,7 +51,7 @@ func (s *Shard) proposeUpgrade(g *group, st stage) {
 	classic, applied := *g, st.applied // the tombstone clears g
 	st.records = slices.Insert(st.records, 0, groupTombstone(g.id))
 	st.applied = func() {
-		s.dismiss(&classic, codeRebalanceInProgress)
+		s.failParked(&classic, codeRebalanceInProgress)
 		s.cancelAll(&classic)
 		s.resume(s.groups[g.id])
 		s.emit(Migrated{g.id, s.groups[g.id].hosted().Schema().Name, len(classic.members)})

@@ -67,7 +67,7 @@ func (s *Shard) joinEmptyGroup(g *group, c Join) {
 		fail(codeUnknownMember)
 		return
 	}
-	empty := &kmsg.GroupMetadataValue{ProtocolType: consumerType, Generation: g.hosted().Epoch(), CurrentStateTimestamp: s.stamp()}
+	empty := &kmsg.GroupMetadataValue{ProtocolType: consumerType, Generation: g.hosted().Epoch(), CurrentStateTimestamp: s.stateTimestamp()}
 	s.proposeDowngrade(g, empty, stage{applied: func() { s.join(c) }, refused: fail})
 }
 

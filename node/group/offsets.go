@@ -226,16 +226,16 @@ func (s *Shard) fetchOne(g *group, t kmsg.OffsetFetchRequestGroupTopic, partitio
 		p.ErrorCode = kerr.UnstableOffsetCommit.Code
 		return p
 	}
-	if o, ok := g.offsets[topicPartition{t.Topic, partition}]; ok && o.isOf(t.TopicID) {
+	if o, ok := g.offsets[topicPartition{t.Topic, partition}]; ok && o.belongsTo(t.TopicID) {
 		p.Offset, p.LeaderEpoch = o.Offset.Offset, o.LeaderEpoch
 		p.Metadata = &o.Metadata
 	}
 	return p
 }
 
-// isOf reports whether the offset belongs to the topic with this id, and not to an earlier topic of the same
+// belongsTo reports whether the offset belongs to the topic with this id, and not to an earlier topic of the same
 // name. A zero id on either side matches any topic.
-func (o Offset) isOf(topic [16]byte) bool {
+func (o Offset) belongsTo(topic [16]byte) bool {
 	var none [16]byte
 	return o.TopicID == none || topic == none || o.TopicID == topic
 }

@@ -26,7 +26,7 @@ func (s *Shard) prepareRebalance(g *group) {
 	if g.state == CompletingRebalance {
 		for _, m := range g.members {
 			m.assignment = nil
-			if s.answerSync(m, syncError(m.sync.version, codeRebalanceInProgress)) {
+			if s.respondToSync(m, syncError(m.sync.version, codeRebalanceInProgress)) {
 				s.touch(g, m) // time spent waiting for the coordinator does not count against the session
 			}
 		}
@@ -95,7 +95,7 @@ func (s *Shard) completeJoin(g *group) {
 func (s *Shard) becomeEmpty(g *group) {
 	none := func(*member) []byte { return []byte{} }
 	s.propose(stage{
-		records: []Record{g.metadataRecord(g.generation+1, nil, s.stamp(), none)},
+		records: []Record{g.metadataRecord(g.generation+1, nil, s.stateTimestamp(), none)},
 		group:   g.id,
 		applied: func() {
 			s.cancelSync(g)
@@ -108,7 +108,7 @@ func (s *Shard) becomeEmpty(g *group) {
 func (s *Shard) joined(g *group) {
 	s.cancelSync(g)
 	for _, m := range g.members {
-		s.answerJoin(m, g.joinResponse(m, m.join.version))
+		s.respondToJoin(m, g.joinResponse(m, m.join.version))
 		m.isNew = false
 		s.touch(g, m)
 		g.pendingSync[m.id] = struct{}{}
@@ -117,20 +117,20 @@ func (s *Shard) joined(g *group) {
 	s.emit(Rebalanced{g.id, g.generation, len(g.members), str(g.protocol)})
 }
 
-// stamp returns the wall time for a state timestamp, in milliseconds. It is never negative, because -1 means
+// stateTimestamp returns the wall time for a state timestamp, in milliseconds. It is never negative, because -1 means
 // no timestamp.
-func (s *Shard) stamp() int64 { return max(s.now.UnixMs, 0) }
+func (s *Shard) stateTimestamp() int64 { return max(s.now.UnixMs, 0) }
 
-// answerJoin responds to the member's parked JoinGroup, if it has one.
-func (s *Shard) answerJoin(m *member, resp *kmsg.JoinGroupResponse) {
+// respondToJoin responds to the member's parked JoinGroup, if it has one.
+func (s *Shard) respondToJoin(m *member, resp *kmsg.JoinGroupResponse) {
 	if m.join.parked {
 		s.reply(m.join.ticket, resp)
 		m.join = waiter{}
 	}
 }
 
-// answerSync responds to the member's parked SyncGroup, and reports whether it had one.
-func (s *Shard) answerSync(m *member, resp *kmsg.SyncGroupResponse) bool {
+// respondToSync responds to the member's parked SyncGroup, and reports whether it had one.
+func (s *Shard) respondToSync(m *member, resp *kmsg.SyncGroupResponse) bool {
 	if !m.sync.parked {
 		return false
 	}
@@ -146,7 +146,7 @@ func (s *Shard) expireSync(g *group) {
 	}
 	for _, id := range sortedKeys(g.pendingSync) {
 		if m := g.byID[id]; m != nil {
-			s.answerJoin(m, joinError(m.join.version, "", codeUnknownMember))
+			s.respondToJoin(m, joinError(m.join.version, "", codeUnknownMember))
 		}
 		s.cancelSession(g, id)
 		g.remove(id)
@@ -175,8 +175,8 @@ func (s *Shard) expireSession(g *group, id string) {
 		return
 	}
 	s.emit(MemberRemoved{g.id, id, "session timed out"})
-	s.answerJoin(m, joinError(m.join.version, "", codeUnknownMember))
-	s.answerSync(m, syncError(m.sync.version, codeUnknownMember))
+	s.respondToJoin(m, joinError(m.join.version, "", codeUnknownMember))
+	s.respondToSync(m, syncError(m.sync.version, codeUnknownMember))
 	g.remove(id)
 	switch {
 	case g.state == Stable || g.state == CompletingRebalance:

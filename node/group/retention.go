@@ -58,7 +58,7 @@ func (w *sweep) add(r Record) {
 // groups without offsets. If more work remains, it schedules the next step immediately.
 func (s *Shard) expireOffsets() {
 	w := &sweep{}
-	s.sweepDoomed(w)
+	s.sweepObsolete(w)
 	e := &s.expiry
 	due := s.now.Mono >= e.at
 	if due && len(e.groups) == 0 {

@@ -23,9 +23,9 @@ type Shard struct {
 	// txns holds the offsets of open transactions by producer id.
 	txns   map[int64]map[OffsetKey]stored
 	staged *stage
-	// doomed holds the offsets of deleted topics whose tombstones are not written yet.
-	doomed  []doomed
-	readers readers
+	// obsolete holds the offsets of deleted topics whose tombstones are not written yet.
+	obsolete []obsoleteOffset
+	readers  readers
 	// withShareState holds the share groups that have topics.
 	withShareState map[string]*hostedShare
 	expiry         expiryPass
@@ -139,7 +139,7 @@ func (s *Shard) Refused(code int16, now Now) Effects {
 		st.refused(code)
 	}
 	if g := s.groups[st.group]; g != nil && st.group != "" {
-		s.dismiss(g, code)
+		s.failParked(g, code)
 		s.cancelAll(g)
 		s.reset(g)
 		s.dropUnused(g)
@@ -163,17 +163,17 @@ func (s *Shard) Unloaded(code int16, now Now) Effects {
 	s.staged = nil
 	s.begin(now)
 	for _, id := range s.sortedGroups() {
-		s.dismiss(s.groups[id], code)
+		s.failParked(s.groups[id], code)
 	}
 	s.charge(-s.bytes)
 	return s.end()
 }
 
-// dismiss fails the group's parked JoinGroup and SyncGroup requests with code.
-func (s *Shard) dismiss(g *group, code int16) {
+// failParked fails the group's parked JoinGroup and SyncGroup requests with code.
+func (s *Shard) failParked(g *group, code int16) {
 	for _, m := range g.members {
-		s.answerJoin(m, joinError(m.join.version, m.id, code))
-		s.answerSync(m, syncError(m.sync.version, code))
+		s.respondToJoin(m, joinError(m.join.version, m.id, code))
+		s.respondToSync(m, syncError(m.sync.version, code))
 	}
 }
 
@@ -361,8 +361,8 @@ func (s *Shard) newMemberID(g *group, clientID string, instance *string) string 
 	if instance != nil {
 		clientID = *instance
 	}
-	if most := textMax - uuidLen - len("-"); len(clientID) > most {
-		clientID = strings.ToValidUTF8(clientID[:most], "")
+	if limit := textMax - uuidLen - len("-"); len(clientID) > limit {
+		clientID = strings.ToValidUTF8(clientID[:limit], "")
 	}
 	for {
 		id := clientID + "-" + s.uuid()

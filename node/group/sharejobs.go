@@ -4,11 +4,13 @@ package group
 
 import (
 	"slices"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"seedlog/node/event"
 	"seedlog/node/internal/groups/membership"
+	"seedlog/node/internal/retry"
 	"seedlog/node/internal/share/sharegroup"
 	"seedlog/node/internal/share/sharestate"
 	"seedlog/node/meta"
@@ -38,16 +40,16 @@ const (
 )
 
 const (
-	shareRetryMinMs = 100
+	shareRetryMin = 100 * time.Millisecond
 	// shareWaitMs bounds a request's wait for a job. A job starts only when its records are committed.
 	shareWaitMs = 15_000
 )
 
 // shareJobs is the soft state of a share group.
 type shareJobs struct {
-	running bool
-	waiters []shareWaiter
-	retryMs int32 // the last pause after a failure, or 0 after a success
+	running   bool
+	waiters   []shareWaiter
+	lastPause time.Duration // the last pause after a failure, or 0 after a success
 }
 
 // shareWaiter is a request that waits for the running job. One of its functions is called.
@@ -68,7 +70,7 @@ func (g *hostedShare) loaded(s *Shard) {
 func (g *hostedShare) wake(s *Shard, k TimerKey) {
 	switch k.Member {
 	case timerWaiters:
-		g.dismiss(s, func(w shareWaiter) {
+		g.completeWaiters(s, func(w shareWaiter) {
 			w.failed(membership.Errorf(kerr.CoordinatorNotAvailable, "The share coordinator did not respond in time. The request may still take effect."))
 		})
 	case timerCheck:
@@ -125,9 +127,9 @@ func (g *hostedShare) wait(s *Shard, w shareWaiter) {
 	}
 }
 
-func (g *hostedShare) dismiss(s *Shard, answer func(shareWaiter)) {
+func (g *hostedShare) completeWaiters(s *Shard, complete func(shareWaiter)) {
 	for _, w := range g.jobs.waiters {
-		answer(w)
+		complete(w)
 	}
 	g.jobs.waiters = nil
 	s.cancelDeadline(g.timer(timerWaiters))
@@ -135,8 +137,9 @@ func (g *hostedShare) dismiss(s *Shard, answer func(shareWaiter)) {
 
 // pause delays the next job, twice as long after each failure.
 func (g *hostedShare) pause(s *Shard) {
-	g.jobs.retryMs = int32(min(max(2*int64(g.jobs.retryMs), shareRetryMinMs), int64(s.cfg.Share.InitializeRetryMs)))
-	s.setDeadline(g.timer(timerNextJob), g.jobs.retryMs)
+	backoff := retry.Backoff{Min: shareRetryMin, Max: time.Duration(s.cfg.Share.InitializeRetryMs) * time.Millisecond}
+	g.jobs.lastPause = backoff.Next(g.jobs.lastPause)
+	s.setDeadline(g.timer(timerNextJob), int32(g.jobs.lastPause.Milliseconds()))
 }
 
 func (c ShareJobDone) handleShare(s *Shard) {
@@ -144,17 +147,17 @@ func (c ShareJobDone) handleShare(s *Shard) {
 	g.jobs.running = false
 	s.changeShareGroup(g.ID, func(ch *sharegroup.Change) { ch.Finish(c.Job.Job, c.Results) }, step{
 		done: func() {
-			g.dismiss(s, func(w shareWaiter) { w.done(c.Results) })
+			g.completeWaiters(s, func(w shareWaiter) { w.done(c.Results) })
 			if r := sharegroup.Failure(c.Results); r.Code != 0 {
 				s.emit(shareJobFailed{c.Job, r})
 				g.pause(s)
 			} else if len(c.Results) > 0 {
-				g.jobs.retryMs = 0
+				g.jobs.lastPause = 0
 			}
 			g.proceed(s)
 		},
 		failed: func(err *membership.Error) {
-			g.dismiss(s, func(w shareWaiter) { w.failed(err) })
+			g.completeWaiters(s, func(w shareWaiter) { w.failed(err) })
 			g.pause(s)
 		},
 	})

@@ -21,8 +21,8 @@ type SharePartitions struct {
 	All    bool
 }
 
-// ShareAlter sets start offsets of an empty share group, which it creates if needed. It is answered
-// with [ShareReply].
+// ShareAlter sets start offsets of an empty share group, which it creates if needed. The reply is a
+// [ShareReply].
 type ShareAlter struct {
 	Ticket Ticket
 	Group  string

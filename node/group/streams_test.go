@@ -48,7 +48,7 @@ func (m *streamThread) request() *kmsg.StreamsGroupHeartbeatRequest {
 
 // send returns the error's name, or the epoch, the active and standby tasks, and the status codes.
 func (m *streamThread) send(req *kmsg.StreamsGroupHeartbeatRequest) string {
-	m.last = m.h.ask(StreamsHeartbeat{Ticket: m.h.ticket("heartbeat"), Req: req}).(StreamsReply)
+	m.last = m.h.call(StreamsHeartbeat{Ticket: m.h.ticket("heartbeat"), Req: req}).(StreamsReply)
 	r := m.last.Response
 	if r.ErrorCode != 0 {
 		return errName(r.ErrorCode)
@@ -83,7 +83,7 @@ func (m *streamThread) expectCommit(epoch, partition int32, want string) {
 	req := &kmsg.OffsetCommitRequest{Version: 9, Group: "g", MemberID: m.id, Generation: epoch, Topics: []kmsg.OffsetCommitRequestTopic{
 		{Topic: "t", Partitions: []kmsg.OffsetCommitRequestTopicPartition{{Partition: partition}}},
 	}}
-	if got := errName(m.h.ask(Commit{m.h.ticket("commit"), req}).(*kmsg.OffsetCommitResponse).Topics[0].Partitions[0].ErrorCode); got != want {
+	if got := errName(m.h.call(Commit{m.h.ticket("commit"), req}).(*kmsg.OffsetCommitResponse).Topics[0].Partitions[0].ErrorCode); got != want {
 		m.h.t.Fatalf("commit of %s to t-%d in epoch %d: got %s, want %s", m.id, partition, epoch, got, want)
 	}
 }
@@ -315,7 +315,7 @@ func TestOnlyEmptyGroupsChangeBetweenClassicAndStreams(t *testing.T) {
 	id := h.joinClassic("", nil).MemberID
 	a := &streamThread{h: h, id: "a"}
 	a.expect("GROUP_ID_NOT_FOUND")
-	h.ask(Leave{h.ticket("leave"), &kmsg.LeaveGroupRequest{Group: "g", MemberID: id}})
+	h.call(Leave{h.ticket("leave"), &kmsg.LeaveGroupRequest{Group: "g", MemberID: id}})
 	a.expect("3 [0 1 2 3] []")
 	if got := errName(h.joinClassic("", nil).ErrorCode); got != "INCONSISTENT_GROUP_PROTOCOL" {
 		t.Errorf("a classic member is answered %s", got)

@@ -52,7 +52,7 @@ func (s *Shard) sync(c Sync) {
 	case PreparingRebalance:
 		fail(codeRebalanceInProgress)
 	case CompletingRebalance:
-		s.answerSync(m, syncError(m.sync.version, codeRebalanceInProgress))
+		s.respondToSync(m, syncError(m.sync.version, codeRebalanceInProgress))
 		m.sync = waiter{c.Ticket, req.Version, true}
 		s.synced(g, m.id)
 		if g.isLeader(m.id) {
@@ -96,11 +96,11 @@ func (s *Shard) assign(g *group, req *kmsg.SyncGroupRequest) {
 		to[a.MemberID] = a.MemberAssignment
 	}
 	s.propose(stage{
-		records: []Record{g.metadataRecord(g.generation, g.protocol, s.stamp(), func(m *member) []byte { return to[m.id] })},
+		records: []Record{g.metadataRecord(g.generation, g.protocol, s.stateTimestamp(), func(m *member) []byte { return to[m.id] })},
 		group:   g.id,
 		applied: func() {
 			for _, m := range g.members {
-				if s.answerSync(m, g.syncResponse(m, m.sync.version)) {
+				if s.respondToSync(m, g.syncResponse(m, m.sync.version)) {
 					s.touch(g, m)
 				}
 			}
@@ -118,11 +118,11 @@ func (s *Shard) heartbeat(c Heartbeat) {
 	}
 	r := kmsg.NewPtrHeartbeatResponse()
 	r.Version = req.Version
-	r.ErrorCode = s.beat(req)
+	r.ErrorCode = s.checkHeartbeat(req)
 	s.reply(c.Ticket, r)
 }
 
-func (s *Shard) beat(req *kmsg.HeartbeatRequest) int16 {
+func (s *Shard) checkHeartbeat(req *kmsg.HeartbeatRequest) int16 {
 	if req.Group == "" {
 		return codeInvalidGroupID
 	}

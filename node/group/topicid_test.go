@@ -8,11 +8,11 @@ import (
 
 // An offset committed with one topic id is not returned for another. This happens when a topic is recreated
 // before the offset's tombstone is written.
-func TestOffsetsOfAnotherTopicIDAreNotTold(t *testing.T) {
+func TestOffsetsOfAnotherTopicIDAreNotReturned(t *testing.T) {
 	old, next, none := [16]byte{1}, [16]byte{2}, [16]byte{}
 	for _, c := range []struct {
-		committed, asked [16]byte
-		want             int64
+		committed, requested [16]byte
+		want                 int64
 	}{
 		{old, old, 5}, {old, next, -1}, {old, none, 5}, {none, next, 5}, {none, none, 5},
 	} {
@@ -23,10 +23,10 @@ func TestOffsetsOfAnotherTopicIDAreNotTold(t *testing.T) {
 		got := int64(-2)
 		h.onReply = func(_ Ticket, msg any) { got = msg.(FetchReply).Group.Topics[0].Partitions[0].Offset }
 		rt := kmsg.NewOffsetFetchRequestGroupTopic()
-		rt.Topic, rt.TopicID, rt.Partitions = "t", c.asked, []int32{0}
+		rt.Topic, rt.TopicID, rt.Partitions = "t", c.requested, []int32{0}
 		h.do(Fetch{Ticket: h.ticket("fetch"), Group: "g", Topics: []kmsg.OffsetFetchRequestGroupTopic{rt}})
 		if got != c.want {
-			t.Errorf("committed by %x, asked for by %x: %d, want %d", c.committed[:1], c.asked[:1], got, c.want)
+			t.Errorf("committed by %x, asked for by %x: %d, want %d", c.committed[:1], c.requested[:1], got, c.want)
 		}
 	}
 }

@@ -13,7 +13,7 @@ func (c Init) apply(s *Shard, k Ticket) {
 	case continues && c.Expected != e.producer && c.Expected != e.resumer:
 		s.reply(k, Failed(kerr.ProducerFenced.Code))
 	case e.state == ongoing:
-		s.proposeFor(k, c.ID, c.sign(s.fence(e)), func(e *entry) {
+		s.proposeFor(k, c.ID, c.withBumpedBy(s.fence(e)), func(e *entry) {
 			e.resumer = c.Expected
 			s.awaitMarkers(e, k, c)
 		})
@@ -39,8 +39,8 @@ func (c DelayedInit) apply(s *Shard, k Ticket) {
 	Init(c).apply(s, k)
 }
 
-// sign records in m which producer requested the epoch bump, so that it can retry the request.
-func (c Init) sign(m metadata) metadata {
+// withBumpedBy records in m which producer requested the epoch bump, so that it can retry the request.
+func (c Init) withBumpedBy(m metadata) metadata {
 	if c.Expected.ID != NoProducerID {
 		m.bumpedBy = &c.Expected
 	}
@@ -54,7 +54,7 @@ func (c Init) grant(s *Shard, k Ticket, m metadata, p Producer) {
 		return
 	}
 	m.producer, m.state, m.timeoutMs, m.startMs = p, empty, c.TimeoutMs, -1
-	s.proposeFor(k, c.ID, c.sign(m), func(e *entry) {
+	s.proposeFor(k, c.ID, c.withBumpedBy(m), func(e *entry) {
 		e.resumer = c.Expected
 		s.reply(k, Result{Producer: p})
 	})

@@ -1,41 +1,44 @@
-package api
+package wire
 
-import "github.com/twmb/franz-go/pkg/kmsg"
-
-// The growth factors in decode.go assume that a request consists of tiny elements. Real large
-// requests consist mostly of names, which take far less memory. A layout locates the strings of a
-// request without decoding it, so that they can be charged at growthText.
-const (
-	// growthText covers a string's copies in the request, an error message and the response buffer.
-	growthText = 24
-	// shortTextBytes of each string are charged in full: they can make an element distinct, and
-	// so add a result to the response.
-	shortTextBytes = 4
+import (
+	"github.com/twmb/franz-go/pkg/kbin"
+	"github.com/twmb/franz-go/pkg/kmsg"
 )
+
+// shortTextBytes is the prefix of each string that a Layout does not count as text. These bytes can make an
+// element distinct and so add a result to the response, which costs far more memory than text does.
+const shortTextBytes = 4
 
 // A Layout locates the strings of a request without decoding it. It reads one field and returns the number of
 // string bytes in it, not counting the first shortTextBytes of each string.
-type layout func(r *wireReader, version int16) int
+type Layout func(r *reader, version int16) int
 
-func textField(r *wireReader, _ int16) int {
+// TextBytes returns the number of string bytes that the layout finds in a request body.
+func (l Layout) TextBytes(body []byte, version int16, flexible bool) (int64, error) {
+	r := reader{Reader: kbin.Reader{Src: body}, flexible: flexible}
+	text := l(&r, version)
+	return int64(text), r.err()
+}
+
+func textField(r *reader, _ int16) int {
 	text, _ := r.nullableText()
 	return max(len(text)-shortTextBytes, 0)
 }
 
-func fixedField(bytes int) layout {
-	return func(r *wireReader, _ int16) int {
+func fixedField(bytes int) Layout {
+	return func(r *reader, _ int16) int {
 		r.Span(bytes)
 		return 0
 	}
 }
 
-func tagsField(r *wireReader, _ int16) int {
+func tagsField(r *reader, _ int16) int {
 	r.tags(nil)
 	return 0
 }
 
-func inOrder(fields ...layout) layout {
-	return func(r *wireReader, version int16) (text int) {
+func inOrder(fields ...Layout) Layout {
+	return func(r *reader, version int16) (text int) {
 		for _, field := range fields {
 			text += field(r, version)
 		}
@@ -43,8 +46,8 @@ func inOrder(fields ...layout) layout {
 	}
 }
 
-func arrayOf(element layout) layout {
-	return func(r *wireReader, version int16) (text int) {
+func arrayOf(element Layout) Layout {
+	return func(r *reader, version int16) (text int) {
 		for n := r.array(1); n > 0 && r.err() == nil; n-- {
 			text += element(r, version)
 		}
@@ -52,11 +55,11 @@ func arrayOf(element layout) layout {
 	}
 }
 
-func structsOf(fields ...layout) layout { return arrayOf(inOrder(inOrder(fields...), tagsField)) }
+func structsOf(fields ...Layout) Layout { return arrayOf(inOrder(inOrder(fields...), tagsField)) }
 
 // changedIn is a field that has another layout from the given version on.
-func changedIn(first int16, before, after layout) layout {
-	return func(r *wireReader, version int16) int {
+func changedIn(first int16, before, after Layout) Layout {
+	return func(r *reader, version int16) int {
 		if version < first {
 			return before(r, version)
 		}
@@ -64,11 +67,11 @@ func changedIn(first int16, before, after layout) layout {
 	}
 }
 
-func addedIn(first int16, field layout) layout { return changedIn(first, inOrder(), field) }
+func addedIn(first int16, field Layout) Layout { return changedIn(first, inOrder(), field) }
 
-// layoutOf describes a request up to the end of its list of names. It returns nil for requests
+// LayoutOf describes a request up to the end of its list of names. It returns nil for requests
 // that do not grow with the number of topics or groups.
-func layoutOf(key kmsg.Key) layout {
+func LayoutOf(key kmsg.Key) Layout {
 	i8, i16, i32, i64, uuid := fixedField(1), fixedField(2), fixedField(4), fixedField(8), fixedField(16)
 	text, texts, ids := textField, arrayOf(textField), arrayOf(i32)
 	partitions := structsOf(text, ids)

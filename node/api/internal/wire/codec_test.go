@@ -1,4 +1,4 @@
-package api
+package wire
 
 import (
 	"bytes"
@@ -25,7 +25,7 @@ func TestProduceRequestsDecodeAsKmsgEncodesThem(t *testing.T) {
 	for version := int16(3); version <= 13; version++ {
 		req := kmsg.NewPtrProduceRequest()
 		req.Version, req.Acks, req.TimeoutMillis = version, -1, 1234
-		req.TransactionID = ptr("txn")
+		req.TransactionID = new("txn")
 		for topic, count := range []int{2, 1} {
 			rt := kmsg.NewProduceRequestTopic()
 			rt.Topic, rt.TopicID = []string{"orders", "events"}[topic], [16]byte{byte(topic + 1)}
@@ -40,20 +40,20 @@ func TestProduceRequestsDecodeAsKmsgEncodesThem(t *testing.T) {
 		}
 		req.UnknownTags = someTags()
 		body := req.AppendTo(nil)
-		var got produceRequest
-		if err := got.decode(body, version, partitionsMax); err != nil {
+		var got ProduceRequest[struct{}]
+		if err := got.Decode(body, version, PartitionsMax); err != nil {
 			t.Fatalf("version %d: %v", version, err)
 		}
-		if got.acks != -1 || got.timeoutMs != 1234 || !got.transactional || len(got.topics) != 2 || len(got.parts) != 3 {
+		if got.Acks != -1 || got.TimeoutMs != 1234 || !got.Transactional || len(got.Topics) != 2 || len(got.Parts) != 3 {
 			t.Fatalf("version %d: decoded %+v", version, got)
 		}
-		if version < 13 && string(got.topics[1].frame) != "events" || version >= 13 && got.topics[1].id != ([16]byte{2}) {
-			t.Errorf("version %d: second topic is %+v", version, got.topics[1])
+		if version < 13 && string(got.Topics[1].RawName) != "events" || version >= 13 && got.Topics[1].ID != ([16]byte{2}) {
+			t.Errorf("version %d: second topic is %+v", version, got.Topics[1])
 		}
-		if p := got.parts[1]; p.index != 1 || p.topic != 0 || !bytes.Equal(p.records, bytes.Repeat([]byte{2}, 70)) {
+		if p := got.Parts[1]; p.Index != 1 || p.Topic != 0 || !bytes.Equal(p.Records, bytes.Repeat([]byte{2}, 70)) {
 			t.Errorf("version %d: second partition is %+v", version, p)
 		}
-		refusesPrefixes(t, body, func(b []byte) error { return new(produceRequest).decode(b, version, partitionsMax) })
+		refusesPrefixes(t, body, func(b []byte) error { return new(ProduceRequest[struct{}]).Decode(b, version, PartitionsMax) })
 	}
 }
 
@@ -69,22 +69,22 @@ func refusesPrefixes(t *testing.T, body []byte, decode func([]byte) error) {
 
 func TestProduceRepliesDecodeWithKmsg(t *testing.T) {
 	for version := int16(3); version <= 13; version++ {
-		q := produceRequest{version: version}
-		q.topics = []produceTopic{{name: "orders", id: [16]byte{1}, count: 2}, {name: "events", id: [16]byte{2}, count: 1}}
-		q.parts = []producePart{
-			{index: 0, produceResult: produceResult{baseOffset: 7, appendTimeMs: -1, logStart: 3}},
-			{index: 1, produceResult: produceResult{code: 87, baseOffset: -1, appendTimeMs: -1, logStart: -1, message: "bad",
-				bad: []record.RecordError{{Index: 4, Message: "no key"}, {Index: 9, Message: "too old"}}}},
-			{index: 5, produceResult: produceResult{code: 6, baseOffset: -1, appendTimeMs: -1, logStart: -1, leader: 2, leaderEpoch: 8, tellLeader: true}},
+		q := ProduceRequest[struct{}]{Version: version}
+		q.Topics = []ProduceTopic{{Name: "orders", ID: [16]byte{1}, Count: 2}, {Name: "events", ID: [16]byte{2}, Count: 1}}
+		q.Parts = []ProducePart[struct{}]{
+			{Index: 0, ProduceResult: ProduceResult{BaseOffset: 7, AppendTimeMs: -1, LogStart: 3}},
+			{Index: 1, ProduceResult: ProduceResult{Code: 87, BaseOffset: -1, AppendTimeMs: -1, LogStart: -1, Message: "bad",
+				RecordErrors: []record.RecordError{{Index: 4, Message: "no key"}, {Index: 9, Message: "too old"}}}},
+			{Index: 5, ProduceResult: ProduceResult{Code: 6, BaseOffset: -1, AppendTimeMs: -1, LogStart: -1, Leader: 2, LeaderEpoch: 8, HasLeader: true}},
 		}
 		want := kmsg.NewPtrProduceResponse()
 		want.Version = version
-		for i, parts := range [][]producePart{q.parts[:2], q.parts[2:]} {
+		for i, parts := range [][]ProducePart[struct{}]{q.Parts[:2], q.Parts[2:]} {
 			rt := kmsg.NewProduceResponseTopic()
 			if version >= 13 {
-				rt.TopicID = q.topics[i].id
+				rt.TopicID = q.Topics[i].ID
 			} else {
-				rt.Topic = q.topics[i].name
+				rt.Topic = q.Topics[i].Name
 			}
 			for _, p := range parts {
 				rt.Partitions = append(rt.Partitions, wantProduced(version, &p))
@@ -93,10 +93,10 @@ func TestProduceRepliesDecodeWithKmsg(t *testing.T) {
 		}
 		if version >= 10 {
 			b := kmsg.NewProduceResponseBroker()
-			b.NodeID, b.Host, b.Port, b.Rack = 2, "there", 9093, ptr("r1")
+			b.NodeID, b.Host, b.Port, b.Rack = 2, "there", 9093, new("r1")
 			want.Brokers = append(want.Brokers, b)
 		}
-		buf := q.encode(nil, []endpoint{{nodeID: 2, host: "there", port: 9093, rack: "r1"}})
+		buf := q.Encode(nil, []Endpoint{{NodeID: 2, Host: "there", Port: 9093, Rack: "r1"}})
 		got := kmsg.NewPtrProduceResponse()
 		got.Version = version
 		if err := got.ReadFrom(buf); err != nil {
@@ -111,22 +111,24 @@ func TestProduceRepliesDecodeWithKmsg(t *testing.T) {
 	}
 }
 
-func wantProduced(version int16, p *producePart) kmsg.ProduceResponseTopicPartition {
+func wantProduced(version int16, p *ProducePart[struct{}]) kmsg.ProduceResponseTopicPartition {
 	rp := kmsg.NewProduceResponseTopicPartition()
-	rp.Partition, rp.ErrorCode, rp.BaseOffset, rp.LogAppendTime = p.index, p.code, p.baseOffset, p.appendTimeMs
+	rp.Partition, rp.ErrorCode, rp.BaseOffset, rp.LogAppendTime = p.Index, p.Code, p.BaseOffset, p.AppendTimeMs
 	if version >= 5 {
-		rp.LogStartOffset = p.logStart
+		rp.LogStartOffset = p.LogStart
 	}
 	if version >= 8 {
-		rp.ErrorMessage = textOrNil(p.message)
-		for _, b := range p.bad {
+		if p.Message != "" {
+			rp.ErrorMessage = &p.Message
+		}
+		for _, b := range p.RecordErrors {
 			re := kmsg.NewProduceResponseTopicPartitionErrorRecord()
-			re.RelativeOffset, re.ErrorMessage = b.Index, ptr(b.Message)
+			re.RelativeOffset, re.ErrorMessage = b.Index, new(b.Message)
 			rp.ErrorRecords = append(rp.ErrorRecords, re)
 		}
 	}
-	if version >= 10 && p.tellLeader {
-		rp.CurrentLeader.LeaderID, rp.CurrentLeader.LeaderEpoch = p.leader, p.leaderEpoch
+	if version >= 10 && p.HasLeader {
+		rp.CurrentLeader.LeaderID, rp.CurrentLeader.LeaderEpoch = p.Leader, p.LeaderEpoch
 	}
 	return rp
 }
@@ -145,75 +147,75 @@ func TestFetchRequestsDecodeAsKmsgEncodesThem(t *testing.T) {
 		rp.LogStartOffset, rp.PartitionMaxBytes = 1, 1<<19
 		rp.ReplicaDirectoryID, rp.UnknownTags = [16]byte{5}, someTags()
 		rt.UnknownTags, req.UnknownTags = someTags(), someTags()
-		req.ClusterID, req.ReplicaState.ID, req.ReplicaState.Epoch = ptr("cluster"), 6, 66
+		req.ClusterID, req.ReplicaState.ID, req.ReplicaState.Epoch = new("cluster"), 6, 66
 		rt.Partitions = append(rt.Partitions, rp)
 		req.Topics = append(req.Topics, rt)
 		ft := kmsg.NewFetchRequestForgottenTopic()
 		ft.Topic, ft.TopicID, ft.Partitions = "events", [16]byte{8}, []int32{1, 2}
 		req.ForgottenTopics = append(req.ForgottenTopics, ft)
 		body := req.AppendTo(nil)
-		var got fetchRequest
-		if err := got.decode(body, version); err != nil {
+		var got FetchRequest
+		if err := got.Decode(body, version); err != nil {
 			t.Fatalf("version %d: %v", version, err)
 		}
 		checkFetchRequest(t, version, &got)
-		refusesPrefixes(t, body, func(b []byte) error { return new(fetchRequest).decode(b, version) })
+		refusesPrefixes(t, body, func(b []byte) error { return new(FetchRequest).Decode(b, version) })
 	}
 }
 
-func checkFetchRequest(t *testing.T, version int16, got *fetchRequest) {
+func checkFetchRequest(t *testing.T, version int16, got *FetchRequest) {
 	t.Helper()
-	want := fetchPart{fetchKey: fetchKey{index: 3}, offset: 4730, maxBytes: 1 << 19, currentEpoch: -1, lastFetchedEpoch: -1, logStart: -1}
+	want := FetchPart{FetchKey: FetchKey{Index: 3}, Offset: 4730, MaxBytes: 1 << 19, CurrentEpoch: -1, LastFetchedEpoch: -1, LogStart: -1}
 	if version >= 5 {
-		want.logStart = 1
+		want.LogStart = 1
 	}
 	if version >= 9 {
-		want.currentEpoch = 4
+		want.CurrentEpoch = 4
 	}
 	if version >= 12 {
-		want.lastFetchedEpoch = 2
+		want.LastFetchedEpoch = 2
 	}
 	if version >= 13 {
-		want.id = [16]byte{9}
+		want.ID = [16]byte{9}
 	} else {
-		want.name = []byte("orders")
+		want.Name = []byte("orders")
 	}
-	if diff := cmp.Diff([]fetchPart{want}, got.parts, cmp.AllowUnexported(fetchPart{}, fetchKey{})); diff != "" {
+	if diff := cmp.Diff([]FetchPart{want}, got.Parts, cmp.AllowUnexported(FetchPart{}, FetchKey{})); diff != "" {
 		t.Errorf("version %d: -want +got\n%s", version, diff)
 	}
-	if got.maxWaitMs != 500 || got.minBytes != 1 || got.maxBytes != 1<<20 || !got.readCommitted {
+	if got.MaxWaitMs != 500 || got.MinBytes != 1 || got.MaxBytes != 1<<20 || !got.ReadCommitted {
 		t.Errorf("version %d: decoded %+v", version, got)
 	}
-	if version >= 7 && (got.sessionID != 77 || got.sessionEpoch != 3 || len(got.forgotten) != 2 || got.forgotten[1].index != 2) {
-		t.Errorf("version %d: session %d epoch %d, forgotten %+v", version, got.sessionID, got.sessionEpoch, got.forgotten)
+	if version >= 7 && (got.SessionID != 77 || got.SessionEpoch != 3 || len(got.Forgotten) != 2 || got.Forgotten[1].Index != 2) {
+		t.Errorf("version %d: session %d epoch %d, forgotten %+v", version, got.SessionID, got.SessionEpoch, got.Forgotten)
 	}
-	if version < 15 && got.replicaID != -1 || version >= 15 && (got.replicaID != 6 || got.replicaEpoch != 66) {
-		t.Errorf("version %d: replica %d epoch %d", version, got.replicaID, got.replicaEpoch)
+	if version < 15 && got.ReplicaID != -1 || version >= 15 && (got.ReplicaID != 6 || got.ReplicaEpoch != 66) {
+		t.Errorf("version %d: replica %d epoch %d", version, got.ReplicaID, got.ReplicaEpoch)
 	}
-	if version < 7 && got.sessionEpoch != sessionEpochFinal {
+	if version < 7 && got.SessionEpoch != -1 {
 		t.Errorf("version %d: wants a session", version)
 	}
 }
 
 func TestFetchRepliesDecodeWithKmsg(t *testing.T) {
 	for version := int16(4); version <= 18; version++ {
-		one := fetchResult{topic: "orders", id: [16]byte{1}, hw: 10, lso: 9, logStart: 2, aborted: true}
-		one.data.Aborted = []storage.AbortedTxn{{ProducerID: 5, FirstOffset: 6}}
-		two := fetchResult{topic: "orders", id: [16]byte{1}, index: 1, code: 1, hw: -1, lso: -1, logStart: -1}
-		three := fetchResult{topic: "events", id: [16]byte{2}, index: 4, code: 6, hw: -1, lso: -1, logStart: -1,
-			diverges: true, divergeEpoch: 3, divergeOffset: 44, leader: 2, leaderEpoch: 8, tellLeader: true}
-		f := fetchReply{version: version, sessionID: 99, results: []*fetchResult{&one, &two, &three}}
-		for _, r := range f.results {
+		one := FetchResult{Topic: "orders", ID: [16]byte{1}, HighWatermark: 10, LastStable: 9, LogStart: 2, ListsAborted: true}
+		one.Data.Aborted = []storage.AbortedTxn{{ProducerID: 5, FirstOffset: 6}}
+		two := FetchResult{Topic: "orders", ID: [16]byte{1}, Index: 1, Code: 1, HighWatermark: -1, LastStable: -1, LogStart: -1}
+		three := FetchResult{Topic: "events", ID: [16]byte{2}, Index: 4, Code: 6, HighWatermark: -1, LastStable: -1, LogStart: -1,
+			Diverges: true, DivergeEpoch: 3, DivergeOffset: 44, Leader: 2, LeaderEpoch: 8, HasLeader: true}
+		f := FetchResponse{Version: version, SessionID: 99, Results: []*FetchResult{&one, &two, &three}}
+		for _, r := range f.Results {
 			if version >= 13 {
-				r.topic = ""
+				r.Topic = ""
 			} else {
-				r.id = [16]byte{}
+				r.ID = [16]byte{}
 			}
 		}
 		if version >= 16 {
-			f.endpoints = []endpoint{{nodeID: 2, host: "there", port: 9093, noRack: true}}
+			f.Endpoints = []Endpoint{{NodeID: 2, Host: "there", Port: 9093, NoRack: true}}
 		}
-		buf, parts := f.encode(nil, nil)
+		buf, parts := f.Encode(nil, nil)
 		if len(parts) != 1 || !bytes.Equal(parts[0].Bytes, buf) {
 			t.Fatalf("version %d: %d parts without a range", version, len(parts))
 		}
@@ -228,43 +230,43 @@ func TestFetchRepliesDecodeWithKmsg(t *testing.T) {
 	}
 }
 
-func wantFetched(version int16, f *fetchReply) *kmsg.FetchResponse {
+func wantFetched(version int16, f *FetchResponse) *kmsg.FetchResponse {
 	want := kmsg.NewPtrFetchResponse()
 	want.Version = version
 	if version >= 7 {
-		want.SessionID = f.sessionID
+		want.SessionID = f.SessionID
 	}
-	for i, r := range f.results {
-		if i == 0 || !r.sameTopic(f.results[i-1]) {
+	for i, r := range f.Results {
+		if i == 0 || !r.sameTopic(f.Results[i-1]) {
 			rt := kmsg.NewFetchResponseTopic()
-			rt.Topic, rt.TopicID = r.topic, r.id
+			rt.Topic, rt.TopicID = r.Topic, r.ID
 			want.Topics = append(want.Topics, rt)
 		}
 		rp := kmsg.NewFetchResponseTopicPartition()
-		rp.Partition, rp.ErrorCode, rp.HighWatermark, rp.LastStableOffset = r.index, r.code, r.hw, r.lso
+		rp.Partition, rp.ErrorCode, rp.HighWatermark, rp.LastStableOffset = r.Index, r.Code, r.HighWatermark, r.LastStable
 		rp.RecordBatches = []byte{}
 		if version >= 5 {
-			rp.LogStartOffset = r.logStart
+			rp.LogStartOffset = r.LogStart
 		}
-		if r.aborted {
-			for _, a := range r.data.Aborted {
+		if r.ListsAborted {
+			for _, a := range r.Data.Aborted {
 				at := kmsg.NewFetchResponseTopicPartitionAbortedTransaction()
 				at.ProducerID, at.FirstOffset = a.ProducerID, a.FirstOffset
 				rp.AbortedTransactions = append(rp.AbortedTransactions, at)
 			}
 		}
-		if version >= 12 && r.diverges {
-			rp.DivergingEpoch.Epoch, rp.DivergingEpoch.EndOffset = r.divergeEpoch, r.divergeOffset
+		if version >= 12 && r.Diverges {
+			rp.DivergingEpoch.Epoch, rp.DivergingEpoch.EndOffset = r.DivergeEpoch, r.DivergeOffset
 		}
-		if version >= 12 && r.tellLeader {
-			rp.CurrentLeader.LeaderID, rp.CurrentLeader.LeaderEpoch = r.leader, r.leaderEpoch
+		if version >= 12 && r.HasLeader {
+			rp.CurrentLeader.LeaderID, rp.CurrentLeader.LeaderEpoch = r.Leader, r.LeaderEpoch
 		}
 		topic := &want.Topics[len(want.Topics)-1]
 		topic.Partitions = append(topic.Partitions, rp)
 	}
-	for _, e := range f.endpoints {
+	for _, e := range f.Endpoints {
 		b := kmsg.NewFetchResponseBroker()
-		b.NodeID, b.Host, b.Port = e.nodeID, e.host, e.port
+		b.NodeID, b.Host, b.Port = e.NodeID, e.Host, e.Port
 		want.Brokers = append(want.Brokers, b)
 	}
 	return want
@@ -278,7 +280,24 @@ func TestFramesOfTinyElementsAreRefused(t *testing.T) {
 		body = append(body, 0, 0, 0, 0, 0, 0) // empty name, no partitions
 	}
 	body[8], body[9], body[10], body[11] = 0, 4, 0, 0
-	if err := new(produceRequest).decode(body, 3, partitionsMax); err == nil {
+	if err := new(ProduceRequest[struct{}]).Decode(body, 3, PartitionsMax); err == nil {
 		t.Fatal("a quarter of a million topics were decoded")
+	}
+}
+
+func TestAReusedProduceRequestAllocatesNothing(t *testing.T) {
+	topic := kmsg.ProduceRequestTopic{Topic: "orders", Partitions: make([]kmsg.ProduceRequestTopicPartition, 3)}
+	body := (&kmsg.ProduceRequest{Version: 9, Topics: []kmsg.ProduceRequestTopic{topic}}).AppendTo(nil)
+	var q ProduceRequest[*int]
+	var buf []byte
+	allocs := testing.AllocsPerRun(10, func() {
+		if err := q.Decode(body, 9, PartitionsMax); err != nil {
+			t.Fatal(err)
+		}
+		buf = q.Encode(buf[:0], nil)
+		q.Clear()
+	})
+	if allocs > 0 {
+		t.Errorf("%v allocations per request", allocs)
 	}
 }

@@ -1,8 +1,6 @@
 package api
 
-import (
-	"seedlog/clock/task"
-)
+import "seedlog/clock/task"
 
 // freeMax bounds how many unused objects a list keeps. There are two lists for each core.
 const freeMax = 16
@@ -10,17 +8,17 @@ const freeMax = 16
 // keepParts is the largest number of partitions for which a request's slices are kept for reuse.
 const keepParts = 1024
 
-// free holds objects for reuse.
-type free[V any] struct {
+// freeList holds objects for reuse.
+type freeList[V any] struct {
 	mu   task.Mutex
 	list []*V
 }
 
-func initFree[V any](lists *task.Shards[free[V]], rt task.Runtime, class string) {
-	lists.Init(rt, func(f *free[V]) { f.mu.Init(rt, class) })
+func initFreeLists[V any](lists *task.Shards[freeList[V]], rt task.Runtime, class string) {
+	lists.Init(rt, func(f *freeList[V]) { f.mu.Init(rt, class) })
 }
 
-func (f *free[V]) get() *V {
+func (f *freeList[V]) get() *V {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	n := len(f.list)
@@ -33,7 +31,7 @@ func (f *free[V]) get() *V {
 	return v
 }
 
-func (f *free[V]) put(v *V) {
+func (f *freeList[V]) put(v *V) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	if len(f.list) < freeMax {

@@ -1,8 +1,6 @@
-package api
+package wire
 
-import (
-	"github.com/twmb/franz-go/pkg/kbin"
-)
+import "github.com/twmb/franz-go/pkg/kbin"
 
 // Group requests can carry megabytes of opaque bytes, and may wait for minutes. A worst-case estimate would
 // reserve too much, so their elements and tags are counted before decoding. These are the costs in bytes.
@@ -13,23 +11,24 @@ const (
 
 // meter counts the array elements and tagged fields of a request body.
 type meter struct {
-	wireReader
+	reader
 	elements, tagged int64
 }
 
 func newMeter(body []byte, flexible bool) *meter {
-	return &meter{wireReader: wireReader{Reader: kbin.Reader{Src: body}, flexible: flexible}}
+	return &meter{reader: reader{Reader: kbin.Reader{Src: body}, flexible: flexible}}
 }
 
-// ended counts the tags that end a structure.
-func (m *meter) ended() { m.tags(func(uint32, *wireReader) { m.tagged++ }) }
+// countTags counts the tags that end a structure.
+func (m *meter) countTags() { m.tags(func(uint32, *reader) { m.tagged++ }) }
 
 // cost is the estimate in bytes, or the error of a body that ends early.
 func (m *meter) cost(body []byte) (int64, error) {
 	return 2*int64(len(body)) + m.elements*costElement + m.tagged*costTag, m.err()
 }
 
-func measureOffsetCommit(body []byte, version int16) (int64, error) {
+// MeasureOffsetCommit estimates the bytes of memory needed to decode and handle the request.
+func MeasureOffsetCommit(body []byte, version int16) (int64, error) {
 	m := newMeter(body, version >= 8)
 	m.text()  // group
 	m.Int32() // generation
@@ -55,15 +54,16 @@ func measureOffsetCommit(body []byte, version int16) (int64, error) {
 				m.Int32()
 			}
 			m.nullableText() // metadata
-			m.ended()
+			m.countTags()
 		}
-		m.ended()
+		m.countTags()
 	}
-	m.ended()
+	m.countTags()
 	return m.cost(body)
 }
 
-func measureJoinGroup(body []byte, version int16) (int64, error) {
+// MeasureJoinGroup estimates the bytes of memory needed to decode and handle the request.
+func MeasureJoinGroup(body []byte, version int16) (int64, error) {
 	m := newMeter(body, version >= 6)
 	m.text()  // group
 	m.Int32() // session timeout
@@ -79,11 +79,12 @@ func measureJoinGroup(body []byte, version int16) (int64, error) {
 	if version >= 8 {
 		m.nullableText() // reason
 	}
-	m.ended()
+	m.countTags()
 	return m.cost(body)
 }
 
-func measureSyncGroup(body []byte, version int16) (int64, error) {
+// MeasureSyncGroup estimates the bytes of memory needed to decode and handle the request.
+func MeasureSyncGroup(body []byte, version int16) (int64, error) {
 	m := newMeter(body, version >= 4)
 	m.text()  // group
 	m.Int32() // generation
@@ -96,7 +97,7 @@ func measureSyncGroup(body []byte, version int16) (int64, error) {
 		m.nullableText() // protocol
 	}
 	m.pairs()
-	m.ended()
+	m.countTags()
 	return m.cost(body)
 }
 
@@ -106,6 +107,18 @@ func (m *meter) pairs() {
 		m.elements++
 		m.text()
 		m.nullableBytes()
-		m.ended()
+		m.countTags()
 	}
+}
+
+// MeasureEnvelope counts only the tags. The fields stay in the frame, and the inner request
+// reserves its own memory.
+func MeasureEnvelope(body []byte, _ int16) (int64, error) {
+	m := newMeter(body, true)
+	for range 3 {
+		m.nullableBytes()
+	}
+	m.countTags()
+	m.elements = 2 // the envelope and its response
+	return m.cost(nil)
 }

@@ -1,4 +1,4 @@
-package api
+package wire
 
 import (
 	"testing"
@@ -9,7 +9,7 @@ import (
 func TestGroupRequestsAreMeasuredBeforeTheyAreDecoded(t *testing.T) {
 	join := func() kmsg.Request {
 		q := kmsg.NewPtrJoinGroupRequest()
-		q.Group, q.MemberID, q.InstanceID, q.Reason = "g", "m", ptr("i"), ptr("r")
+		q.Group, q.MemberID, q.InstanceID, q.Reason = "g", "m", new("i"), new("r")
 		for range 3 {
 			p := kmsg.NewJoinGroupRequestProtocol()
 			p.Name, p.Metadata = "range", []byte("metadata")
@@ -19,7 +19,7 @@ func TestGroupRequestsAreMeasuredBeforeTheyAreDecoded(t *testing.T) {
 	}
 	sync := func() kmsg.Request {
 		q := kmsg.NewPtrSyncGroupRequest()
-		q.Group, q.MemberID, q.InstanceID, q.ProtocolType = "g", "m", ptr("i"), ptr("consumer")
+		q.Group, q.MemberID, q.InstanceID, q.ProtocolType = "g", "m", new("i"), new("consumer")
 		for range 3 {
 			a := kmsg.NewSyncGroupRequestGroupAssignment()
 			a.MemberID, a.MemberAssignment = "m", []byte("assignment")
@@ -29,38 +29,38 @@ func TestGroupRequestsAreMeasuredBeforeTheyAreDecoded(t *testing.T) {
 	}
 	commit := func() kmsg.Request {
 		q := kmsg.NewPtrOffsetCommitRequest()
-		q.Group, q.MemberID, q.InstanceID = "g", "m", ptr("i")
+		q.Group, q.MemberID, q.InstanceID = "g", "m", new("i")
 		topic := kmsg.NewOffsetCommitRequestTopic()
 		topic.Topic, topic.TopicID = "orders", [16]byte{1}
 		for range 2 {
 			p := kmsg.NewOffsetCommitRequestTopicPartition()
-			p.Metadata = ptr("metadata")
+			p.Metadata = new("metadata")
 			topic.Partitions = append(topic.Partitions, p)
 		}
 		q.Topics = append(q.Topics, topic)
 		return q
 	}
-	for _, e := range table() {
-		sample := map[int16]func() kmsg.Request{8: commit, 11: join, 14: sync}[e.key]
-		if sample == nil {
-			continue
-		}
-		for version := e.min; version <= e.max; version++ {
-			req := sample()
+	for _, e := range []struct {
+		sample  func() kmsg.Request
+		measure func([]byte, int16) (int64, error)
+		oldest  int16
+	}{{commit, MeasureOffsetCommit, 2}, {join, MeasureJoinGroup, 0}, {sync, MeasureSyncGroup, 0}} {
+		for version := e.oldest; version <= e.sample().MaxVersion(); version++ {
+			req := e.sample()
 			req.SetVersion(version)
 			body := req.AppendTo(nil)
 			want := 2*int64(len(body)) + 3*costElement
 			if got, err := e.measure(body, version); got != want || err != nil {
-				t.Errorf("%s %d: %d, %v, want %d", kmsg.NameForKey(e.key), version, got, err, want)
+				t.Errorf("%s %d: %d, %v, want %d", kmsg.NameForKey(req.Key()), version, got, err, want)
 			}
 			refusesPrefixes(t, body, func(b []byte) error { _, err := e.measure(b, version); return err })
-			if version < e.flexible {
+			if !req.IsFlexible() {
 				continue
 			}
 			// One unknown tag, at the end.
 			tagged := append(body[:len(body)-1:len(body)-1], 1, 99, 0)
 			if got, err := e.measure(tagged, version); got != want+4+costTag || err != nil {
-				t.Errorf("%s %d with a tag: %d, %v, want %d", kmsg.NameForKey(e.key), version, got, err, want+4+costTag)
+				t.Errorf("%s %d with a tag: %d, %v, want %d", kmsg.NameForKey(req.Key()), version, got, err, want+4+costTag)
 			}
 		}
 	}

@@ -12,9 +12,9 @@ import (
 	"seedlog/node/conn"
 )
 
-// lies yields bodies of about size bytes. Each is a prefix of body followed by an array length that claims the
+// withFalseLengths yields bodies of about size bytes. Each is a prefix of body followed by an array length that claims the
 // rest as minimal elements. Every position is tried.
-func lies(body []byte, flexible bool, size int, yield func([]byte)) {
+func withFalseLengths(body []byte, flexible bool, size int, yield func([]byte)) {
 	for at := range body {
 		for _, element := range []int{1, 2, 3, 4, 6, 8, 10, 13, 18, 22} {
 			for _, filler := range []byte{0, 1, 2} {
@@ -45,7 +45,7 @@ func TestDecodingTakesNoMoreThanIsReserved(t *testing.T) {
 				continue // these versions add no arrays
 			}
 			body := apitest.Filled(e.key, version, 1).AppendTo(nil)
-			lies(body, version >= e.flexible, size, func(b []byte) {
+			withFalseLengths(body, version >= e.flexible, size, func(b []byte) {
 				var before, after runtime.MemStats
 				r := conn.Request{Key: e.key, Version: version, Body: b}
 				runtime.ReadMemStats(&before)

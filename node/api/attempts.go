@@ -9,23 +9,23 @@ import (
 	"seedlog/node/control"
 )
 
-// once ensures that the controller runs a forwarded request at most once, however often a broker sends it and
+// attemptLedger ensures that the controller runs a forwarded request at most once, however often a broker sends it and
 // however late it arrives. control.Ledger identifies attempts by the numbers in their client ids.
-type once struct {
+type attemptLedger struct {
 	mu     task.Mutex // guards what follows
-	ledger control.Ledger[*outcome]
+	ledger control.Ledger[*cachedResponse]
 }
 
-// outcome is the response to the first attempt of a forwarded request.
-type outcome struct {
+// cachedResponse is the response to the first attempt of a forwarded request.
+type cachedResponse struct {
 	key, version int16
 	done         task.Event
 	body         []byte // set before done; nil if it is too large to keep
 }
 
-// outcomeBytesMax is the size of the largest response that is cached for retries. It stays cached until the
+// cachedResponseBytesMax is the size of the largest response that is cached for retries. It stays cached until the
 // same router connection sends its next request.
-const outcomeBytesMax = 16 << 10
+const cachedResponseBytesMax = 16 << 10
 
 // attempt parses the attempt number that a broker's router puts in its client id. It returns false on broker
 // listeners and for other clients.
@@ -40,30 +40,30 @@ func (s *Service) attempt(r *conn.Request) (control.Attempt, bool) {
 // waits between the ledger lookup and the start of the handler, so an attempt that does not run now never
 // will.
 func (s *Service) handleOnce(t *task.T, e *entry, r *conn.Request, req kmsg.Request, reply *conn.Reply, a control.Attempt) {
-	o := &outcome{key: r.Key, version: r.Version}
+	o := &cachedResponse{key: r.Key, version: r.Version}
 	o.done.Init(t.Runtime(), "api.outcome")
-	s.once.mu.Lock()
-	first, standing := s.once.ledger.Enter(a, o)
-	s.once.mu.Unlock()
+	s.attempts.mu.Lock()
+	first, standing := s.attempts.ledger.Enter(a, o)
+	s.attempts.mu.Unlock()
 	switch standing {
 	case control.First:
 		defer o.done.Set()
 		resp := e.handle(s, t, r, req)
 		resp.SetVersion(r.Version)
 		body := resp.AppendTo(reply.Buffer())
-		if len(body) <= outcomeBytesMax {
+		if len(body) <= cachedResponseBytesMax {
 			o.body = append([]byte{}, body...)
 		}
 		reply.SendBody(body)
 	case control.Repeated:
-		s.repeat(t, r, reply, first)
+		s.resendResponse(t, r, reply, first)
 	case control.Overtaken:
 		reply.Close("a later forwarded request of this broker arrived first")
 	}
 }
 
-// repeat waits for the first attempt and sends its response again.
-func (s *Service) repeat(t *task.T, r *conn.Request, reply *conn.Reply, first *outcome) {
+// resendResponse waits for the first attempt and sends its response again.
+func (s *Service) resendResponse(t *task.T, r *conn.Request, reply *conn.Reply, first *cachedResponse) {
 	switch {
 	case first.key != r.Key || first.version != r.Version:
 		reply.Close("a different forwarded request has this sequence number")
@@ -76,16 +76,16 @@ func (s *Service) repeat(t *task.T, r *conn.Request, reply *conn.Reply, first *o
 	}
 }
 
-// inTerm is a Proposer that can restrict a proposal to one controller epoch. *control.Host implements it.
-type inTerm interface {
+// epochProposer is a Proposer that can restrict a proposal to one controller epoch. *control.Host implements it.
+type epochProposer interface {
 	ProposeIn(t *task.T, epoch int32, req kmsg.Request, until clock.Instant) (resp kmsg.Response, offset int64, err error)
 }
 
-// ask submits req to the controller. A forwarded attempt is accepted only in the controller epoch that it was
+// submit submits req to the controller. A forwarded attempt is accepted only in the controller epoch that it was
 // sent to.
-func (s *Service) ask(t *task.T, r *conn.Request, req kmsg.Request, until clock.Instant) (kmsg.Response, int64, error) {
+func (s *Service) submit(t *task.T, r *conn.Request, req kmsg.Request, until clock.Instant) (kmsg.Response, int64, error) {
 	if a, ok := s.attempt(r); ok {
-		if host, ok := s.Control.(inTerm); ok {
+		if host, ok := s.Control.(epochProposer); ok {
 			return host.ProposeIn(t, a.Epoch, req, until)
 		}
 	}

@@ -1,4 +1,4 @@
-package api
+package wire
 
 import (
 	"testing"
@@ -26,14 +26,14 @@ func FuzzProduceRequest(f *testing.F) {
 		if version < 3 || version > 13 {
 			return
 		}
-		var q produceRequest
-		err := q.decode(body, version, partitionsMax)
+		var q ProduceRequest[struct{}]
+		err := q.Decode(body, version, PartitionsMax)
 		bytes := 0
-		for _, p := range q.parts {
-			bytes += len(p.records)
+		for _, p := range q.Parts {
+			bytes += len(p.Records)
 		}
-		if bytes > len(body) || len(q.parts) > len(body) {
-			t.Fatalf("%d bytes became %d partitions with %d bytes", len(body), len(q.parts), bytes)
+		if bytes > len(body) || len(q.Parts) > len(body) {
+			t.Fatalf("%d bytes became %d partitions with %d bytes", len(body), len(q.Parts), bytes)
 		}
 		if err != nil {
 			return
@@ -46,13 +46,13 @@ func FuzzProduceRequest(f *testing.F) {
 		n := 0
 		for _, topic := range want.Topics {
 			for _, p := range topic.Partitions {
-				if q.parts[n].index != p.Partition || string(q.parts[n].records) != string(p.Records) {
-					t.Fatalf("partition %d is %+v, kmsg says %+v", n, q.parts[n], p)
+				if q.Parts[n].Index != p.Partition || string(q.Parts[n].Records) != string(p.Records) {
+					t.Fatalf("partition %d is %+v, kmsg says %+v", n, q.Parts[n], p)
 				}
 				n++
 			}
 		}
-		if n != len(q.parts) || q.acks != want.Acks || q.timeoutMs != want.TimeoutMillis {
+		if n != len(q.Parts) || q.Acks != want.Acks || q.TimeoutMs != want.TimeoutMillis {
 			t.Fatalf("decoded %+v, kmsg says %+v", q, want)
 		}
 	})
@@ -74,10 +74,10 @@ func FuzzFetchRequest(f *testing.F) {
 		if version < 4 || version > 18 {
 			return
 		}
-		var q fetchRequest
-		err := q.decode(body, version)
-		if len(q.parts)+len(q.forgotten) > len(body) {
-			t.Fatalf("%d bytes became %d partitions", len(body), len(q.parts)+len(q.forgotten))
+		var q FetchRequest
+		err := q.Decode(body, version)
+		if len(q.Parts)+len(q.Forgotten) > len(body) {
+			t.Fatalf("%d bytes became %d partitions", len(body), len(q.Parts)+len(q.Forgotten))
 		}
 		if err != nil {
 			return
@@ -90,14 +90,14 @@ func FuzzFetchRequest(f *testing.F) {
 		n := 0
 		for _, topic := range want.Topics {
 			for _, p := range topic.Partitions {
-				if q.parts[n].index != p.Partition || q.parts[n].offset != p.FetchOffset || q.parts[n].maxBytes != p.PartitionMaxBytes {
-					t.Fatalf("partition %d is %+v, kmsg says %+v", n, q.parts[n], p)
+				if q.Parts[n].Index != p.Partition || q.Parts[n].Offset != p.FetchOffset || q.Parts[n].MaxBytes != p.PartitionMaxBytes {
+					t.Fatalf("partition %d is %+v, kmsg says %+v", n, q.Parts[n], p)
 				}
 				n++
 			}
 		}
-		if n != len(q.parts) {
-			t.Fatalf("%d partitions, kmsg says %d", len(q.parts), n)
+		if n != len(q.Parts) {
+			t.Fatalf("%d partitions, kmsg says %d", len(q.Parts), n)
 		}
 	})
 }

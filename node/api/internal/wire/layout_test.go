@@ -1,4 +1,4 @@
-package api
+package wire
 
 import (
 	"bytes"
@@ -14,9 +14,11 @@ import (
 // kmsg encodes each version, and the layout must find every string in it.
 func TestLayoutsFindAllNames(t *testing.T) {
 	name := strings.Repeat("n", shortTextBytes+1)
-	for _, e := range table() {
-		for version := e.min; e.layout != nil && version <= e.max; version++ {
-			req := apitest.Filled(e.key, version, 3)
+	oldest := map[kmsg.Key]int16{kmsg.ListOffsets: 1, kmsg.OffsetForLeaderEpoch: 2} // earlier versions are not served
+	for key := range kmsg.Key(kmsg.MaxKey + 1) {
+		layout := LayoutOf(key)
+		for version := oldest[key]; layout != nil && version <= key.Request().MaxVersion(); version++ {
+			req := apitest.Filled(key.Int16(), version, 3)
 			if page, ok := req.(*kmsg.DescribeTopicPartitionsRequest); ok {
 				page.Cursor = nil // follows the list
 			}
@@ -25,9 +27,9 @@ func TestLayoutsFindAllNames(t *testing.T) {
 				encode = kbin.AppendCompactString
 			}
 			body := bytes.ReplaceAll(req.AppendTo(nil), encode(nil, "x"), encode(nil, name))
-			r := wireReader{Reader: kbin.Reader{Src: body}, flexible: req.IsFlexible()}
-			if got, want := e.layout(&r, version), bytes.Count(body, []byte(name)); got != want || want == 0 || r.err() != nil {
-				t.Errorf("%s v%d: found %d of %d names: %v", kmsg.NameForKey(e.key), version, got, want, r.err())
+			got, err := layout.TextBytes(body, version, req.IsFlexible())
+			if want := bytes.Count(body, []byte(name)); got != int64(want) || want == 0 || err != nil {
+				t.Errorf("%s v%d: found %d of %d names: %v", key.Name(), version, got, want, err)
 			}
 		}
 	}

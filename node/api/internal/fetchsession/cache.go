@@ -1,0 +1,225 @@
+package fetchsession
+
+import (
+	"math/rand/v2"
+	"slices"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"seedlog/clock"
+	"seedlog/clock/task"
+	"seedlog/node/api/internal/wire"
+)
+
+// The session epochs with a special meaning, and the limits of the cache.
+const (
+	epochInitial = 0
+	epochFinal   = -1
+	// evictionAge is how long a session must be unused, or how old a small one must be, before it can be
+	// evicted.
+	evictionAge = 2 * time.Minute
+	// partitionsPerSlot bounds the partitions of all sessions, on average per slot.
+	partitionsPerSlot = 1000
+	// searchPause is how long a full cache rejects similar new sessions without searching for a victim
+	// again. Searches would otherwise be frequent, because a consumer without a session requests one in every
+	// Fetch.
+	searchPause = 10 * time.Millisecond
+)
+
+// Cache holds at most max.incremental.fetch.session.cache.slots sessions. mu guards it, and is taken
+// only to create, resize or remove a session. byID and list hold the same sessions. parts is the sum of their
+// sizes, and never exceeds partsMax.
+type Cache struct {
+	rt       task.Runtime
+	mu       task.Mutex
+	rand     *rand.Rand
+	slots    int
+	byID     task.Map[int32, *Session] // changed under mu
+	list     []*Session                // in the order of creation
+	partsMax int
+	parts    int
+	refusal  refusal
+}
+
+// Init prepares an empty cache with the given number of slots. Session ids are drawn from rand.
+func (c *Cache) Init(rt task.Runtime, rand *rand.Rand, slots int) {
+	c.mu.Init(rt, "api.sessionCache")
+	c.rt, c.rand, c.slots = rt, rand, slots
+	c.partsMax = slots * partitionsPerSlot
+	c.byID.Init(rt, "api.sessionCache.byID", func(id int32) uint32 { return uint32(id) })
+}
+
+// IsFull reports whether q is a full request, which lists all of its partitions, and not an incremental one.
+func IsFull(q *wire.FetchRequest) bool {
+	return q.SessionEpoch == epochInitial || q.SessionEpoch == epochFinal
+}
+
+// Open finds or creates the session of a request, and applies the request's partitions to it. replica is set
+// for a follower, and owner is from conn.OwnerOf. A full request always succeeds, but may get no session. An
+// incremental request gets a session or a Kafka error code. The caller must pass a session to Release.
+func (c *Cache) Open(q *wire.FetchRequest, replica bool, owner string, now clock.Instant) (s *Session, code int16) {
+	if !IsFull(q) {
+		return c.openIncremental(q, now)
+	}
+	if q.SessionID != 0 {
+		c.end(q.SessionID)
+	}
+	if q.SessionEpoch == epochInitial && len(q.Parts) > 0 && !hasLongName(q) {
+		s = c.begin(len(q.Parts), replica, owner, now)
+	}
+	if s != nil {
+		s.byID = q.Version >= 13
+		s.update(q)
+	}
+	return s, 0
+}
+
+func (c *Cache) openIncremental(q *wire.FetchRequest, now clock.Instant) (*Session, int16) {
+	if hasLongName(q) { // the client falls back to a full request, which is served without a session
+		return nil, kerr.FetchSessionIDNotFound.Code
+	}
+	s, stale := c.resume(q.SessionID, q.SessionEpoch, now)
+	switch {
+	case stale:
+		return nil, kerr.InvalidFetchSessionEpoch.Code
+	case s == nil:
+		return nil, kerr.FetchSessionIDNotFound.Code
+	case s.byID != (q.Version >= 13):
+		c.release(s)
+		return nil, kerr.FetchSessionTopicIDError.Code
+	}
+	s.update(q)
+	return s, 0
+}
+
+// hasLongName reports whether q has a name that is too long for a topic. Such a request gets no session,
+// because the session would keep the name in memory.
+func hasLongName(q *wire.FetchRequest) bool {
+	return slices.ContainsFunc(q.Parts, func(p wire.FetchPart) bool { return len(p.Name) > wire.TopicNameMax })
+}
+
+// Release ends a request's use of its session. targets are those of the request's last read.
+func (c *Cache) Release(s *Session, targets []Target) {
+	s.finish(targets)
+	c.release(s)
+}
+
+// begin creates a session for n partitions, or returns nil if the cache has no room. replica is set for a
+// follower.
+func (c *Cache) begin(n int, replica bool, owner string, now clock.Instant) *Session {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.slots <= 0 || n > c.partsMax {
+		return nil
+	}
+	for c.parts+n > c.partsMax || len(c.list) >= c.slots {
+		victim := c.victim(n, replica, owner, now)
+		if victim == nil {
+			return nil
+		}
+		c.remove(victim)
+	}
+	s := &Session{id: c.newID(), epoch: 1, size: n, replica: replica, owner: owner, lastUsed: now, created: now, busy: true, index: map[partitionKey]*Partition{}}
+	s.mu.Init(c.rt, "api.fetchSession")
+	s.woken.Init(c.rt, "api.fetchSession.woken")
+	c.byID.Set(s.id, s)
+	c.list = append(c.list, s)
+	c.parts += n
+	return s
+}
+
+func (c *Cache) newID() int32 {
+	for {
+		id := c.rand.Int32N(1<<31-2) + 1
+		if c.byID.Get(id) == nil {
+			return id
+		}
+	}
+}
+
+// remove evicts a session. A request that is using the session is woken, and closes it on release.
+func (c *Cache) remove(s *Session) {
+	c.byID.Delete(s.id)
+	c.list = slices.DeleteFunc(c.list, func(o *Session) bool { return o == s })
+	c.parts -= s.size
+	s.mu.Lock()
+	s.evicted = true
+	busy := s.busy
+	s.mu.Unlock()
+	if busy {
+		s.woken.Raise()
+	} else {
+		s.close()
+	}
+}
+
+// end removes a session by its id.
+func (c *Cache) end(id int32) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if s := c.byID.Get(id); s != nil {
+		if _, busy := s.lastUse(); !busy {
+			c.remove(s)
+		}
+	}
+}
+
+// resume claims a session for an incremental request. stale reports that the epoch is not the expected one, or
+// that another request is using the session.
+func (c *Cache) resume(id, epoch int32, now clock.Instant) (s *Session, stale bool) {
+	if s = c.byID.Get(id); s == nil {
+		return nil, false
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.evicted {
+		return nil, false
+	}
+	if s.epoch != epoch || s.busy {
+		return nil, true
+	}
+	s.busy = true
+	s.epoch = nextEpoch(s.epoch)
+	s.lastUsed = now
+	return s, false
+}
+
+// release makes the session available to its next request, or closes it if it has been evicted.
+func (c *Cache) release(s *Session) {
+	if len(s.parts) != s.size {
+		c.resize(s)
+	}
+	s.mu.Lock()
+	s.busy = false
+	evicted := s.evicted
+	s.mu.Unlock()
+	if evicted {
+		s.close()
+	}
+}
+
+// resize accounts for the new size of a busy session. It evicts a session that is empty or overfills the
+// cache.
+func (c *Cache) resize(s *Session) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if s.evicted {
+		return
+	}
+	c.parts += len(s.parts) - s.size
+	s.size = len(s.parts)
+	if s.size == 0 || c.parts > c.partsMax {
+		c.remove(s)
+	}
+}
+
+func nextEpoch(e int32) int32 {
+	switch {
+	case e < 0:
+		return epochFinal
+	case e == 1<<31-1:
+		return 1
+	}
+	return e + 1
+}

@@ -1,0 +1,82 @@
+package fetchsession
+
+import (
+	"cmp"
+
+	"seedlog/clock"
+)
+
+// refusal remembers the last search that found no session to evict for a consumer.
+type refusal struct {
+	until clock.Instant
+	size  int    // the partitions of the rejected session
+	owner string // the owner of the rejected session
+	fair  bool   // no owner had more than half of the cache, so the result holds for all owners
+}
+
+func (r *refusal) covers(size int, owner string, now clock.Instant) bool {
+	return now < r.until && size <= r.size && (r.fair || owner == r.owner && size == r.size)
+}
+
+// victim returns the session to evict for a new one of n partitions, or nil.
+func (c *Cache) victim(n int, replica bool, owner string, now clock.Instant) *Session {
+	if !replica && c.refusal.covers(n, owner, now) {
+		return nil
+	}
+	if s := c.outdated(n, replica, now); s != nil {
+		return s
+	}
+	s, fair := c.outranked(n, replica, owner)
+	if s == nil && !replica {
+		c.refusal = refusal{now.Add(searchPause), n, owner, fair}
+	}
+	return s
+}
+
+// outdated returns the least recently used session if it has been idle for evictionAge. Otherwise it returns
+// the smallest session that is older than evictionAge, has fewer than n partitions, and is of the same kind
+// (follower or consumer) as the new one. It returns nil if there is none.
+func (c *Cache) outdated(n int, replica bool, now clock.Instant) *Session {
+	var stalest, smallest *Session
+	oldest := now.Add(-evictionAge)
+	for _, s := range c.list {
+		used, busy := s.lastUse()
+		if busy {
+			continue
+		}
+		if used < oldest {
+			stalest, oldest = s, used
+		}
+		lesser := s.size < n && s.replica == replica
+		if now.Sub(s.created) > evictionAge && lesser && (smallest == nil || s.size < smallest.size) {
+			smallest = s
+		}
+	}
+	return cmp.Or(stalest, smallest)
+}
+
+// outranked returns a consumer's session that can be evicted at any age, even during a request. A follower may
+// evict any consumer's session. A consumer may evict only those of an owner with more than half of the cache,
+// and only if its own owner stays within half. fair reports that no owner has more than half.
+func (c *Cache) outranked(n int, replica bool, owner string) (victim *Session, fair bool) {
+	// A session counts as its share of the slots or its share of the partitions, whichever is larger.
+	weights := map[string]int{}
+	for _, s := range c.list {
+		if !s.replica {
+			weights[s.owner] += max(s.size, partitionsPerSlot)
+		}
+	}
+	var victimUsed clock.Instant
+	for _, s := range c.list {
+		used, _ := s.lastUse()
+		if !s.replica && (victim == nil || weights[s.owner] > weights[victim.owner] || s.owner == victim.owner && used < victimUsed) {
+			victim, victimUsed = s, used
+		}
+	}
+	half := c.partsMax / 2
+	fair = victim == nil || weights[victim.owner] <= half
+	if replica || !fair && weights[owner]+max(n, partitionsPerSlot) <= half {
+		return victim, fair
+	}
+	return nil, fair
+}

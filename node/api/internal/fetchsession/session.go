@@ -1,0 +1,288 @@
+package fetchsession
+
+import (
+	"cmp"
+	"slices"
+
+	"github.com/twmb/franz-go/pkg/kbin"
+
+	"seedlog/clock"
+	"seedlog/clock/task"
+	"seedlog/node/api/internal/wire"
+	"seedlog/node/meta"
+	"seedlog/node/replica"
+)
+
+// Session is one fetch session. At most one request uses it at a time, from [Cache.Open] to
+// [Cache.Release]. That request's task owns parts, index, active and lastOrder. Without a request, the task
+// that evicts the session owns them. mu guards the fields below it.
+type Session struct {
+	id      int32
+	byID    bool   // the client identifies topics by id
+	owner   string // see conn.OwnerOf
+	parts   []*Partition
+	index   map[partitionKey]*Partition
+	size    int // the partitions counted in Cache.parts; changed under Cache.mu
+	created clock.Instant
+	replica bool // the client is a follower
+
+	active    []*Partition // read by every request
+	lastOrder uint64       // the largest Partition.order so far
+	woken     task.Signal  // ends the wait of the request
+
+	mu       task.Mutex
+	epoch    int32
+	lastUsed clock.Instant
+	busy     bool // a request is being served
+	evicted  bool // written under both mu and Cache.mu
+
+	// Partitions report their changes under mu.
+	marked  []*Partition // changed since the last read
+	view    View         // the parameters of the last read
+	readAt  clock.Instant
+	serving bool  // a request has begun to read
+	need    int64 // bytes that the request waits for, if positive
+}
+
+// ID returns the session id.
+func (s *Session) ID() int32 { return s.id }
+
+// Len returns the number of partitions in the session.
+func (s *Session) Len() int { return len(s.parts) }
+
+// Evicted reports whether the session, which may be nil, was evicted during its request.
+func (s *Session) Evicted() bool {
+	if s == nil {
+		return false
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.evicted
+}
+
+// lastUse returns when the session's last request began, and whether that request is still being served.
+func (s *Session) lastUse() (last clock.Instant, busy bool) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.lastUsed, s.busy
+}
+
+// partitionKey identifies a partition by topic name or topic id, whichever the session's client uses.
+type partitionKey struct {
+	topic string
+	id    [16]byte
+	index int32
+}
+
+// Partition is one partition of a session. It holds the client's fetch parameters and the offsets last sent
+// to it.
+type Partition struct {
+	session      *Session
+	key          partitionKey
+	request      wire.FetchPart // without the topic name, which would point into a request frame
+	hw, logStart int64
+	at           int    // index in session.parts, -1 once the client has removed it
+	order        uint64 // partitions are read in ascending order of this number
+	subscription replica.Subscription
+
+	// Under session.mu.
+	marked, active bool
+	last           LastRead
+	counted        int64 // bytes already subtracted from session.need
+}
+
+// View holds the parameters of a request that affect the result of every partition.
+type View struct {
+	ReplicaID       int32
+	ReplicaEpoch    int64
+	StaleReplica    bool
+	AnyReplica      bool
+	ReadCommitted   bool
+	OtherRack       bool
+	Principal, Host string
+	ACLs            *meta.ACLs
+}
+
+// Report remembers a result and reports whether an incremental response must include it. A client ignores the
+// high watermark that comes with an error or a diverging epoch, so the next response repeats it even if it has
+// not moved.
+func (p *Partition) Report(r *wire.FetchResult) bool {
+	changed := r.Data.Size > 0 || r.HighWatermark != p.hw || r.LogStart != p.logStart || r.Diverges || r.Code != 0 || r.HasPreferred
+	p.hw, p.logStart = r.HighWatermark, r.LogStart
+	if r.Code != 0 || r.Diverges {
+		p.hw = -1
+	}
+	return changed
+}
+
+// Subscribe makes changes of the replica r mark p for the next read. Call it before each read of r.
+func (p *Partition) Subscribe(r *replica.Partition) { p.subscription.Subscribe(&r.Appended, p) }
+
+// Changed implements replica.Subscriber. Between requests one mark is enough, so an abandoned
+// session costs a partition nothing after its first change.
+func (p *Partition) Changed() (keep bool) {
+	s := p.session
+	s.mu.Lock()
+	s.mark(p)
+	wake := s.need > 0 && s.countGain(p)
+	keep = s.serving
+	s.mu.Unlock()
+	if wake {
+		s.woken.Raise()
+	}
+	return keep
+}
+
+// mark queues a partition for the next read. While the partition was idle, its leader did not see the
+// follower's requests, so mark reports when the follower was last caught up. mu must be held.
+func (s *Session) mark(p *Partition) {
+	if p.marked {
+		return
+	}
+	p.marked = true
+	s.marked = append(s.marked, p)
+	if !p.active && p.last.Replica != nil && s.view.ReplicaID >= 0 {
+		p.last.Replica.FollowerCaughtUp(p.last.Epoch, s.view.ReplicaID, s.readAt)
+	}
+}
+
+// countGain subtracts a partition's newly readable bytes from those that the waiting request needs. It reports
+// whether the wait is over. mu must be held.
+func (s *Session) countGain(p *Partition) bool {
+	gained, now := p.last.Gained()
+	s.need -= gained - p.counted
+	p.counted = gained
+	if now {
+		s.need = 0
+	}
+	return s.need <= 0
+}
+
+// update applies the partitions that a request adds, changes and removes.
+func (s *Session) update(q *wire.FetchRequest) {
+	topic := "" // the last name that was copied: partitions of a topic share it
+	s.mu.Lock()
+	for i := range q.Parts {
+		p := &q.Parts[i]
+		part := s.find(&p.FetchKey)
+		if part == nil {
+			if topic != kbin.UnsafeString(p.Name) {
+				topic = string(p.Name)
+			}
+			part = s.add(partitionKey{topic, p.ID, p.Index})
+		}
+		if part.request.CurrentEpoch != p.CurrentEpoch {
+			part.hw = -1 // resend it: a follower discards responses to requests of an earlier leader epoch
+		}
+		part.request = *p
+		part.request.Name = nil
+		s.mark(part)
+	}
+	s.mu.Unlock()
+	for i := range q.Forgotten {
+		if part := s.find(&q.Forgotten[i]); part != nil {
+			s.remove(part)
+		}
+	}
+}
+
+func (s *Session) find(k *wire.FetchKey) *Partition {
+	return s.index[partitionKey{kbin.UnsafeString(k.Name), k.ID, k.Index}]
+}
+
+func (s *Session) add(key partitionKey) *Partition {
+	p := &Partition{session: s, key: key, hw: -1, logStart: -1, at: len(s.parts)}
+	s.MoveToEnd(p)
+	s.index[key] = p
+	s.parts = append(s.parts, p)
+	return p
+}
+
+// MoveToEnd lets all other partitions be read before p.
+func (s *Session) MoveToEnd(p *Partition) {
+	s.lastOrder++
+	p.order = s.lastOrder
+}
+
+func (s *Session) remove(p *Partition) {
+	p.subscription.Cancel()
+	s.mu.Lock()
+	s.mark(p) // reports a follower's idle time to the leader; activate then drops p
+	s.mu.Unlock()
+	last := len(s.parts) - 1
+	moved := s.parts[last]
+	s.parts[p.at], moved.at = moved, p.at
+	s.parts[last], p.at = nil, -1
+	s.parts = s.parts[:last]
+	delete(s.index, p.key)
+}
+
+// close removes every partition of a session that has ended.
+func (s *Session) close() {
+	for len(s.parts) > 0 {
+		s.remove(s.parts[len(s.parts)-1])
+	}
+}
+
+// AppendActive appends the partitions that the request must read now, in order. During a request, each call
+// yields at least the partitions of the previous one. A new view activates all partitions.
+func (s *Session) AppendActive(targets []Target, view View, now clock.Instant) []Target {
+	for _, p := range s.activate(view, now) {
+		targets = append(targets, Target{Request: &p.request, Cached: p, Topic: p.key.topic})
+	}
+	return targets
+}
+
+// activate returns the partitions that a request must read now, in order.
+func (s *Session) activate(view View, now clock.Instant) []*Partition {
+	s.mu.Lock()
+	if view != s.view {
+		for _, p := range s.parts {
+			s.mark(p)
+		}
+	}
+	for _, p := range s.marked {
+		if !p.active {
+			s.active = append(s.active, p)
+		}
+		p.marked, p.active, p.counted = false, true, 0
+	}
+	clear(s.marked)
+	s.marked = s.marked[:0]
+	s.view, s.readAt, s.serving, s.need = view, now, true, 0
+	s.mu.Unlock()
+	s.active = slices.DeleteFunc(s.active, func(p *Partition) bool { return p.at < 0 })
+	slices.SortFunc(s.active, func(a, b *Partition) int { return cmp.Compare(a.order, b.order) })
+	return s.active
+}
+
+// Wait parks until need more bytes may be readable than at the targets' last read, the session is evicted,
+// or the deadline passes. It returns false if the node stops.
+func (s *Session) Wait(t *task.T, purgatory *replica.Purgatory, targets []Target, need int64, deadline clock.Instant) bool {
+	seen := s.woken.Generation()
+	return s.expect(targets, need) || purgatory.Park(t, &s.woken, seen, deadline) != task.Stopping
+}
+
+// expect arranges for woken to be raised once need more bytes are readable than at the targets' last read. It
+// reports whether the wait is already over.
+func (s *Session) expect(targets []Target, need int64) bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for i := range targets {
+		targets[i].Cached.last = targets[i].LastRead
+	}
+	s.need = need
+	return s.evicted || slices.ContainsFunc(s.marked, s.countGain)
+}
+
+// finish ends a request: its idle targets leave the active list.
+func (s *Session) finish(targets []Target) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for i := range targets {
+		target := &targets[i]
+		target.Cached.last, target.Cached.active = target.LastRead, !target.Idle
+	}
+	s.active = slices.DeleteFunc(s.active, func(p *Partition) bool { return !p.active })
+	s.serving, s.need = false, 0
+}

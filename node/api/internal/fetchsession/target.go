@@ -1,0 +1,61 @@
+package fetchsession
+
+import (
+	"seedlog/node/api/internal/wire"
+	"seedlog/node/replica"
+	"seedlog/storage"
+)
+
+// Target is one partition that a Fetch request reads, with or without a session.
+type Target struct {
+	Request *wire.FetchPart
+	Cached  *Partition // nil without a session
+	Topic   string
+	Idle    bool // the session may skip the partition until it changes
+	LastRead
+}
+
+// LastRead is the state of a partition when it was last read.
+type LastRead struct {
+	Replica       *replica.Partition // nil if the partition could not be resolved
+	Epoch         int32
+	Leads         bool // this broker was the leader
+	Bound         storage.Bound
+	BytesAppended int64 // the value of Replica.BytesAppended
+	End           int64 // the offset up to which the client could read
+	HasUnreadable bool  // the log had records beyond End, which BytesAppended already includes
+	Throttled     bool  // replication is throttled, so new records do not end the wait
+
+	Loading     bool  // a download from tiered storage is pending
+	RemoteLoads int64 // the value of Replica.RemoteLoads
+}
+
+// Gained returns how many bytes have become readable since the read. If now is true, the partition must be
+// read again regardless of that number.
+func (r *LastRead) Gained() (bytes int64, now bool) {
+	switch {
+	case r.Replica == nil:
+		return 0, false
+	case !r.Replica.ServesStill(r.Epoch, r.Leads), r.Loading && r.Replica.RemoteLoads() != r.RemoteLoads:
+		return 0, true
+	case r.readable() <= r.End, r.Throttled:
+		return 0, false
+	case r.HasUnreadable:
+		return 0, true // BytesAppended cannot show how much became readable
+	}
+	return r.Replica.BytesAppended() - r.BytesAppended, false
+}
+
+// readable returns the offset up to which the client may read now.
+func (r *LastRead) readable() int64 {
+	log := r.Replica.Log()
+	switch r.Bound {
+	case storage.ToLogEnd:
+		return log.LogEndOffset()
+	case storage.ToSynced:
+		return log.SyncedEnd()
+	case storage.ToLastStable:
+		return log.LastStableOffset()
+	}
+	return log.HighWatermark()
+}
