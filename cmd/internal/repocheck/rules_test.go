@@ -15,6 +15,7 @@ var pure = []string{
 
 // waiting lists the packages of class T, whose code runs in tasks and may wait.
 var waiting = []string{
+	"node/api/internal/wire", "node/api/internal/fetchsession",
 	"node/internal/failure/failover", "node/internal/failure/watchdog", "node/internal/remote/tiering", "node/internal/remote/tiering/cache",
 	"storage/internal/cleanup", "storage/internal/files", "storage/internal/folder", "storage/internal/layout", "storage/internal/logview",
 	"storage/internal/read", "storage/internal/recovery", "storage/internal/repair", "storage/internal/segment", "storage/internal/space",
