@@ -6,10 +6,10 @@ import (
 	"seedlog/clock/task"
 )
 
-// admitFetched returns storage.ErrFull if the replica is being added by a reassignment, and n more
-// bytes of it would crowd out the producers of its directory. Other followers have priority over them.
+// admitFetched returns storage.ErrFull if a reassignment is adding the replica and n more bytes would take
+// disk space that producers need. Established followers may use that space.
 func (p *Partition) admitFetched(t *task.T, n int) error {
-	if !p.beingAdded(p.m.self) {
+	if !p.beingAdded(p.env.self) {
 		return nil
 	}
 	return p.log.Dir().AdmitCopy(t, int64(n))
@@ -17,6 +17,6 @@ func (p *Partition) admitFetched(t *task.T, n int) error {
 
 // beingAdded reports whether a reassignment adds a broker's replica, which is not in sync yet.
 func (p *Partition) beingAdded(broker int32) bool {
-	state := p.m.image.Load().Partition(p.key.Topic, p.key.Partition)
+	state := p.env.image.Load().Partition(p.key.Topic, p.key.Partition)
 	return state != nil && slices.Contains(state.AddingReplicas, broker) && !slices.Contains(state.ISR, broker)
 }

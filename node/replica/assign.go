@@ -11,7 +11,7 @@ import (
 	"seedlog/storage"
 )
 
-// MetadataChanged implements quorum.Listener: it makes, deletes and re-leads partitions.
+// apply brings the replicas in line with a metadata change.
 func (m *Manager) MetadataChanged(t *task.T, d *meta.Delta) {
 	m.assigning.Enter(t)
 	defer m.assigning.Leave(t)
@@ -29,14 +29,14 @@ func (m *Manager) MetadataChanged(t *task.T, d *meta.Delta) {
 			continue
 		}
 		for _, index := range topic.Changed() {
-			// What the first metadata names may be in a directory that is offline.
+			// A replica in the first image is never fresh: its log may be in an offline directory.
 			before := topic.Old.Partition(index)
 			fresh := d.From.Offset >= 0 && (before == nil || !slices.Contains(before.Replicas, m.self))
 			work = append(work, assignment{topic: topic.New, index: index, fresh: fresh, atStart: d.From.Offset < 0})
 		}
 	}
-	m.minISRRaised(d)
-	m.assignAll(t, d.To, append(m.postpone(work), m.begun(d)...))
+	m.raiseMinISR(d)
+	m.assignAll(t, d.To, append(m.postpone(work), m.postponedLeaders(d)...))
 	if d.From.Offset < 0 {
 		m.strayUnclaimed(t)
 		m.dropFutures(t)
@@ -57,12 +57,12 @@ func (m *Manager) MetadataChanged(t *task.T, d *meta.Delta) {
 	}
 }
 
-// brokersChanged lets those look again who wait for another broker: to be reached, or to be
-// gone.
+// brokersChanged wakes the fetchers and delayed operations that wait for another broker to become reachable or
+// to be fenced.
 func (m *Manager) brokersChanged() {
 	m.wakeFetchers()
 	for _, p := range m.Partitions() {
-		if !p.advance() { // who is fenced is awaited no longer
+		if !p.advanceHighWatermark() { // fenced brokers no longer hold the watermarks back
 			m.purgatory.Check(&p.Committed)
 		}
 	}
@@ -74,9 +74,9 @@ func (m *Manager) registered(image *meta.Image) bool {
 	return m.incarnation == meta.UUID{} || b != nil && b.IncarnationID == m.incarnation
 }
 
-// begun are the partitions that this broker is to lead, unchanged by the delta, if with it the
-// registration came.
-func (m *Manager) begun(d *meta.Delta) (work []assignment) {
+// postponedLeaders returns the partitions that waited for this broker's registration before leading, if d
+// contains that registration. It omits partitions that d changes, which are assigned anyway.
+func (m *Manager) postponedLeaders(d *meta.Delta) (work []assignment) {
 	if m.registered(d.From) || !m.registered(d.To) {
 		return nil
 	}
@@ -94,15 +94,15 @@ func (m *Manager) begun(d *meta.Delta) (work []assignment) {
 type assignment struct {
 	topic *meta.Topic
 	index int32
-	fresh bool // the change made the replica: what an offline directory may have of it does not count
-	// atStart says that this is the first metadata after the broker's start.
+	fresh bool // the change added the replica, so any log in an offline directory is obsolete
+	// atStart is set for the first metadata image after the broker starts.
 	atStart bool
 }
 
-// Many partitions are assigned by several tasks, for each waits for the disk.
+// Assigning a partition waits for the disk, so large changes are spread over several tasks.
 const (
 	assignTasks = 8
-	assignAlone = 4 // so few are not worth a task
+	assignAlone = 4 // up to this many are assigned by the calling task
 )
 
 func (m *Manager) assignAll(t *task.T, image *meta.Image, work []assignment) {
@@ -126,7 +126,7 @@ func (m *Manager) assignAll(t *task.T, image *meta.Image, work []assignment) {
 	group.Wait(t)
 }
 
-// assign brings one partition to what the metadata says of it.
+// assign creates or removes one replica, or changes its role, to match the metadata.
 func (m *Manager) assign(t *task.T, image *meta.Image, a assignment) {
 	topic, index := a.topic, a.index
 	k := Key{topic.ID, index}
@@ -138,7 +138,7 @@ func (m *Manager) assign(t *task.T, image *meta.Image, a assignment) {
 	}
 	p, err := m.host(t, image, a, state, at)
 	if err == nil {
-		err = p.become(t, state, m.registered(image))
+		err = p.applyRole(t, state, m.registered(image))
 	}
 	if err == nil {
 		m.refetch(p, registration(state))
@@ -154,7 +154,7 @@ func (m *Manager) assign(t *task.T, image *meta.Image, a assignment) {
 		switch {
 		case reported:
 		case errors.Is(err, errMissing):
-			if m.countedOn(state) { // otherwise it may have been assigned while this broker was down
+			if m.expectsRecords(state) { // otherwise it may have been assigned while this broker was down
 				m.emit(replicaMissing{topic.Name, index})
 			}
 		default:
@@ -163,19 +163,19 @@ func (m *Manager) assign(t *task.T, image *meta.Image, a assignment) {
 	}
 }
 
-// become leads or follows as the metadata says. Who is not registered leads nothing.
-func (p *Partition) become(t *task.T, state *meta.Partition, registered bool) error {
+// applyRole makes the replica a leader or a follower. An unregistered broker never leads.
+func (p *Partition) applyRole(t *task.T, state *meta.Partition, registered bool) error {
 	p.mu.Lock()
 	p.brokers.state = state
 	p.mu.Unlock()
 	if p.replaced.Load() == 1 && !p.replacesLost(state) {
 		p.replaced.Store(0)
 	}
-	if p.remote != nil && p.awaitsRemote(t, registration(state), state.Leader == p.m.self && registered) {
+	if p.remote != nil && p.awaitsRemote(t, registration(state), state.Leader == p.env.self && registered) {
 		return nil
 	}
 	reg := registration(state)
-	if state.Leader != p.m.self || !registered {
+	if state.Leader != p.env.self || !registered {
 		p.follow(t, reg)
 		return nil
 	}

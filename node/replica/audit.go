@@ -12,8 +12,8 @@ import (
 	"seedlog/storage"
 )
 
-// auditor holds the assertions that the simulator evaluates while the broker is idle: the
-// partitions agree with the metadata, and nothing waits for what has already happened.
+// auditor holds the assertions that the simulator evaluates while the broker is idle: the partitions agree
+// with the metadata, and no delayed operation has missed its wake-up.
 type auditor struct {
 	m    *Manager
 	last clock.Instant // of the previous audit
@@ -42,15 +42,16 @@ func (a *auditor) audit() {
 	}
 	a.delayedOperations()
 	for _, p := range a.m.Partitions() {
-		if p.log.Err() == nil && !p.gone {
+		if p.log.Err() == nil && !p.closed {
 			a.partition(p)
 		}
 	}
 	a.last = a.m.rt.Now()
 }
 
-// DelayedAudited is a fact for task.Report: an audit looked at Waiting delayed operations, once for each
-// partition that they watch. Deferred of them were ready, and awaited a sync task that was gathering appends.
+// DelayedAudited is passed to task.Report after an audit. Waiting counts the delayed operations, once for each
+// list that they watch. Deferred counts those that were ready but waited for a sync task that was gathering
+// appends.
 type DelayedAudited struct{ Waiting, Deferred int }
 
 // delayedOperations asserts that no operation waits although it is ready.
@@ -58,7 +59,7 @@ func (a *auditor) delayedOperations() {
 	// A sync task that waits for more appends reports another task's sync only afterwards.
 	deferred := map[*Delayed]bool{}
 	for _, p := range a.m.Partitions() {
-		if p.enough > 0 {
+		if p.gatherTarget > 0 {
 			p.eachWaiting(func(d *Delayed) { deferred[d] = true })
 		}
 	}
@@ -103,11 +104,11 @@ func (a *auditor) partition(p *Partition) {
 		if p.log.LatestEpoch() != state.LeaderEpoch {
 			p.assert("I12", fmt.Errorf("the leader of epoch %d has not recorded its start", state.LeaderEpoch))
 		}
-		// The passing of time alone need not move the high watermark at once. Nor need a sync by
-		// another task, while the partition's own waits up to gatherMax for more producers.
+		// Two causes may advance the high watermark late: the passing of time, and a sync by another task while the
+		// partition's sync task waits up to gatherMax for more producers.
 		trial, w := *p.leader, p.surroundings()
 		w.Now = want.before
-		if hw, moves := trial.AdvanceHighWatermark(p.ownEnd(), want.minInSync, w); moves && p.enough == 0 {
+		if hw, moves := trial.AdvanceHighWatermark(p.ownEnd(), want.minInSync, w); moves && p.gatherTarget == 0 {
 			p.assert("I30", fmt.Errorf("the high watermark stays at %d though %d is replicated to the ISR %v", p.leader.HighWatermark(), hw, p.reg.ISR))
 		}
 	}
@@ -134,6 +135,6 @@ func (a *auditor) expected(p *Partition, image *meta.Image) *audited {
 // assert fails a simulated run unless err is nil.
 func (p *Partition) assert(invariant string, err error) {
 	if err != nil {
-		task.Violated(p.m.rt, invariant, "%s: %v", p, err)
+		task.Violated(p.env.rt, invariant, "%s: %v", p, err)
 	}
 }

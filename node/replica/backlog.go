@@ -9,7 +9,7 @@ import (
 	"seedlog/node/meta"
 )
 
-// backlogBatch is how many new logs keep a metadata change waiting at most.
+// backlogBatch is the most new logs that a metadata change creates synchronously.
 const backlogBatch = 32
 
 // backlog holds the new replicas of large metadata changes, whose logs are created in the background so
@@ -24,7 +24,7 @@ type backlog struct {
 	closed  bool   // the broker stops, and logs are created at once
 }
 
-// turn is new replicas of one topic.
+// turn lists the queued partitions of one topic.
 type turn struct {
 	topic   meta.UUID
 	indexes []int32
@@ -43,7 +43,7 @@ func (b *backlog) add(k Key) {
 	last.indexes, b.waiting[k] = append(last.indexes, k.Partition), true
 }
 
-// rotate ends the first turn after n of its replicas.
+// rotate drops n replicas from the first turn and moves its remainder to the end of the queue.
 func (b *backlog) rotate(n int) {
 	first := b.turns[0]
 	b.turns = b.turns[1:]
@@ -93,7 +93,7 @@ func (m *Manager) createBacklog(t *task.T) {
 	}
 }
 
-// finishBacklog creates the remaining logs before a stop. The next start would take them for lost.
+// finishBacklog creates the remaining logs before shutdown. Otherwise the next start would treat them as lost.
 func (m *Manager) finishBacklog(t *task.T) {
 	m.mu.Lock()
 	m.backlog.closed = true
@@ -102,7 +102,7 @@ func (m *Manager) finishBacklog(t *task.T) {
 	}
 }
 
-// createBatch gives one topic its turn. It returns false if the backlog is empty.
+// createBatch creates the next batch of logs of one topic. It returns false if the backlog is empty.
 func (m *Manager) createBatch(t *task.T) bool {
 	if !m.backlogHas(func(turn) bool { return true }) {
 		return false
@@ -119,7 +119,7 @@ func (m *Manager) createBatch(t *task.T) bool {
 		k := Key{a.topic.ID, a.index}
 		told, known := a.topic.Partitions[a.index].Dir(m.self)
 		if dir, ok := m.PlaceOf(k); ok && known && dir != told {
-			m.tellPlace(k)
+			m.reportDir(k)
 		}
 	}
 	m.mu.Lock()
@@ -129,7 +129,7 @@ func (m *Manager) createBatch(t *task.T) bool {
 	return true
 }
 
-// takeBatch returns those of the first turn's next n replicas that still wait.
+// takeBatch examines the next n replicas of the first turn, and returns those that still need a log.
 func (m *Manager) takeBatch(image *meta.Image) (work []assignment, n int) {
 	b, most := &m.backlog, m.backlogBatch()
 	m.mu.Lock()
@@ -154,7 +154,7 @@ func (m *Manager) backlogHas(which func(turn) bool) bool {
 	return slices.ContainsFunc(m.backlog.turns, which)
 }
 
-// AwaitLogs waits until this broker has created the logs of a topic's new replicas, or until the deadline.
+// await implements Manager.AwaitLogs.
 func (m *Manager) AwaitLogs(t *task.T, topic meta.UUID, until clock.Instant) {
 	for {
 		seen := m.backlog.changed.Generation()

@@ -12,8 +12,8 @@ import (
 	"seedlog/storage"
 )
 
-// rounds runs fn with what a leader does for one partition in the fetches of two followers,
-// besides reading: the followers' state, the high watermark, the question who joins the ISR.
+// rounds passes fn a function that does a leader's bookkeeping for one fetch by each of two followers. It
+// reads no records.
 func rounds(tb testing.TB, fn func(round func())) {
 	rt := live.New(live.Options{})
 	cfg, _, err := config.Parse(nil)
@@ -34,7 +34,7 @@ func rounds(tb testing.TB, fn func(round func())) {
 			}
 		}
 		n := int64(0)
-		fn(func() { // both move on, and with the second the high watermark
+		fn(func() { // both followers advance, and the second moves the high watermark
 			n = min(n+1, end)
 			fetch(2, n)
 			fetch(3, n)
@@ -63,7 +63,7 @@ func BenchmarkFollowerFetched(b *testing.B) {
 	})
 }
 
-// leaderOfThree leads a partition of three replicas with some records.
+// leaderOfThree returns the leader of a non-empty partition with three replicas, and a function that stops it.
 func leaderOfThree(b testing.TB, tk *task.T, cfg *config.Config) (*Partition, func()) {
 	dir, err := storage.OpenDir(tk, storage.Env{RT: tk.Runtime(), Disk: osfs.New(osfs.Options{})}, b.TempDir(), storage.DirConfig{})
 	if err != nil {

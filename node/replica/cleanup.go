@@ -33,10 +33,10 @@ func (p cleanable) FullyReplicated() bool {
 }
 
 // LogStartMoved implements cleaner.Replica.
-func (p cleanable) LogStartMoved() { p.check() }
+func (p cleanable) LogStartMoved() { p.notifyWaiters() }
 
-// moveLogStarts takes over the log start offsets of a response with one checkpoint. Retention on
-// the leader moves many at once, and a checkpoint for each would stall replication.
+// moveLogStarts adopts all log start offsets of a response with one checkpoint. Retention on the leader moves
+// many at once, and a checkpoint for each would stall replication.
 func (f *fetcher) moveLogStarts(t *task.T, r *kmsg.FetchResponse) {
 	var moves []*storage.StartMove
 	for i := range r.Topics {
@@ -45,7 +45,7 @@ func (f *fetcher) moveLogStarts(t *task.T, r *kmsg.FetchResponse) {
 			if p.ErrorCode != 0 || p.DivergingEpoch.EndOffset >= 0 || p.LogStartOffset <= 0 {
 				continue
 			}
-			x := f.asked[Key{r.Topics[i].TopicID, p.Partition}]
+			x := f.requested[Key{r.Topics[i].TopicID, p.Partition}]
 			if x == nil || p.LogStartOffset <= x.p.log.LogStartOffset() {
 				continue
 			}
@@ -55,17 +55,18 @@ func (f *fetcher) moveLogStarts(t *task.T, r *kmsg.FetchResponse) {
 		}
 	}
 	for i, stored := range storage.StoreLogStarts(t, moves) {
-		f.asked[keyOf(moves[i].Log)].applyLogStart(t, stored)
+		f.requested[keyOf(moves[i].Log)].applyLogStart(t, stored)
 	}
 }
 
-// planLogStart plans the move that appendFetched would make, if the response leads there.
+// planLogStart plans the change of log start that appendFetched would make for this response. It returns nil
+// if the response would not be appended.
 func (x *followed) planLogStart(t *task.T, p *kmsg.FetchResponseTopicPartition) *storage.StartMove {
 	x.p.role.Enter(t)
 	defer x.p.role.Leave(t)
-	mine, err := x.p.mine(x.epoch, x.asked)
+	local, err := x.p.stateIfUnchanged(x.epoch, x.requested)
 	a := partition.Answer{HighWatermark: p.HighWatermark, LogStart: p.LogStartOffset, LeaderEpoch: x.epoch, ChecksStart: checksStart(p)}
-	if err != nil || a.LogStart > mine.LogEnd || partition.AfterAnswer(mine, a, replicaEpochs{x.p.log}).Step != partition.Append {
+	if err != nil || a.LogStart > local.LogEnd || partition.AfterAnswer(local, a, replicaEpochs{x.p.log}).Step != partition.Append {
 		return nil
 	}
 	return x.p.log.PlanLeaderStart(t, a.LogStart)
@@ -77,5 +78,5 @@ func (x *followed) applyLogStart(t *task.T, stored storage.StoredStart) {
 	x.p.role.Enter(t)
 	defer x.p.role.Leave(t)
 	_ = stored.Apply(t) // appendFetched tries again and reports the error
-	x.p.check()
+	x.p.notifyWaiters()
 }

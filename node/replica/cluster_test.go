@@ -24,36 +24,36 @@ import (
 	"seedlog/storage/record"
 )
 
-// cluster is some brokers' managers on one simulated machine, with a controller and a wire
-// that the test holds in its hands: who hears which metadata when, and who reaches whom.
+// cluster runs several Managers on one simulated machine, with a fake controller and network. The test
+// controls when each broker receives metadata, and which brokers are reachable.
 type cluster struct {
-	t       *testing.T
-	tk      *task.T
-	disk    disk.Disk
-	device  *simdisk.Disk
-	s       *sched.Scheduler
-	cfg     *config.Config
-	image   *meta.Image
-	deltas  []*meta.Delta
-	brokers map[int32]*broker
-	cut     map[int32]bool  // who reaches nobody and is not reached
-	refuse  map[Key]int16   // what leaders answer for a partition
-	answers []func() error  // what becomes of the next proposals, instead of their answers
-	asked   []string        // proposals, in words
-	fetches map[Key][]int64 // the offsets that were asked for
-	held    func(*task.T)   // called before a fetch's answer is delivered, once
-	events  []event.Event
+	t              *testing.T
+	tk             *task.T
+	disk           disk.Disk
+	device         *simdisk.Disk
+	s              *sched.Scheduler
+	cfg            *config.Config
+	image          *meta.Image
+	deltas         []*meta.Delta
+	brokers        map[int32]*broker
+	isolated       map[int32]bool  // brokers that are cut off from the others
+	refuse         map[Key]int16   // the error code that leaders return for a partition
+	proposalErrors []func() error  // errors that replace the responses to the next proposals
+	proposals      []string        // the proposals received, as text
+	fetches        map[Key][]int64 // the requested fetch offsets
+	beforeResponse func(*task.T)   // called once, before the next response is delivered
+	events         []event.Event
 }
 
 type broker struct {
-	c     *cluster
-	id    int32
-	dir   *storage.Dir
-	m     *Manager
-	heard int // deltas
+	c       *cluster
+	id      int32
+	dir     *storage.Dir
+	m       *Manager
+	applied int // the number of deltas applied
 }
 
-// inCluster runs fn with brokers 1 to n that have heard of nothing yet.
+// inCluster runs fn with brokers 1 to n and no topics.
 func inCluster(t *testing.T, n int32, settings map[string]string, fn func(c *cluster)) {
 	t.Helper()
 	s := sched.New(7, sched.DrawConfig(sched.Stream(7, "config")), new(trace.Log))
@@ -69,13 +69,13 @@ func inCluster(t *testing.T, n int32, settings map[string]string, fn func(c *clu
 	g := task.NewGroup(rt, "test")
 	g.Go("test", func(tk *task.T) {
 		c := &cluster{t: t, tk: tk, s: s, disk: mount, device: d, cfg: cfg, image: meta.Empty(), brokers: map[int32]*broker{},
-			cut: map[int32]bool{}, refuse: map[Key]int16{}, fetches: map[Key][]int64{}}
+			isolated: map[int32]bool{}, refuse: map[Key]int16{}, fetches: map[Key][]int64{}}
 		var bodies []meta.Body
 		for id := int32(1); id <= n; id++ {
 			bodies = append(bodies, &meta.RegisterBrokerRecord{BrokerID: id, BrokerEpoch: int64(id) * 10,
 				Endpoints: []meta.Endpoint{{Name: "PLAINTEXT", Host: "h", Port: uint16(id)}}})
 		}
-		c.decide(bodies...)
+		c.commit(bodies...)
 		for id := int32(1); id <= n; id++ {
 			c.start(id)
 		}
@@ -115,17 +115,17 @@ func (c *cluster) start(id int32) {
 	b := &broker{c: c, id: id, dir: dir}
 	b.m = NewManager(Env{RT: c.tk.Runtime(), Self: id, Config: func() *config.Config { return c.cfg },
 		Dirs: []Dir{{ID: meta.UUID{byte(id)}, Dir: dir}}, Events: c, InterBrokerListener: "PLAINTEXT",
-		Dial:       func(string) Remote { return &wireTo{from: b} },
+		Dial:       func(string) Remote { return &fakeRemote{from: b} },
 		Controller: c, BrokerEpoch: func() int64 { return c.image.Broker(id).Epoch },
 	})
 	b.m.Adopt()
 	b.m.Start()
 	b.m.MetadataChanged(c.tk, c.image.Full())
-	b.heard = len(c.deltas)
+	b.applied = len(c.deltas)
 	c.brokers[id] = b
 }
 
-// stop ends a broker without a clean marker: what was written stays, as after a kill.
+// stop stops a broker without a clean shutdown marker. Written data survives, as after a kill.
 func (c *cluster) stop(id int32) {
 	b := c.brokers[id]
 	b.m.Close(c.tk)
@@ -136,7 +136,7 @@ func (c *cluster) stop(id int32) {
 // Emit implements event.Sink.
 func (c *cluster) Emit(e event.Event) { c.events = append(c.events, e) }
 
-func (c *cluster) happened(name string) (n int) {
+func (c *cluster) eventCount(name string) (n int) {
 	for _, e := range c.events {
 		if e.Name() == name {
 			n++
@@ -145,40 +145,40 @@ func (c *cluster) happened(name string) (n int) {
 	return n
 }
 
-// decide commits metadata; nobody hears of it yet.
-func (c *cluster) decide(bodies ...meta.Body) {
+// commit commits metadata records without publishing them to the brokers.
+func (c *cluster) commit(bodies ...meta.Body) {
 	next, delta := withRecords(c.t, c.image, bodies...)
 	c.image = next
 	c.deltas = append(c.deltas, delta)
 }
 
-// hear lets brokers catch up with the metadata, all if none is named.
-func (c *cluster) hear(ids ...int32) { c.hearBy(c.tk, ids...) }
+// publish delivers all committed metadata to the given brokers, or to all brokers if ids is empty.
+func (c *cluster) publish(ids ...int32) { c.publishFrom(c.tk, ids...) }
 
-func (c *cluster) hearBy(t *task.T, ids ...int32) {
+func (c *cluster) publishFrom(t *task.T, ids ...int32) {
 	for id := int32(1); id <= 9; id++ {
 		b := c.brokers[id]
 		if b == nil || len(ids) > 0 && !slices.Contains(ids, id) {
 			continue
 		}
-		for ; b.heard < len(c.deltas); b.heard++ {
-			b.m.MetadataChanged(t, c.deltas[b.heard])
+		for ; b.applied < len(c.deltas); b.applied++ {
+			b.m.MetadataChanged(t, c.deltas[b.applied])
 		}
 	}
 }
 
-// create makes a topic of one partition that the first replica leads.
+// create creates a topic with one partition, led by the first replica.
 func (c *cluster) create(id byte, replicas ...int32) Key {
-	c.decide(&meta.TopicRecord{Name: fmt.Sprint("topic", id), TopicID: meta.UUID{id}},
+	c.commit(&meta.TopicRecord{Name: fmt.Sprint("topic", id), TopicID: meta.UUID{id}},
 		&meta.PartitionRecord{TopicID: meta.UUID{id}, Replicas: replicas, ISR: replicas, Leader: replicas[0]})
 	return Key{Topic: meta.UUID{id}}
 }
 
-// elect gives the leadership to a broker, with that ISR.
+// elect commits a change of leader and ISR.
 func (c *cluster) elect(k Key, leader int32, isr ...int32) {
 	change := meta.NewPartitionChange(k.Topic, k.Partition)
 	change.Leader, change.ISR = leader, isr
-	c.decide(change)
+	c.commit(change)
 }
 
 func (c *cluster) part(id int32, k Key) *Partition {
@@ -200,7 +200,7 @@ func (c *cluster) produce(id int32, k Key, n int) {
 	}
 }
 
-// until waits in simulated time.
+// until waits in simulated time until cond holds.
 func (c *cluster) until(what string, cond func() bool) {
 	for deadline := c.tk.Now().Add(2 * time.Minute); !cond(); {
 		if c.tk.Now() > deadline {
@@ -237,7 +237,7 @@ func (c *cluster) bytes(id int32, k Key) string {
 	return string(out)
 }
 
-func (c *cluster) same(k Key, ids ...int32) {
+func (c *cluster) expectSameLogs(k Key, ids ...int32) {
 	for _, id := range ids[1:] {
 		if c.bytes(id, k) != c.bytes(ids[0], k) {
 			panic(fmt.Sprintf("the logs of %d and %d differ", ids[0], id))
@@ -251,18 +251,18 @@ func expect(what string, got, want any) {
 	}
 }
 
-// wireTo is a Remote: what node/api's Fetch does, as far as a follower sees it, in words.
-type wireTo struct{ from *broker }
+// fakeRemote is a Remote that imitates the Fetch and ListOffsets handlers of node/api.
+type fakeRemote struct{ from *broker }
 
 var errCut = errors.New("no route")
 
-func (w *wireTo) Close() {}
+func (w *fakeRemote) Close() {}
 
-func (w *wireTo) Do(t *task.T, addr string, req kmsg.Request, until clock.Instant) (kmsg.Response, error) {
+func (w *fakeRemote) Do(t *task.T, addr string, req kmsg.Request, until clock.Instant) (kmsg.Response, error) {
 	c := w.from.c
 	t.Sleep(t.Now().Add(time.Millisecond))
 	to := c.brokers[int32(addr[len(addr)-1]-'0')]
-	if to == nil || c.cut[to.id] || c.cut[w.from.id] {
+	if to == nil || c.isolated[to.id] || c.isolated[w.from.id] {
 		return nil, errCut
 	}
 	var resp kmsg.Response
@@ -272,11 +272,11 @@ func (w *wireTo) Do(t *task.T, addr string, req kmsg.Request, until clock.Instan
 	case *kmsg.ListOffsetsRequest:
 		resp = to.listOffsets(req)
 	}
-	if held := c.held; held != nil {
-		c.held = nil
+	if held := c.beforeResponse; held != nil {
+		c.beforeResponse = nil
 		held(t)
 	}
-	if c.cut[to.id] || c.cut[w.from.id] {
+	if c.isolated[to.id] || c.isolated[w.from.id] {
 		return nil, errCut
 	}
 	return resp, nil
@@ -380,13 +380,13 @@ func (b *broker) listOffsets(req *kmsg.ListOffsetsRequest) kmsg.Response {
 	return resp
 }
 
-// Propose implements Controller: it writes the ISR that is asked for, if the epochs are right.
+// Propose implements Controller. It commits the proposed ISR if the epochs match.
 func (c *cluster) Propose(t *task.T, req kmsg.Request, until clock.Instant) (kmsg.Response, int64, error) {
 	r := req.(*kmsg.AlterPartitionRequest)
 	t.Sleep(t.Now().Add(2 * time.Millisecond))
 	var fate func() error
-	if len(c.answers) > 0 {
-		fate, c.answers = c.answers[0], c.answers[1:]
+	if len(c.proposalErrors) > 0 {
+		fate, c.proposalErrors = c.proposalErrors[0], c.proposalErrors[1:]
 	}
 	resp := kmsg.NewPtrAlterPartitionResponse()
 	for _, topic := range r.Topics {
@@ -413,7 +413,7 @@ func (c *cluster) alter(from int32, topic meta.UUID, p kmsg.AlterPartitionReques
 	for _, b := range p.NewEpochISR {
 		isr = append(isr, b.BrokerID)
 	}
-	c.asked = append(c.asked, fmt.Sprint(from, " wants ", isr))
+	c.proposals = append(c.proposals, fmt.Sprint(from, " wants ", isr))
 	switch {
 	case p.LeaderEpoch != now.LeaderEpoch || from != now.Leader:
 		out.ErrorCode = kerr.FencedLeaderEpoch.Code
@@ -430,7 +430,7 @@ func (c *cluster) alter(from int32, topic meta.UUID, p kmsg.AlterPartitionReques
 	}
 	change := meta.NewPartitionChange(topic, p.Partition)
 	change.ISR, change.LeaderRecoveryState = isr, p.LeaderRecoveryState
-	c.decide(change)
+	c.commit(change)
 	next := c.image.Partition(topic, p.Partition)
 	out.LeaderID, out.LeaderEpoch, out.PartitionEpoch, out.ISR = next.Leader, next.LeaderEpoch, next.PartitionEpoch, next.ISR
 	return out

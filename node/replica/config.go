@@ -9,7 +9,7 @@ import (
 	"seedlog/storage"
 )
 
-// LogConfig is what a log takes from its topic's settings.
+// LogConfig returns a log's configuration for the given broker and topic settings.
 func LogConfig(c *config.Config, t *config.Topic) storage.Config { return logConfig(c, t) }
 
 func logConfig(c *config.Config, t *config.Topic) storage.Config {
@@ -42,7 +42,7 @@ func logConfig(c *config.Config, t *config.Topic) storage.Config {
 		lc.TimestampType = storage.LogAppendTime
 	}
 	if t.FileDeleteDelayMs == 0 {
-		lc.FileDeleteDelayMs = -1 // at once: zero means the default there
+		lc.FileDeleteDelayMs = -1 // no delay; storage treats zero as the default
 	}
 	return lc
 }

@@ -5,10 +5,10 @@ import (
 	"seedlog/node/config"
 )
 
-// copyRate returns reassignment.throttled.rate if that limits a broker's replica: a reassignment adds
-// the replica, and it is not in sync yet.
+// copyRate returns reassignment.throttled.rate and whether it applies to a broker's replica. It applies while
+// a reassignment adds the replica, until that joins the ISR.
 func (p *Partition) copyRate(broker int32) (bytesPerSecond int64, limited bool) {
-	rate := p.m.config().Rebalance.ThrottledRate
+	rate := p.env.config().Rebalance.ThrottledRate
 	return rate, rate != config.Unthrottled && p.beingAdded(broker)
 }
 
@@ -27,8 +27,8 @@ func (p *Partition) countCopied(t *task.T, meter *throttle, broker int32, bytes 
 	}
 }
 
-// SentToReplica counts what a follower is sent, for Kafka's throttle and for that of reassignments.
+// SentToReplica counts bytes sent to a follower against the leader and reassignment throttles.
 func (p *Partition) SentToReplica(t *task.T, follower int32, bytes int64) {
 	p.SentToFollower(t, bytes)
-	p.countCopied(t, &p.m.copiesSent, follower, bytes)
+	p.countCopied(t, &p.env.copiesSent, follower, bytes)
 }

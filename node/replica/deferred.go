@@ -13,8 +13,8 @@ import (
 // createRetryInterval is how often the creation of a deferred log is tried again.
 const createRetryInterval = time.Second
 
-// isDeferred reports whether a log was not created for a reason that can pass while the node runs:
-// the disk is full, or a foreign folder has its name.
+// isDeferred reports whether a log's creation failed for a reason that may be temporary: the disk is full, or
+// another folder has the log's name.
 func isDeferred(err error) bool {
 	return errors.Is(err, storage.ErrFull) || errors.Is(err, storage.ErrExists)
 }
@@ -43,7 +43,7 @@ func (m *Manager) retryCreate(t *task.T, k Key) {
 	image := m.image.Load()
 	m.assign(t, image, assignment{topic: image.TopicByID(k.Topic), index: k.Partition, fresh: true})
 	if _, err := m.Partition(k); err == nil {
-		m.tellPlace(k)
+		m.reportDir(k)
 		if m.created != nil {
 			m.created(t, k)
 		}

@@ -26,10 +26,11 @@ type Deletion struct {
 	Err error
 }
 
-// RecordDeletions waits until the metadata log has the deletions, which are of one broker's distinct partitions.
+// RecordDeletions records the deletions in the metadata log and waits for the result. They must be for
+// distinct partitions of one broker.
 func RecordDeletions(t *task.T, c Controller, all []*Deletion, until clock.Instant) {
 	for chunk := range slices.Chunk(slices.DeleteFunc(slices.Clone(all), (*Deletion).recorded), removal.MaxEntries) {
-		m, entries := chunk[0].Partition.m, make([]removal.Entry, len(chunk))
+		m, entries := chunk[0].Partition.env, make([]removal.Entry, len(chunk))
 		for i, d := range chunk {
 			k := d.Partition.key
 			entries[i] = removal.Entry{Topic: k.Topic, Partition: k.Partition, LeaderEpoch: d.LeaderEpoch, Kind: removal.Deletion, Below: d.LogStart}
@@ -50,9 +51,9 @@ func (d *Deletion) recorded() bool {
 	return d.LogStart == 0 || r.DeletedEpoch == d.LeaderEpoch && r.DeletedBelow >= d.LogStart
 }
 
-// removals is what the newest metadata has recorded for the partition.
+// removals returns the deletions and expiries that the newest metadata records for the partition.
 func (p *Partition) removals() meta.Removals {
-	if state := p.m.image.Load().Partition(p.key.Topic, p.key.Partition); state != nil {
+	if state := p.env.image.Load().Partition(p.key.Topic, p.key.Partition); state != nil {
 		return state.Removals
 	}
 	return meta.Removals{}
@@ -64,19 +65,20 @@ func (p *Partition) deletedBelow() int64 {
 	return partition.DeletedBelow(r.DeletedBelow, r.DeletedEpoch, p.log.LatestEpoch(), replicaEpochs{p.log})
 }
 
-// missesDeletion reports whether a follower has deleted records, and has not fetched since the broker started.
+// missesDeletion reports whether a follower still holds records that DeleteRecords removed, and has not
+// fetched since the broker started.
 func (p *Partition) missesDeletion() bool {
 	return p.leaderHW.Load() == 0 && p.deletedBelow() > p.log.LogStartOffset()
 }
 
-// repeatDeletion applies the recorded deletion to an elected replica. A log that ends below it begins again
-// there, so that no new record gets a deleted offset. The caller holds the role.
+// repeatDeletion applies the recorded deletion to an elected replica. A log that ends below the deletion's
+// offset restarts at that offset, so that no new record gets a deleted offset. The caller holds the role gate.
 func (p *Partition) repeatDeletion(t *task.T) error {
 	o, to := p.log.Offsets(), p.deletedBelow()
 	if to <= o.LogStart {
 		return nil
 	}
-	defer p.m.diskCalls.Begin(t).End()
+	defer p.env.diskCalls.Begin(t).End()
 	err := destroy.Check(o.LogStart, to, destroy.RecordedStart{Offset: p.removals().DeletedBelow})
 	switch {
 	case err != nil:
@@ -86,12 +88,12 @@ func (p *Partition) repeatDeletion(t *task.T) error {
 		err = p.log.MoveLogStart(t, to)
 	}
 	if err == nil {
-		p.m.emit(deletionRepeated{p.topic, p.key.Partition, o.LogStart, to})
+		p.env.emit(deletionRepeated{p.topic, p.key.Partition, o.LogStart, to})
 	}
 	return err
 }
 
-// deletionRepeated says that an elected replica has applied a DeleteRecords that it had missed.
+// deletionRepeated reports that an elected replica has applied a DeleteRecords that it had missed.
 type deletionRepeated struct {
 	topic     string
 	partition int32
@@ -101,7 +103,7 @@ type deletionRepeated struct {
 func (deletionRepeated) Name() string       { return "deletion-repeated" }
 func (deletionRepeated) Level() event.Level { return event.Info }
 func (e deletionRepeated) Fields(f *event.Fields) {
-	about(f, e.topic, e.partition)
+	partitionFields(f, e.topic, e.partition)
 	f.Int("from", e.from)
 	f.Int("to", e.to)
 }

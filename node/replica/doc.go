@@ -1,22 +1,28 @@
-// Package replica hosts the replicas of this broker: it matches the logs that the directories
-// have loaded with the metadata, leads and follows partitions as the metadata says, and holds
-// the requests that wait for them.
+// Package replica hosts this broker's replicas. It matches the logs on disk with the metadata, makes each
+// replica a leader or a follower, and holds the requests that wait for a partition.
 //
-//	Manager      directories, partitions by topic id, checkpoints, strays
-//	Partition    one log and the leadership that package partition decides about
-//	fetcher      copies what one other broker leads; each partition acts on its own answer
-//	isrKeeper    asks the controller for the in-sync sets that this broker's leaders want
-//	Purgatory    delayed operations: what a partition's change may complete
+// [Manager] connects these parts, none of which refers back to it:
 //
-// Directory moves, cleanup, scrubbing and repair run in the packages dirmove, cleaner, scrubber and
-// repairer under node/internal. Each sees a partition through a small interface.
+//	catalog      records which replicas and logs exist, in memory
+//	logOpener    opens, creates and discards logs on disk
+//	reconciler   applies the metadata: adds and removes replicas, and changes roles and settings
+//	backlog      queues new replicas whose logs are created in the background
+//	fetcherPool  assigns each follower to a fetcher, which replicates from one broker
+//	isrKeeper    sends the ISR changes of this broker's leaders to the controller
+//	dirMoves     moves replicas between log directories
+//	maintenance  runs checkpoints, cleanup, scrubbing, repair and tiering
+//	logReporter  describes the logs of leaderless partitions to the controller
+//	Purgatory    holds delayed operations until a partition changes
 //
-// A partition's role gate orders what a fetcher does to its log with the changes of role, so
-// that nothing fetched in one leader epoch lands in another; leaders' appends of an epoch that
-// is over are refused by the log (storage.Log.Fence).
+// A [Partition] is one log with its role. Package partition makes its decisions. The packages dirmove,
+// cleaner, scrubber, repairer and tiering see it through small interfaces.
 //
-// Everything is found by topic id, never by name alone: a topic that was deleted and made
-// again under its name is another one, and the old one's directory is not its log.
+// A partition's role gate serializes fetcher writes with role changes, so that records fetched in one leader
+// epoch are never appended in another. The log itself rejects leader appends from an old epoch
+// (storage.Log.Fence).
 //
-// It knows no request and no reply; node/api turns those into calls of this package.
+// Partitions are identified by topic ID, never by name alone: a topic that is deleted and recreated must not
+// inherit the old logs.
+//
+// The package serves no requests itself; node/api translates them into calls.
 package replica

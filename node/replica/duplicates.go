@@ -16,15 +16,15 @@ import (
 // A replica has folders in two log directories if a move could not remove the old one, or if an
 // operator has copied it. A start may see both, or only the outdated one.
 
-// choose returns the newest of a replica's loaded logs, and sets the others aside. It deletes none that has
-// records: only reading both whole would show that the chosen one has them all, intact.
-func (m *Manager) choose(t *task.T, logs []*storage.Log, state *meta.Partition) *storage.Log {
+// chooseNewest returns the newest of a replica's loaded logs and sets the others aside. It never deletes a log
+// with records, because only reading both logs in full could prove them redundant.
+func (m *Manager) chooseNewest(t *task.T, logs []*storage.Log, state *meta.Partition) *storage.Log {
 	if len(logs) == 0 {
 		return nil
 	}
 	best := logs[0]
 	for _, l := range logs[1:] {
-		if partition.Newer(m.held(l, state), m.held(best, state)) {
+		if partition.Newer(m.summarize(l, state), m.summarize(best, state)) {
 			best = l
 		}
 	}
@@ -34,7 +34,7 @@ func (m *Manager) choose(t *task.T, logs []*storage.Log, state *meta.Partition) 
 		}
 		m.emit(ReplicaMove{Topic: l.Topic(), Partition: l.Partition(), To: best.Dir().Path(), Stage: MoveLeftTwo, Offset: best.LogEndOffset()})
 		if l.Err() == nil && l.LogEndOffset() == l.LogStartOffset() && l.LogEndOffset() <= best.LogEndOffset() {
-			m.deleteCopy(t, l)
+			m.deleteDuplicate(t, l)
 			continue
 		}
 		m.emit(replicaConflict{l.Topic(), l.Partition(), best.Dir().Path(), l.Dir().Path()})
@@ -51,8 +51,8 @@ func (m *Manager) choose(t *task.T, logs []*storage.Log, state *meta.Partition) 
 	return best
 }
 
-// forgetStrayStarts rewrites the log start checkpoint of each directory in which choose has set folders aside.
-// Their offsets must not apply to folders that an operator puts in their place.
+// forgetStrayStarts rewrites the log start checkpoint of each directory in which chooseNewest has set folders
+// aside. Their offsets must not apply to folders that an operator puts in their place.
 func (m *Manager) forgetStrayStarts(t *task.T) {
 	m.mu.Lock()
 	dirs := m.strayed
@@ -63,7 +63,7 @@ func (m *Manager) forgetStrayStarts(t *task.T) {
 	}
 }
 
-func (m *Manager) held(l *storage.Log, state *meta.Partition) partition.Held {
+func (m *Manager) summarize(l *storage.Log, state *meta.Partition) partition.Held {
 	o := l.Offsets()
 	h := partition.Held{LatestEpoch: o.LatestEpoch, LogEnd: o.LogEnd, LogStart: o.LogStart, Damaged: l.Err() != nil}
 	for _, d := range m.dirs {
@@ -100,12 +100,12 @@ func (m *Manager) checkSuperseded(state *meta.Partition, log *storage.Log) error
 // reportRelocated warns of a sole replica whose assigned directory is gone, and which has records elsewhere.
 func (m *Manager) reportRelocated(state *meta.Partition, log *storage.Log) {
 	assigned, _ := state.Dir(m.self)
-	if end := log.LogEndOffset(); len(state.Replicas) == 1 && assigned != meta.DirLost && m.lostIn(state) && end > 0 {
+	if end := log.LogEndOffset(); len(state.Replicas) == 1 && assigned != meta.DirLost && m.assignedDirLost(state) && end > 0 {
 		m.emit(replicaRelocated{log.Topic(), log.Partition(), log.Dir().Path(), end})
 	}
 }
 
-// replicaConflict says that a replica has two folders, and that the unused one may have records that
+// replicaConflict reports that a replica has two folders, and that the unused one may have records that
 // the other lacks. It is renamed to -stray.
 type replicaConflict struct {
 	topic       string
@@ -122,7 +122,7 @@ func (e replicaConflict) Fields(f *event.Fields) {
 	f.Str("stray", e.stray)
 }
 
-// replicaRelocated says that the log directory of a sole replica is gone, and that a folder in another
+// replicaRelocated reports that the log directory of a sole replica is gone, and that a folder in another
 // one is used. Any records from its end offset on are lost.
 type replicaRelocated struct {
 	topic     string

@@ -7,23 +7,23 @@ import (
 	"seedlog/node/partition"
 )
 
-// about says which partition an event is about.
-func about(f *event.Fields, topic string, partition int32) {
+// partitionFields adds the fields that identify an event's partition.
+func partitionFields(f *event.Fields, topic string, partition int32) {
 	f.Str("topic", topic)
 	f.Int("partition", int64(partition))
 }
 
-// ISRChanged: the controller wrote another in-sync set, by this leader's proposal.
+// ISRChanged reports that the ISR of a partition that this broker leads has changed.
 type ISRChanged struct {
 	Topic          string
 	Partition      int32
 	LeaderEpoch    int32
 	PartitionEpoch int32
-	Left, Joined   int // how many brokers
+	Left, Joined   int // numbers of brokers
 	ISR            []int32
 }
 
-// Name tells shrinking from expanding, and the last replica left from the rest.
+// Name distinguishes expanding, shrinking, and shrinking to a single replica.
 func (e ISRChanged) Name() string {
 	switch {
 	case e.Left > 0 && len(e.ISR) == 1:
@@ -35,7 +35,7 @@ func (e ISRChanged) Name() string {
 }
 
 func (e ISRChanged) Fields(f *event.Fields) {
-	about(f, e.Topic, e.Partition)
+	partitionFields(f, e.Topic, e.Partition)
 	f.Int("epoch", int64(e.LeaderEpoch))
 	f.Int("partition-epoch", int64(e.PartitionEpoch))
 	f.Int("left", int64(e.Left))
@@ -43,7 +43,7 @@ func (e ISRChanged) Fields(f *event.Fields) {
 	f.Str("isr", fmt.Sprint(e.ISR))
 }
 
-// ISRProposalFailed: the controller did not make a change of the in-sync set.
+// ISRProposalFailed reports that the controller did not confirm a proposed ISR change.
 type ISRProposalFailed struct {
 	Topic     string
 	Partition int32
@@ -54,13 +54,12 @@ type ISRProposalFailed struct {
 func (ISRProposalFailed) Name() string       { return "isr-proposal-failed" }
 func (ISRProposalFailed) Level() event.Level { return event.Debug }
 func (e ISRProposalFailed) Fields(f *event.Fields) {
-	about(f, e.Topic, e.Partition)
+	partitionFields(f, e.Topic, e.Partition)
 	f.Int("code", int64(e.Code))
 	f.Str("verdict", e.Verdict.String())
 }
 
-// LeaderRecovered: the controller knows that a leader elected uncleanly leads with what it
-// has.
+// LeaderRecovered reports that the controller has marked an uncleanly elected leader as recovered.
 type LeaderRecovered struct {
 	Topic       string
 	Partition   int32
@@ -70,12 +69,12 @@ type LeaderRecovered struct {
 func (LeaderRecovered) Name() string       { return "leader-recovered" }
 func (LeaderRecovered) Level() event.Level { return event.Warn }
 func (e LeaderRecovered) Fields(f *event.Fields) {
-	about(f, e.Topic, e.Partition)
+	partitionFields(f, e.Topic, e.Partition)
 	f.Int("epoch", int64(e.LeaderEpoch))
 }
 
-// LogDiverged: a follower cut what its leader does not have. Records tells how many offsets
-// went; none is an epoch without records.
+// LogDiverged reports that a follower truncated its log to match its leader's. From and To are the old and new
+// log end. They are equal if only an empty epoch was removed.
 type LogDiverged struct {
 	Topic        string
 	Partition    int32
@@ -92,7 +91,7 @@ func (e LogDiverged) Name() string {
 	return "empty-epoch-diverged"
 }
 func (e LogDiverged) Fields(f *event.Fields) {
-	about(f, e.Topic, e.Partition)
+	partitionFields(f, e.Topic, e.Partition)
 	f.Int("epoch", int64(e.LeaderEpoch))
 	f.Int("diverge-epoch", int64(e.DivergeEpoch))
 	f.Int("diverge-end", e.DivergeEnd)
@@ -100,8 +99,8 @@ func (e LogDiverged) Fields(f *event.Fields) {
 	f.Int("to", e.To)
 }
 
-// LogRestarted: a follower's log lay outside its leader's; it begins again at To, or was cut
-// there.
+// LogRestarted reports that a follower's log end was outside its leader's log. The log was restarted or
+// truncated at To.
 type LogRestarted struct {
 	Topic     string
 	Partition int32
@@ -112,32 +111,32 @@ type LogRestarted struct {
 func (LogRestarted) Name() string       { return "log-out-of-range" }
 func (LogRestarted) Level() event.Level { return event.Warn }
 func (e LogRestarted) Fields(f *event.Fields) {
-	about(f, e.Topic, e.Partition)
+	partitionFields(f, e.Topic, e.Partition)
 	f.Int("from", e.From)
 	f.Int("to", e.To)
 	f.Str("step", e.Step.String())
 }
 
-// FollowerBegan: this broker follows a leader in a new epoch.
+// FollowerBegan reports that a replica follows in a new leader epoch.
 type FollowerBegan struct {
 	Topic         string
 	Partition     int32
 	Leader        int32
 	LeaderEpoch   int32
-	Offset, Epoch int64 // of the log's end
+	Offset, Epoch int64 // the log end offset and the log's latest epoch
 }
 
 func (FollowerBegan) Name() string       { return "follower-began" }
 func (FollowerBegan) Level() event.Level { return event.Debug }
 func (e FollowerBegan) Fields(f *event.Fields) {
-	about(f, e.Topic, e.Partition)
+	partitionFields(f, e.Topic, e.Partition)
 	f.Int("leader", int64(e.Leader))
 	f.Int("epoch", int64(e.LeaderEpoch))
 	f.Int("offset", e.Offset)
 	f.Int("last-epoch", e.Epoch)
 }
 
-// FetcherFailed: a request to a leader got no answer, or one that refused it all.
+// FetcherFailed reports that a request to a leader got no response, or a top-level error.
 type FetcherFailed struct {
 	Fetcher string
 	Err     error
@@ -150,8 +149,8 @@ func (e FetcherFailed) Fields(f *event.Fields) {
 	f.Err(e.Err)
 }
 
-// FetchRefused: a leader refused one partition, or what it sent could not be taken; the
-// others go on.
+// FetchRefused reports that a leader returned an error for one partition, or records that could not be
+// appended.
 type FetchRefused struct {
 	Topic     string
 	Partition int32
@@ -162,7 +161,7 @@ type FetchRefused struct {
 func (FetchRefused) Name() string       { return "fetch-refused" }
 func (FetchRefused) Level() event.Level { return event.Debug }
 func (e FetchRefused) Fields(f *event.Fields) {
-	about(f, e.Topic, e.Partition)
+	partitionFields(f, e.Topic, e.Partition)
 	f.Int("code", int64(e.Code))
 	f.Err(e.Err)
 }

@@ -26,38 +26,38 @@ func (p cleanable) RecordExpiry(t *task.T) bool {
 		return false
 	}
 	e := removal.Entry{Topic: p.key.Topic, Partition: p.key.Partition, LeaderEpoch: epoch, Kind: removal.Expiry, Below: p.log.CleanerOffset()}
-	if e.Below == 0 || p.m.controller == nil {
+	if e.Below == 0 || p.env.controller == nil {
 		return true
 	}
-	req := removal.Request(p.m.self, p.m.brokerEpoch(), []removal.Entry{e})
-	resp, _, err := p.m.controller.Propose(t, req, t.Now().Add(recordExpiryMax))
+	req := removal.Request(p.env.self, p.env.brokerEpoch(), []removal.Entry{e})
+	resp, _, err := p.env.controller.Propose(t, req, t.Now().Add(recordExpiryMax))
 	return err == nil && removal.Code(resp.(*kmsg.AlterPartitionResponse), 0) == 0
 }
 
 // ExpiredBelow implements repairer.Replica.
 func (p repairable) ExpiredBelow() int64 { return p.removals().ExpiredBelow }
 
-// restartIfOutdated empties the log if the fetched batches lack offsets at which something may have expired.
-// Such gaps are harmless only to a log that has all its records from this leader: that removes a value at
-// least one pass before its tombstone, and starts no expiry while this replica is outside the ISR.
+// restartIfOutdated empties the log if the fetched batches skip offsets at which a tombstone or marker may
+// have expired. Such gaps are harmless only if the whole log came from this leader. The leader removes a value
+// at least one pass before its tombstone, and starts no expiry while this replica is outside the ISR.
 func (x *followed) restartIfOutdated(t *task.T, a partition.Answer, batches []byte) (restarted bool, err error) {
 	if len(batches) == 0 || a.Code != 0 || a.Diverges {
 		return false, nil
 	}
 	p, below := x.p, x.p.removals().ExpiredBelow
-	if x.asked.offset >= below {
+	if x.requested.offset >= below {
 		x.fromStart = false
 		return false, nil
 	}
-	x.fromStart = x.fromStart || x.asked.offset == x.asked.logStart && len(p.log.OngoingTxns()) == 0
-	if x.fromStart || !hasGap(batches, x.asked.offset, below) {
+	x.fromStart = x.fromStart || x.requested.offset == x.requested.logStart && len(p.log.OngoingTxns()) == 0
+	if x.fromStart || !hasGap(batches, x.requested.offset, below) {
 		return false, nil
 	}
 	p.role.Enter(t)
 	defer p.role.Leave(t)
-	mine, err := p.mine(x.epoch, x.asked)
+	local, err := p.stateIfUnchanged(x.epoch, x.requested)
 	if err == nil {
-		err = destroy.Check(mine.LogStart, mine.LogEnd, destroy.MissedExpiry{ExpiredBelow: below})
+		err = destroy.Check(local.LogStart, local.LogEnd, destroy.MissedExpiry{ExpiredBelow: below})
 	}
 	if err == nil {
 		err = p.log.TruncateFullyAt(t, max(a.LogStart, 0))
@@ -66,12 +66,12 @@ func (x *followed) restartIfOutdated(t *task.T, a partition.Answer, batches []by
 		return false, err
 	}
 	x.fromStart = true
-	p.check()
-	p.m.emit(logCopiedAgain{p.topic, p.key.Partition, mine.LogEnd, below})
+	p.notifyWaiters()
+	p.env.emit(logCopiedAgain{p.topic, p.key.Partition, local.LogEnd, below})
 	return true, nil
 }
 
-// hasGap reports whether batches that were fetched from the offset next may lack a record below an offset.
+// hasGap reports whether batches may skip an offset in the range [next, below).
 func hasGap(batches []byte, next, below int64) bool {
 	for next < below {
 		offset, size, magic, err := record.Peek(batches)
@@ -92,7 +92,7 @@ func hasGap(batches []byte, next, below int64) bool {
 	return false
 }
 
-// logCopiedAgain says that a follower has emptied its log, because it may have missed expired tombstones or markers.
+// logCopiedAgain reports that a follower has emptied its log, because it may have missed expired tombstones or markers.
 type logCopiedAgain struct {
 	topic             string
 	partition         int32
@@ -102,7 +102,7 @@ type logCopiedAgain struct {
 func (logCopiedAgain) Name() string       { return "log-copied-again" }
 func (logCopiedAgain) Level() event.Level { return event.Warn }
 func (e logCopiedAgain) Fields(f *event.Fields) {
-	about(f, e.topic, e.partition)
+	partitionFields(f, e.topic, e.partition)
 	f.Int("offset", e.end)
 	f.Int("expired", e.expiredBelow)
 }

@@ -16,49 +16,50 @@ import (
 	"seedlog/storage"
 )
 
-// fetcher copies some of the partitions that one broker leads. Its task asks the leader for
-// all of them at once, and lets each act on its answer:
+// fetcher replicates some of the partitions that one broker leads. Its task fetches all of them in one
+// request, and applies each partition's response separately:
 //
-//	compose --> Fetch --> for each partition: takeAnswer --> appended, truncated, again
-//	   ^                                       \--> out of range: ListOffsets, takeOffsets
-//	   |                                        \--> refused: later, alone
-//	   \-- a pause, if the leader did not answer or nothing is to be asked
+//	buildRequest --> Fetch --> each partition: applyResponse --> append or truncate
+//	   ^                                        \--> out of range: ListOffsets, applyLeaderOffsets
+//	   |                                         \--> error: the partition backs off
+//	   \-- after a pause, if the request failed or there is nothing to fetch
 //
-// A partition that fails waits by itself; the others go on. A request within a session visits only
-// the partitions that were in the last response, changed locally, or are paused.
+// A failing partition does not delay the others. A request within a session visits only the partitions that
+// were in the last response, changed locally, or are paused.
 type fetcher struct {
-	m       *Manager
+	env     *Manager
 	source  source
 	changed task.Signal
 
 	mu     task.Mutex
 	parts  map[Key]*followed
 	dirty  []Key  // added, dropped or changed since the last request
-	remote Remote // nil while there is nothing to copy
-	// dialed is the broker epoch of the source when remote was made.
+	remote Remote // nil while there is nothing to fetch
+	// dialed is the source's broker epoch at the time remote was created.
 	dialed int64
 	closed bool
 
-	// Of the task alone.
-	session  fetchSession
-	req      kmsg.FetchRequest
-	revisit  []Key             // in the last response, or paused
-	lacking  []*followed       // left out of the last request for lack of producer state
-	asked    map[Key]*followed // by the last request, or in its session
-	failures int               // in a row
-	notUntil clock.Instant     // it asks again
+	// Only the fetcher's task uses the remaining fields.
+	session   fetchSession
+	req       kmsg.FetchRequest
+	revisit   []Key             // in the last response, or paused
+	lacking   []*followed       // left out of the last request for lack of producer state
+	requested map[Key]*followed // the partitions in the last request or its session
+	failures  int               // consecutive failed requests
+	retryAt   clock.Instant     // the earliest time of the next request
 }
 
-// followed is a partition in one leader epoch. But for f, p and epoch it is the task's alone.
+// followed is the fetch state of a partition in one leader epoch. The fields f, p and epoch are immutable, and
+// only the fetcher's task uses the others.
 type followed struct {
-	f        *fetcher
-	p        *Partition
-	epoch    int32
-	asked    position      // in the last request
-	notUntil clock.Instant // it is asked for again
-	failures int           // in a row
-	given    bool          // up, until the metadata changes
-	// fromStart says that the log was empty in this epoch; see restartIfOutdated.
+	f         *fetcher
+	p         *Partition
+	epoch     int32
+	requested position      // the position in the last request
+	retryAt   clock.Instant // the earliest time of the next fetch
+	failures  int           // consecutive failures
+	abandoned bool          // not fetched until the metadata changes
+	// fromStart is set if the log was empty at some time in this epoch; see restartIfOutdated.
 	fromStart bool
 
 	// noHistoryAt is one above the offset for which the leader had no complete producer state, or 0.
@@ -75,32 +76,32 @@ func (x *followed) Changed() (keep bool) {
 }
 
 func newFetcher(m *Manager, s source) *fetcher {
-	f := &fetcher{m: m, source: s, parts: map[Key]*followed{}, asked: map[Key]*followed{}}
+	f := &fetcher{env: m, source: s, parts: map[Key]*followed{}, requested: map[Key]*followed{}}
 	f.mu.Init(m.rt, "replica.fetcher")
 	f.changed.Init(m.rt, "replica.fetcher.changed")
 	return f
 }
 
-// copy lets the partition be copied in the leader epoch.
-func (f *fetcher) copy(p *Partition, epoch int32) {
+// add starts fetching the partition in the leader epoch.
+func (f *fetcher) add(p *Partition, epoch int32) {
 	f.mu.Lock()
 	if x := f.parts[p.key]; x != nil && x.epoch == epoch && x.p == p {
 		f.mu.Unlock()
 		return
 	}
 	f.parts[p.key] = &followed{f: f, p: p, epoch: epoch}
-	stuck.Resolve(f.m.events, p.refusal(0, nil))
+	stuck.Resolve(f.env.events, p.refusal(0, nil))
 	f.dirty = append(f.dirty, p.key)
 	f.mu.Unlock()
 	f.changed.Raise()
 }
 
-// drop ends the copying of the partition.
+// drop stops fetching the partition.
 func (f *fetcher) drop(p *Partition) {
 	f.mu.Lock()
 	if x := f.parts[p.key]; x != nil && x.p == p {
 		delete(f.parts, p.key)
-		stuck.Resolve(f.m.events, p.refusal(0, nil))
+		stuck.Resolve(f.env.events, p.refusal(0, nil))
 		f.dirty = append(f.dirty, p.key)
 	}
 	f.mu.Unlock()
@@ -132,12 +133,12 @@ func (f *fetcher) due() []Key {
 	return slices.Compact(keys)
 }
 
-// awaken lets the task look at the metadata again. If the source has registered anew, it ends the
-// request under way: after a power loss nothing resets that connection, and all partitions would wait
-// for replica.socket.timeout.ms.
-func (f *fetcher) awaken() {
+// wake makes the task read the metadata again. If the source broker has registered again, wake aborts the
+// request in progress: after a power loss nothing resets that connection, and all partitions would wait for
+// replica.socket.timeout.ms.
+func (f *fetcher) wake() {
 	var stale Remote
-	source := f.m.image.Load().Broker(f.source.broker)
+	source := f.env.image.Load().Broker(f.source.broker)
 	f.mu.Lock()
 	if source != nil && source.Epoch > f.dialed {
 		stale, f.remote = f.remote, nil
@@ -149,7 +150,7 @@ func (f *fetcher) awaken() {
 	f.changed.Raise()
 }
 
-// close wakes the task from a request; its group is stopping.
+// close aborts the request in progress and prevents new ones. The caller has stopped the task's group.
 func (f *fetcher) close() {
 	f.mu.Lock()
 	remote := f.remote
@@ -160,38 +161,38 @@ func (f *fetcher) close() {
 	}
 }
 
-// run copies until t's group stops.
+// run fetches until t's group stops.
 func (f *fetcher) run(t *task.T) {
 	for !t.Stopping() {
 		seen := f.changed.Generation()
 		if f.empty() {
-			f.hangUp()
+			f.disconnect()
 			f.changed.Wait(t, seen, clock.Never)
 			continue
 		}
-		if now := t.Now(); now < f.notUntil {
-			f.changed.Wait(t, seen, f.notUntil)
-			if t.Now() < f.notUntil && f.failures > 1 {
-				continue // whatever changed, the leader did not answer twice
+		if now := t.Now(); now < f.retryAt {
+			f.changed.Wait(t, seen, f.retryAt)
+			if t.Now() < f.retryAt && f.failures > 1 {
+				continue // after repeated failures, a change does not shorten the back-off
 			}
 		}
 		if len(f.lacking) > 0 {
 			f.fetchHistories(t)
 			continue
 		}
-		more := f.compose(t)
-		if len(f.asked) == 0 {
+		more := f.buildRequest(t)
+		if len(f.requested) == 0 {
 			f.session.reset() // the request is not sent
 			f.changed.Wait(t, seen, more)
 			continue
 		}
 		f.fetch(t)
 	}
-	f.hangUp()
+	f.disconnect()
 }
 
-// hangUp ends the connection while there is nothing to copy.
-func (f *fetcher) hangUp() {
+// disconnect closes the connection and forgets the fetch session.
+func (f *fetcher) disconnect() {
 	f.mu.Lock()
 	remote := f.remote
 	f.remote = nil
@@ -201,15 +202,15 @@ func (f *fetcher) hangUp() {
 	}
 	f.session.id = 0
 	f.session.reset()
-	clear(f.asked)
+	clear(f.requested)
 	f.lacking = nil
 	f.resolveFailure()
 }
 
-// compose fills in the request for those that can be asked for now, and returns when there
-// will be more.
-func (f *fetcher) compose(t *task.T) (more clock.Instant) {
-	cfg, req := f.m.config(), &f.req
+// buildRequest fills f.req with the partitions that can be fetched now. It returns the earliest time at which
+// a paused partition resumes.
+func (f *fetcher) buildRequest(t *task.T) (more clock.Instant) {
+	cfg, req := f.env.config(), &f.req
 	more = clock.Never
 	f.session.begin(req)
 	due := f.due()
@@ -218,11 +219,11 @@ func (f *fetcher) compose(t *task.T) (more clock.Instant) {
 		x := f.find(k)
 		at, retry, ok := f.fetchable(t, x)
 		if ok {
-			x.asked, f.asked[k] = at, x
-			f.session.include(req, k, toldPart{position: at, leaderEpoch: x.epoch, maxBytes: cfg.ReplicaFetchMaxBytes})
+			x.requested, f.requested[k] = at, x
+			f.session.include(req, k, sessionPartition{position: at, leaderEpoch: x.epoch, maxBytes: cfg.ReplicaFetchMaxBytes})
 			continue
 		}
-		delete(f.asked, k)
+		delete(f.requested, k)
 		f.session.exclude(req, k)
 		if retry != clock.Never {
 			more, f.revisit = min(more, retry), append(f.revisit, k)
@@ -231,7 +232,7 @@ func (f *fetcher) compose(t *task.T) (more clock.Instant) {
 	req.Version = fetchVersion
 	req.ReplicaID = -1
 	req.ReplicaState = kmsg.NewFetchRequestReplicaState()
-	req.ReplicaState.ID, req.ReplicaState.Epoch = f.m.self, f.m.brokerEpoch()
+	req.ReplicaState.ID, req.ReplicaState.Epoch = f.env.self, f.env.brokerEpoch()
 	req.MaxWaitMillis, req.MinBytes, req.MaxBytes = cfg.ReplicaFetchWaitMaxMs, cfg.ReplicaFetchMinBytes, cfg.ReplicaFetchResponseMaxBytes
 	if more != clock.Never {
 		req.MaxWaitMillis = min(req.MaxWaitMillis, int32(max(more.Sub(t.Now()).Milliseconds(), 1)))
@@ -244,10 +245,10 @@ func (f *fetcher) compose(t *task.T) (more clock.Instant) {
 func (f *fetcher) fetchable(t *task.T, x *followed) (at position, retry clock.Instant, ok bool) {
 	now := t.Now()
 	switch {
-	case x == nil, x.given:
+	case x == nil, x.abandoned:
 		return at, clock.Never, false
-	case x.notUntil > now:
-		return at, x.notUntil, false
+	case x.retryAt > now:
+		return at, x.retryAt, false
 	case f.throttled(x, now):
 		return at, now.Add(throttlePause), false
 	}
@@ -260,7 +261,7 @@ func (f *fetcher) fetchable(t *task.T, x *followed) (at position, retry clock.In
 	if err == nil {
 		return at, clock.Never, true
 	}
-	if f.giveUp(x, err); x.given {
+	if f.giveUp(x, err); x.abandoned {
 		return at, clock.Never, false
 	}
 	return at, now.Add(f.pause(1)), false
@@ -269,22 +270,22 @@ func (f *fetcher) fetchable(t *task.T, x *followed) (at position, retry clock.In
 // fetchVersion has topic ids, the diverging epoch, and the replica's state in a tag.
 const fetchVersion = 17
 
-// throttlePause is how long a throttled replica waits before it looks at the rate again.
+// throttlePause is how long a throttled replica waits before it checks the rate again.
 const throttlePause = 100 * time.Millisecond
 
-// throttled reports whether the replica must not be copied now: it is throttled, behind, and
-// this broker has copied as much as it may.
+// throttled reports whether a replication throttle forbids fetching the replica now. Only replicas that are
+// behind the leader's high watermark are throttled.
 func (f *fetcher) throttled(x *followed, now clock.Instant) bool {
-	if rate, limited := x.p.copyRate(f.m.self); limited && x.p.behind() && f.m.copiesReceived.exceeded(rate, now) {
+	if rate, limited := x.p.copyRate(f.env.self); limited && x.p.behind() && f.env.copiesReceived.exceeded(rate, now) {
 		return true
 	}
-	if !x.p.Settings().FollowerThrottled.Has(x.p.key.Partition, f.m.self) || !x.p.behind() {
+	if !x.p.Settings().FollowerThrottled.Has(x.p.key.Partition, f.env.self) || !x.p.behind() {
 		return false
 	}
-	return f.m.received.exceeded(f.m.config().FollowerThrottledRate, now)
+	return f.env.received.exceeded(f.env.config().FollowerThrottledRate, now)
 }
 
-// fetch asks the leader and acts on its answer.
+// fetch sends f.req to the leader and applies the response.
 func (f *fetcher) fetch(t *task.T) {
 	resp, err := f.do(t, &f.req)
 	r, _ := resp.(*kmsg.FetchResponse)
@@ -296,19 +297,19 @@ func (f *fetcher) fetch(t *task.T) {
 		return
 	}
 	f.resolveFailure()
-	f.failures, f.notUntil = 0, 0
+	f.failures, f.retryAt = 0, 0
 	f.moveLogStarts(t, r)
 	var outside, moved []*followed
 	for i := range r.Topics {
 		topic := &r.Topics[i]
 		for j := range topic.Partitions {
 			p := &topic.Partitions[j]
-			x := f.asked[Key{topic.TopicID, p.Partition}]
+			x := f.requested[Key{topic.TopicID, p.Partition}]
 			if x == nil {
 				continue
 			}
 			f.revisit = append(f.revisit, x.p.key)
-			if f.take(t, x, p) == partition.AskOffsets {
+			if f.handlePartition(t, x, p) == partition.AskOffsets {
 				outside = append(outside, x)
 			} else if x.movedToRemote(p.ErrorCode) {
 				moved = append(moved, x)
@@ -316,32 +317,32 @@ func (f *fetcher) fetch(t *task.T) {
 		}
 	}
 	if len(outside) > 0 {
-		f.resolve(t, outside)
+		f.handleOutOfRange(t, outside)
 	}
 	if len(moved) > 0 {
 		f.restartFromRemote(t, moved)
 	}
 }
 
-// do asks the leader at the address that the metadata has for it now.
+// do sends a request to the leader's address in the newest metadata.
 func (f *fetcher) do(t *task.T, req kmsg.Request) (kmsg.Response, error) {
-	image := f.m.image.Load()
-	addr, ok := brokerAddr(image, f.source.broker, f.m.listener)
+	image := f.env.image.Load()
+	addr, ok := brokerAddr(image, f.source.broker, f.env.listener)
 	if !ok {
 		return nil, errNoAddress
 	}
 	f.mu.Lock()
 	if f.remote == nil && !f.closed {
-		f.remote, f.dialed = f.m.dial(f.source.String()), image.Broker(f.source.broker).Epoch
+		f.remote, f.dialed = f.env.dial(f.source.String()), image.Broker(f.source.broker).Epoch
 	}
 	remote := f.remote
 	f.mu.Unlock()
 	if remote == nil {
-		return nil, errMoved
+		return nil, errStaleFetch
 	}
-	f.m.watchdog.RequestBegan(f.source.broker)
-	resp, err := remote.Do(t, addr, req, t.Now().Add(millis(int64(f.m.config().ReplicaSocketTimeoutMs))))
-	f.m.watchdog.RequestEnded(f.source.broker, err)
+	f.env.watchdog.RequestBegan(f.source.broker)
+	resp, err := remote.Do(t, addr, req, t.Now().Add(millis(int64(f.env.config().ReplicaSocketTimeoutMs))))
+	f.env.watchdog.RequestEnded(f.source.broker, err)
 	return resp, err
 }
 
@@ -350,11 +351,11 @@ var (
 	errSession   = errors.New("the leader does not know the fetch session")
 )
 
-// accept keeps the session in step with the leader's.
+// accept updates the fetch session from a response, and returns the response's top-level error.
 func (f *fetcher) accept(r *kmsg.FetchResponse) error {
 	switch r.ErrorCode {
 	case 0:
-		f.session.answered(r.SessionID)
+		f.session.advance(r.SessionID)
 		return nil
 	case kerr.FetchSessionIDNotFound.Code, kerr.InvalidFetchSessionEpoch.Code, kerr.FetchSessionTopicIDError.Code:
 		if r.ErrorCode == kerr.FetchSessionIDNotFound.Code {
@@ -365,47 +366,48 @@ func (f *fetcher) accept(r *kmsg.FetchResponse) error {
 	return kerr.ErrorForCode(r.ErrorCode)
 }
 
-// failed lets the next request begin a session of its own, after a pause. A session that the
-// leader forgot is no reason to pause, once.
+// failed resets the fetch session and backs off. A first failure that is only a session error is retried at
+// once.
 func (f *fetcher) failed(t *task.T, err error) {
 	f.session.reset()
 	f.failures++
-	if t.Stopping() || errors.Is(err, errMoved) {
+	if t.Stopping() || errors.Is(err, errStaleFetch) {
 		return
 	}
 	if !errors.Is(err, errSession) || f.failures > 1 {
-		f.notUntil = t.Now().Add(f.pause(f.failures))
+		f.retryAt = t.Now().Add(f.pause(f.failures))
 	}
-	f.m.emit(FetcherFailed{Fetcher: f.source.String(), Err: err})
+	f.env.emit(FetcherFailed{Fetcher: f.source.String(), Err: err})
 }
 
 func (f *fetcher) resolveFailure() {
 	if f.failures > 0 {
-		stuck.Resolve(f.m.events, FetcherFailed{Fetcher: f.source.String()})
+		stuck.Resolve(f.env.events, FetcherFailed{Fetcher: f.source.String()})
 	}
 }
 
-// pause grows with every failure in a row, up to replica.fetch.backoff.ms.
+// pause returns the back-off after one or more consecutive failures. It reaches replica.fetch.backoff.ms at
+// the fifth.
 func (f *fetcher) pause(failures int) time.Duration {
-	most := millis(int64(f.m.config().ReplicaFetchBackoffMs))
+	most := millis(int64(f.env.config().ReplicaFetchBackoffMs))
 	return most >> max(0, 5-failures)
 }
 
-// take lets one partition act on its answer.
-func (f *fetcher) take(t *task.T, x *followed, p *kmsg.FetchResponseTopicPartition) partition.Step {
+// handlePartition applies one partition's part of a Fetch response.
+func (f *fetcher) handlePartition(t *task.T, x *followed, p *kmsg.FetchResponseTopicPartition) partition.Step {
 	a := partition.Answer{Code: p.ErrorCode, HighWatermark: p.HighWatermark, LogStart: p.LogStartOffset, ChecksStart: checksStart(p)}
 	if p.DivergingEpoch.EndOffset >= 0 && p.DivergingEpoch.Epoch >= 0 {
 		a.Diverges, a.DivergeEpoch, a.DivergeEnd = true, p.DivergingEpoch.Epoch, p.DivergingEpoch.EndOffset
 	}
-	x.p.countCopied(t, &f.m.copiesReceived, f.m.self, int64(len(p.RecordBatches)))
-	if n := int64(len(p.RecordBatches)); n > 0 && x.p.Settings().FollowerThrottled.Has(x.p.key.Partition, f.m.self) {
-		f.m.received.add(n, t.Now())
+	x.p.countCopied(t, &f.env.copiesReceived, f.env.self, int64(len(p.RecordBatches)))
+	if n := int64(len(p.RecordBatches)); n > 0 && x.p.Settings().FollowerThrottled.Has(x.p.key.Partition, f.env.self) {
+		f.env.received.add(n, t.Now())
 	}
 	if restarted, err := x.restartIfOutdated(t, a, p.RecordBatches); restarted || err != nil {
-		return f.after(t, x, partition.AskAgain, err, 0)
+		return f.scheduleNext(t, x, partition.AskAgain, err, 0)
 	}
-	step, err := x.p.takeAnswer(t, x.epoch, x.asked, a, p.RecordBatches)
-	return f.after(t, x, step, err, p.ErrorCode)
+	step, err := x.p.applyResponse(t, x.epoch, x.requested, a, p.RecordBatches)
+	return f.scheduleNext(t, x, step, err, p.ErrorCode)
 }
 
 // checksStart reports whether the leader sent partition.ChecksStartTag.
@@ -414,8 +416,8 @@ func checksStart(p *kmsg.FetchResponseTopicPartition) (sent bool) {
 	return sent
 }
 
-// after decides when a partition is asked for again.
-func (f *fetcher) after(t *task.T, x *followed, step partition.Step, err error, code int16) partition.Step {
+// scheduleNext decides from the outcome of a fetch when the partition is fetched again.
+func (f *fetcher) scheduleNext(t *task.T, x *followed, step partition.Step, err error, code int16) partition.Step {
 	cause := err
 	if (errors.Is(err, storage.ErrCorrupt) || errors.Is(err, storage.ErrFull)) && !errors.Is(err, storage.ErrOffline) {
 		step, err = partition.RetryLater, nil // a truncation waits for a repair, or for space
@@ -428,42 +430,42 @@ func (f *fetcher) after(t *task.T, x *followed, step partition.Step, err error, 
 		f.abandon(x, x.p.refusal(code, nil))
 	case step == partition.RetryLater:
 		x.failures++
-		x.notUntil = t.Now().Add(f.pause(x.failures))
+		x.retryAt = t.Now().Add(f.pause(x.failures))
 	case step == partition.Append:
 		if x.failures > 0 {
-			stuck.Resolve(f.m.events, x.p.refusal(0, nil))
+			stuck.Resolve(f.env.events, x.p.refusal(0, nil))
 		}
 		x.failures = 0
 		return step
 	default:
 		return step
 	}
-	if step == partition.RetryLater && x.failures == 1 { // as when one of the two has newer metadata
-		stuck.Pass(f.m.events, x.p.refusal(code, cause))
+	if step == partition.RetryLater && x.failures == 1 { // a single failure is normal while metadata propagates
+		stuck.Pass(f.env.events, x.p.refusal(code, cause))
 	} else {
-		f.m.emit(x.p.refusal(code, cause))
+		f.env.emit(x.p.refusal(code, cause))
 	}
 	return step
 }
 
-// giveUp leaves a partition alone until the metadata changes: its log is offline. One whose
-// role or log changed meanwhile is looked at again, if it is still this fetcher's.
+// giveUp stops fetching a partition whose log is offline, until the metadata changes. After errStaleFetch,
+// fetching continues if the replica still follows in the same epoch.
 func (f *fetcher) giveUp(x *followed, err error) {
-	if errors.Is(err, errMoved) {
-		x.given = !x.p.follows(x.epoch)
+	if errors.Is(err, errStaleFetch) {
+		x.abandoned = !x.p.follows(x.epoch)
 		return
 	}
 	f.abandon(x, x.p.refusal(0, err))
-	f.m.emit(x.p.refusal(0, err))
+	f.env.emit(x.p.refusal(0, err))
 }
 
-// abandon stops fetching a partition. It counts as failing until copy or drop replaces x.
+// abandon stops fetching a partition. It counts as failing until add or drop replaces x.
 func (f *fetcher) abandon(x *followed, why FetchRefused) {
-	x.given = true
+	x.abandoned = true
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	if f.parts[x.p.key] == x && !errors.Is(why.Err, storage.ErrOffline) { // Failures reports an offline log
-		stuck.Hold(f.m.events, why)
+		stuck.Hold(f.env.events, why)
 	}
 }
 
@@ -477,13 +479,13 @@ const (
 	earliestTimestamp = -2
 )
 
-// resolve finds out where the leader's logs start and end, for those whose own end lies
-// outside.
-func (f *fetcher) resolve(t *task.T, outside []*followed) {
-	starts, err := f.offsets(t, outside, earliestTimestamp)
+// handleOutOfRange queries the leader's log start and end for the partitions that got OFFSET_OUT_OF_RANGE, and
+// adjusts their logs.
+func (f *fetcher) handleOutOfRange(t *task.T, outside []*followed) {
+	starts, err := f.listOffsets(t, outside, earliestTimestamp)
 	var ends map[Key]int64
 	if err == nil {
-		ends, err = f.offsets(t, outside, latestTimestamp)
+		ends, err = f.listOffsets(t, outside, latestTimestamp)
 	}
 	if err != nil {
 		f.failed(t, err)
@@ -494,18 +496,18 @@ func (f *fetcher) resolve(t *task.T, outside []*followed) {
 		step := partition.RetryLater
 		var failure error
 		if ok1 && ok2 {
-			if step, failure = x.p.takeOffsets(t, x.epoch, x.asked, start, end); failure == nil && step == partition.AskAgain && x.p.log.LogEndOffset() == x.asked.offset {
-				step = partition.RetryLater // nothing changed here: the leader is to change
+			if step, failure = x.p.applyLeaderOffsets(t, x.epoch, x.requested, start, end); failure == nil && step == partition.AskAgain && x.p.log.LogEndOffset() == x.requested.offset {
+				step = partition.RetryLater // the local log is unchanged, so an immediate retry would fail again
 			}
 		}
-		f.after(t, x, step, failure, kerr.OffsetOutOfRange.Code)
+		f.scheduleNext(t, x, step, failure, kerr.OffsetOutOfRange.Code)
 	}
 }
 
-// offsets asks the leader for one end of the logs.
-func (f *fetcher) offsets(t *task.T, of []*followed, timestamp int64) (map[Key]int64, error) {
+// listOffsets sends ListOffsets to the leader. The result omits partitions that failed.
+func (f *fetcher) listOffsets(t *task.T, of []*followed, timestamp int64) (map[Key]int64, error) {
 	req := kmsg.NewPtrListOffsetsRequest()
-	req.Version, req.ReplicaID = 7, f.m.self
+	req.Version, req.ReplicaID = 7, f.env.self
 	if timestamp == earliestLocalTimestamp {
 		req.Version = 8
 	}

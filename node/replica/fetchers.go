@@ -12,16 +12,16 @@ import (
 	"seedlog/node/partition"
 )
 
-// Remote is another broker, asked one request after the other.
+// Remote is a client for another broker. It sends one request at a time.
 type Remote interface {
-	// Do asks the broker at addr and waits until the deadline. After an error it is unknown
-	// whether it acted. The response is valid until the next Do.
+	// Do sends req to the broker at addr and waits for the response until the deadline. After an error the request
+	// may or may not have been applied. The response is valid until the next Do.
 	Do(t *task.T, addr string, req kmsg.Request, until clock.Instant) (kmsg.Response, error)
-	// Close ends whatever is under way, for good.
+	// Close aborts any request in progress and closes the client permanently.
 	Close()
 }
 
-// source names a fetcher: num.replica.fetchers of them copy from each broker.
+// source identifies one of the num.replica.fetchers fetchers that replicate from a broker.
 type source struct {
 	broker int32
 	index  int32
@@ -38,8 +38,8 @@ func sourceOf(leader int32, k Key, fetchers int32) source {
 	return source{leader, int32(h % uint32(max(fetchers, 1)))}
 }
 
-// refetch lets the partition be copied from the leader that reg names, and from nobody else.
-// It comes after the change of role: what an earlier fetcher still brings is of another epoch.
+// assign moves p to a fetcher for reg.Leader, or stops fetching if no other broker leads. Call it after the
+// role change, so that late responses of the previous fetcher fail the epoch check.
 func (m *Manager) refetch(p *Partition, reg partition.Registration) {
 	if m.dial == nil {
 		return
@@ -56,12 +56,12 @@ func (m *Manager) refetch(p *Partition, reg partition.Registration) {
 		before.drop(p)
 	}
 	if next != nil {
-		next.copy(p, reg.LeaderEpoch)
+		next.add(p, reg.LeaderEpoch)
 	}
 }
 
-// spread lets so many fetchers copy from each broker from now on. Those that are left without
-// a partition hang up and wait.
+// resize sets the number of fetchers per broker and redistributes the partitions. A fetcher that is left
+// without partitions disconnects and idles.
 func (m *Manager) spread(fetchers int32) {
 	if fetchers == m.fetchersPerBroker {
 		return
@@ -73,7 +73,7 @@ func (m *Manager) spread(fetchers int32) {
 	}
 }
 
-// fetcher is the one of that source, which is started if it is missing.
+// fetcher returns the fetcher for s, starting it if necessary.
 func (m *Manager) fetcher(s source) *fetcher {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -87,10 +87,10 @@ func (m *Manager) fetcher(s source) *fetcher {
 	return f
 }
 
-// wakeFetchers lets every fetcher look at the metadata again.
+// wakeAll makes every fetcher read the metadata again.
 func (m *Manager) wakeFetchers() {
 	for _, f := range m.allFetchers() {
-		f.awaken()
+		f.wake()
 	}
 }
 
@@ -100,7 +100,7 @@ func (m *Manager) allFetchers() []*fetcher {
 	return slices.Clone(m.sources)
 }
 
-// throttle is a rate that several tasks count.
+// throttle is a partition.Throttle that is safe for concurrent use.
 type throttle struct {
 	mu   task.Mutex
 	rate partition.Throttle

@@ -4,31 +4,32 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// fetchSession is a follower's side of an incremental fetch session (KIP-227): requests name
-// only what changed since the one before. It is one task's own.
+// fetchSession is a follower's side of an incremental fetch session (KIP-227), in which a request lists only
+// the partitions that changed. It is not safe for concurrent use.
 //
-//	epoch 0   a full request, which asks for a session (and ends the one of id)
+//	epoch 0   a full request, which closes session id and opens a new one
 //	epoch n   the next request of session id
 type fetchSession struct {
 	id, epoch int32
-	told      map[Key]toldPart // what the leader knows of
+	sent      map[Key]sessionPartition // the partitions in the leader's copy of the session
 }
 
-// toldPart is what the leader was told of a partition last.
-type toldPart struct {
+// sessionPartition holds the values that were last sent to the leader for a partition.
+type sessionPartition struct {
 	position
 	leaderEpoch int32
 	maxBytes    int32
 }
 
-// reset begins anew: the next request is full.
+// reset makes the next request a full one.
 func (s *fetchSession) reset() {
 	s.epoch = 0
-	clear(s.told)
+	clear(s.sent)
 }
 
-// answered takes over the id that a request was answered with; 0 is no session.
-func (s *fetchSession) answered(id int32) {
+// advance moves to the next epoch, given the session ID in a response. Zero means that the leader keeps no
+// session.
+func (s *fetchSession) advance(id int32) {
 	switch {
 	case id == 0:
 		s.id = 0
@@ -43,19 +44,19 @@ func (s *fetchSession) answered(id int32) {
 
 // begin starts a request that names no partition.
 func (s *fetchSession) begin(req *kmsg.FetchRequest) {
-	if s.told == nil {
-		s.told = map[Key]toldPart{}
+	if s.sent == nil {
+		s.sent = map[Key]sessionPartition{}
 	}
 	req.SessionID, req.SessionEpoch = s.id, s.epoch
 	req.Topics, req.ForgottenTopics = req.Topics[:0], req.ForgottenTopics[:0]
 }
 
 // include adds a partition to the request, unless the leader's session already has these values.
-func (s *fetchSession) include(req *kmsg.FetchRequest, k Key, part toldPart) {
-	if before, known := s.told[k]; known && part == before {
+func (s *fetchSession) include(req *kmsg.FetchRequest, k Key, part sessionPartition) {
+	if before, known := s.sent[k]; known && part == before {
 		return
 	}
-	s.told[k] = part
+	s.sent[k] = part
 	if n := len(req.Topics); n == 0 || req.Topics[n-1].TopicID != k.Topic {
 		topic := kmsg.NewFetchRequestTopic()
 		topic.TopicID = k.Topic
@@ -71,10 +72,10 @@ func (s *fetchSession) include(req *kmsg.FetchRequest, k Key, part toldPart) {
 
 // exclude has the request remove a partition from the leader's session, if it is there.
 func (s *fetchSession) exclude(req *kmsg.FetchRequest, k Key) {
-	if _, known := s.told[k]; !known {
+	if _, known := s.sent[k]; !known {
 		return
 	}
-	delete(s.told, k)
+	delete(s.sent, k)
 	if n := len(req.ForgottenTopics); n == 0 || req.ForgottenTopics[n-1].TopicID != k.Topic {
 		topic := kmsg.NewFetchRequestForgottenTopic()
 		topic.TopicID = k.Topic

@@ -8,13 +8,13 @@ import (
 	"seedlog/node/meta"
 )
 
-// A sync waits for the producers that the last one served, and for nobody else.
+// A sync waits only for as many producers as the previous sync served.
 func TestASyncGathersWhoTheLastOneServed(t *testing.T) {
 	onDisk(t, t.TempDir(), meta.Empty(), func(h *host) {
 		h.apply(topicOf("orders", 7, 0)...)
 		p := h.partition(7)
 		p.mu.Lock()
-		p.syncing = true // by this task
+		p.syncing = true // the test acts as the sync task
 		p.mu.Unlock()
 		start := h.tk.Now()
 
@@ -33,24 +33,23 @@ func TestASyncGathersWhoTheLastOneServed(t *testing.T) {
 			t.Errorf("it waited %v though all were back", took)
 		}
 
-		p.gather(h.tk, 3, time.Hour) // they are
+		p.gather(h.tk, 3, time.Hour) // returns at once: three requests are pending
 
 		before := h.tk.Now()
-		p.gather(h.tk, 4, time.Millisecond) // nobody else comes
+		p.gather(h.tk, 4, time.Millisecond) // times out: no fourth request arrives
 		if took := h.tk.Now().Sub(before); took < time.Millisecond {
 			t.Errorf("it waited %v, its patience is 1ms", took)
 		}
 		p.mu.Lock()
-		if p.enough != 0 {
-			t.Errorf("it still waits for %d", p.enough)
+		if p.gatherTarget != 0 {
+			t.Errorf("it still waits for %d", p.gatherTarget)
 		}
-		p.syncing, p.askers = false, 0
+		p.syncing, p.syncRequests = false, 0
 		p.mu.Unlock()
 	})
 }
 
-// Everybody is waited for on a disk that is slower than they are, and the fewer the more wait
-// already on one that is faster.
+// On a slow disk a sync waits for all producers. On a fast disk its wait shrinks as more are already waiting.
 func TestHowManyAGroupWaitsFor(t *testing.T) {
 	const ms = time.Millisecond
 	for _, c := range []struct {
@@ -69,20 +68,20 @@ func TestHowManyAGroupWaitsFor(t *testing.T) {
 		{waiting: 1, took: ms, back: 2 * ms, patience: ms},
 		{served: 64, waiting: 1, took: 10 * ms, back: 10 * ms, producers: 64, patience: 63 * 10 * ms / 64},
 	} {
-		if n, d := group(c.served, c.waiting, c.took, c.back); n != c.producers || d != c.patience {
+		if n, d := planGather(c.served, c.waiting, c.took, c.back); n != c.producers || d != c.patience {
 			t.Errorf("%+v: waits for %d, %v", c, n, d)
 		}
 	}
 }
 
-// What a roll or a flush synced, before the task that was to do it came to, is committed too.
+// Records are committed even if a segment roll or a flush syncs them before the sync task runs.
 func TestWhatSomebodyElseSyncedIsCommitted(t *testing.T) {
 	onDisk(t, t.TempDir(), meta.Empty(), func(h *host) {
 		one := "1"
 		h.apply(append(topicOf("orders", 7, 0), &meta.ConfigRecord{ResourceType: meta.TopicResource, ResourceName: "orders", Name: "flush.messages", Value: &one})...)
 		p := h.partition(7)
 		p.mu.Lock()
-		p.syncing = true // by a task that has not begun: this one
+		p.syncing = true // the test runs the sync task itself, below
 		p.mu.Unlock()
 		if _, _, err := h.append(p); err != nil {
 			t.Error(err)

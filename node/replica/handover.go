@@ -7,8 +7,8 @@ import (
 	"seedlog/node/event"
 )
 
-// handOverInterval is the least time between two hand-overs of a partition by this broker. All
-// replicas may have the same problem.
+// handOverInterval is the minimum time between two hand-overs of a partition by this broker. It keeps
+// leadership from circling when all replicas have the same problem.
 const handOverInterval = time.Minute
 
 // handOver asks the controller to let another in-sync replica lead, if this broker leads.
@@ -21,12 +21,12 @@ func (p *Partition) handOver(t *task.T, cause error) {
 	}
 	p.mu.Unlock()
 	if ask {
-		p.m.emit(HandOverRequested{Topic: p.topic, Partition: p.key.Partition, Cause: cause})
-		p.m.isr.ask(p)
+		p.env.emit(HandOverRequested{Topic: p.topic, Partition: p.key.Partition, Cause: cause})
+		p.env.isr.enqueue(p)
 	}
 }
 
-// HandOverRequested says that a leader asks to be replaced.
+// HandOverRequested reports that a leader asks to be replaced.
 type HandOverRequested struct {
 	Topic     string
 	Partition int32

@@ -23,7 +23,7 @@ func (m *Manager) host(t *task.T, image *meta.Image, a assignment, state *meta.P
 	if p != nil {
 		return p, nil
 	}
-	log := m.choose(t, logs, state)
+	log := m.chooseNewest(t, logs, state)
 	cfg := m.config()
 	settings := m.topicSettings(cfg, image, topic.Name)
 	if log == nil {
@@ -31,7 +31,7 @@ func (m *Manager) host(t *task.T, image *meta.Image, a assignment, state *meta.P
 			if err := m.mayBeOffline(state, at); err != nil {
 				return nil, err
 			}
-			if err := m.unfinished(t, future, state); err != nil {
+			if err := m.checkLoneFuture(t, future, state); err != nil {
 				return nil, err
 			}
 			if err := m.checkMissing(a, state); err != nil {
@@ -78,11 +78,11 @@ func (m *Manager) host(t *task.T, image *meta.Image, a assignment, state *meta.P
 	return p, nil
 }
 
-// create makes a log. A directory that fails over it is none for it: of a replica that has none the
-// controller could not know that it was lost with that one.
+// create creates a log. If the chosen directory fails meanwhile, it tries another. The replica has no
+// directory in the metadata yet, so the controller would not know that the failure affects it.
 func (m *Manager) create(t *task.T, topic *meta.Topic, k Key, state *meta.Partition, at int, cfg storage.Config) (*storage.Log, error) {
 	for {
-		dir, err := m.pick(name{topic.Name, k.Partition}, state, at)
+		dir, err := m.pick(partitionName{topic.Name, k.Partition}, state, at)
 		if err != nil {
 			return nil, err
 		}
@@ -120,7 +120,7 @@ func (m *Manager) claim(k Key) []*storage.Log {
 // take takes a loaded log from those that nobody has claimed, and reports whether it was one;
 // under mu.
 func (m *Manager) take(log *storage.Log) bool {
-	k, n := keyOf(log), name{log.Topic(), log.Partition()}
+	k, n := keyOf(log), partitionName{log.Topic(), log.Partition()}
 	is := func(o *storage.Log) bool { return o == log }
 	found := slices.ContainsFunc(m.unclaimed[k], is)
 	m.unclaimed[k] = slices.DeleteFunc(m.unclaimed[k], is)
@@ -133,23 +133,22 @@ func (m *Manager) take(log *storage.Log) bool {
 // way any more.
 func (m *Manager) clearName(t *task.T, topic string, k Key) error {
 	m.mu.Lock()
-	old := slices.Clone(m.names[name{topic, k.Partition}])
+	old := slices.Clone(m.names[partitionName{topic, k.Partition}])
 	for _, l := range old {
 		m.take(l)
 	}
 	m.mu.Unlock()
 	for _, l := range old {
-		if err := m.putAside(t, l); err != nil && l.Dir().Err() == nil {
+		if err := m.discard(t, l); err != nil && l.Dir().Err() == nil {
 			return err
 		}
 	}
 	return nil
 }
 
-// mayBeOffline is the error for a partition without a log here whose log may lie in a
-// directory that is offline: an empty one in its place would pass for all that was stored.
-// A replica that is assigned to an online directory is created again and fetched. A sole one is not,
-// because an operator may have moved its folder.
+// mayBeOffline returns an error if a log that was not loaded may be in an offline directory. An empty
+// replacement would be mistaken for the complete log. A replica that is assigned to an online directory may be
+// recreated and fetched, unless it is the sole replica: an operator may have moved its folder.
 func (m *Manager) mayBeOffline(state *meta.Partition, at int) error {
 	var offline error
 	for _, d := range m.dirs {
@@ -169,7 +168,7 @@ func (m *Manager) mayBeOffline(state *meta.Partition, at int) error {
 
 // pick chooses the directory of a new log, the one wished for, the assigned one or the one with
 // the fewest, and counts it there already: several are made at once.
-func (m *Manager) pick(n name, state *meta.Partition, at int) (*storage.Dir, error) {
+func (m *Manager) pick(n partitionName, state *meta.Partition, at int) (*storage.Dir, error) {
 	var best *storage.Dir
 	fewest := 0
 	var failure error
@@ -219,7 +218,7 @@ func (m *Manager) deleteTopic(t *task.T, topic *meta.Topic) {
 	m.forgetWishes(topic)
 }
 
-// unlistRemoved takes the replicas that were removed off the list, with one copy for all of them.
+// unlistRemoved drops all removed replicas from the list, copying it only once.
 func (m *Manager) unlistRemoved() {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -265,23 +264,22 @@ func (m *Manager) strayUnclaimed(t *task.T) {
 			unclaimed := m.take(l)
 			m.mu.Unlock()
 			if unclaimed {
-				if err := m.putAside(t, l); err != nil {
+				if err := m.discard(t, l); err != nil {
 					m.emit(event.PartitionFailed{Topic: l.Topic(), Partition: l.Partition(), Err: err})
 				}
 			}
 		}
 	}
 	m.mu.Lock()
-	m.deleted, m.unclaimed, m.names = nil, map[Key][]*storage.Log{}, map[name][]*storage.Log{}
+	m.deleted, m.unclaimed, m.names = nil, map[Key][]*storage.Log{}, map[partitionName][]*storage.Log{}
 	m.mu.Unlock()
 }
 
-// putAside takes a loaded log out of the way that is no replica of this broker's. It goes if
-// this broker has read that its topic was deleted or its replica moved, or if nothing but the
-// beginning of a creation is there: no topic id and no record.
-// Any other may be all that is left of something, whatever
-// the metadata says now, and is kept for an operator.
-func (m *Manager) putAside(t *task.T, l *storage.Log) error {
+// discard disposes of a loaded log that belongs to no replica of this broker. It deletes the log if the
+// metadata shows that the topic was deleted or the replica moved, or if the log's creation never finished (no
+// topic ID and no records). Any other log may hold the last copy of its records, so it is kept as a stray for
+// an operator.
+func (m *Manager) discard(t *task.T, l *storage.Log) error {
 	m.mu.Lock()
 	deleted := slices.Contains(m.deleted, l.TopicID())
 	m.mu.Unlock()
@@ -295,7 +293,7 @@ func (m *Manager) putAside(t *task.T, l *storage.Log) error {
 	return l.Dir().Stray(t, l)
 }
 
-// removalReason says why a broker loses a replica that an earlier image of the same history had.
+// removalReason returns why a broker no longer has a replica that it had in an earlier image.
 func removalReason(image *meta.Image, k Key, broker int32) destroy.Reason {
 	if state := image.Partition(k.Topic, k.Partition); state != nil {
 		return destroy.Moved{Broker: broker, Replicas: state.Replicas}

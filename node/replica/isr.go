@@ -11,46 +11,46 @@ import (
 	"seedlog/node/partition"
 )
 
-// Controller is where changes of in-sync sets are proposed.
+// Controller is the client through which leaders propose ISR changes.
 type Controller interface {
-	// Propose asks the active controller, wherever it is, and waits for its answer until the
-	// deadline. After an error it is unknown whether the change was made.
+	// Propose sends req to the active controller and waits for the response until the deadline. After an error the
+	// change may or may not have been applied.
 	Propose(t *task.T, req kmsg.Request, until clock.Instant) (resp kmsg.Response, offset int64, err error)
 }
 
-// isrKeeper asks the controller for the in-sync sets that this broker's leaders want: for
-// many partitions at once, one request at a time.
+// isrKeeper sends the ISR changes of this broker's leaders to the controller. Its task batches many partitions
+// into one AlterPartition request, and has one request in flight at a time.
 //
-//	follower caught up, leader recovered ---> ask ---\
-//	every replica.lag.time.max.ms / 2 -----> look ----> Propose ---> answered
-//	                                          ^--- unsettled, after a pause ---/
+//	follower caught up, leader recovered --> enqueue ---\
+//	every replica.lag.time.max.ms / 2 -----> all leaders --> propose --> applyProposalResult
+//	                                                          ^-- outcome unknown, after a pause --/
 type isrKeeper struct {
-	m       *Manager
+	env     *Manager
 	arrived task.Signal
 	stalls  leaderStalls
 
 	mu    task.Mutex
-	asked []*Partition // each once: see Partition.isrAsked
+	queue []*Partition // has no duplicates; see Partition.isrQueued
 }
 
-// unsettledPause is how long the keeper waits before it repeats what was not settled.
+// unsettledPause is the delay before a proposal with an unknown outcome is sent again.
 const unsettledPause = 50 * time.Millisecond
 
 func (k *isrKeeper) init(m *Manager) {
-	k.m = m
+	k.env = m
 	k.stalls.mu.Init(m.rt, "replica.leaderStalls")
 	k.stalls.last = map[int32]leaderStall{}
 	k.mu.Init(m.rt, "replica.isrKeeper")
 	k.arrived.Init(m.rt, "replica.isrKeeper.arrived")
 }
 
-// ask has the partition looked at soon.
-func (k *isrKeeper) ask(p *Partition) {
+// enqueue schedules a check of whether the partition's ISR should change.
+func (k *isrKeeper) enqueue(p *Partition) {
 	k.mu.Lock()
-	fresh := !p.isrAsked
+	fresh := !p.isrQueued
 	if fresh {
-		p.isrAsked = true
-		k.asked = append(k.asked, p)
+		p.isrQueued = true
+		k.queue = append(k.queue, p)
 	}
 	k.mu.Unlock()
 	if fresh {
@@ -61,32 +61,32 @@ func (k *isrKeeper) ask(p *Partition) {
 func (k *isrKeeper) take() []*Partition {
 	k.mu.Lock()
 	defer k.mu.Unlock()
-	asked := k.asked
-	k.asked = nil
+	asked := k.queue
+	k.queue = nil
 	for _, p := range asked {
-		p.isrAsked = false
+		p.isrQueued = false
 	}
 	return asked
 }
 
 // run proposes until t's group stops.
 func (k *isrKeeper) run(t *task.T) {
-	lookAt := t.Now().Add(k.lookEvery())
+	checkAt := t.Now().Add(k.checkInterval())
 	var again []*Partition
 	for !t.Stopping() {
 		seen := k.arrived.Generation()
 		batch := union(again, k.take())
 		again = nil
-		if now := t.Now(); now >= lookAt || task.Buggify(k.m.rt, "early-isr-check") {
-			batch, lookAt = k.m.ledWithISR(), now.Add(k.lookEvery())
+		if now := t.Now(); now >= checkAt || task.Buggify(k.env.rt, "early-isr-check") {
+			batch, checkAt = k.env.ledWithISR(), now.Add(k.checkInterval())
 			for _, p := range batch {
-				p.advance() // who stopped to keep up is awaited no longer
+				p.advanceHighWatermark() // a lagging replica outside the ISR no longer holds it back
 			}
 		}
 		if len(batch) == 0 {
 			began := t.Now()
-			k.arrived.Wait(t, seen, lookAt)
-			k.stalls.slept(began, lookAt, t.Now(), k.lagMax())
+			k.arrived.Wait(t, seen, checkAt)
+			k.stalls.slept(began, checkAt, t.Now(), k.lagMax())
 			continue
 		}
 		if again = k.propose(t, batch); len(again) > 0 {
@@ -107,20 +107,20 @@ func (m *Manager) ledWithISR() (led []*Partition) {
 	return led
 }
 
-func (k *isrKeeper) lagMax() time.Duration { return millis(k.m.config().ReplicaLagTimeMaxMs) }
+func (k *isrKeeper) lagMax() time.Duration { return millis(k.env.config().ReplicaLagTimeMaxMs) }
 
-func (k *isrKeeper) lookEvery() time.Duration {
+func (k *isrKeeper) checkInterval() time.Duration {
 	return max(k.lagMax()/2, time.Millisecond)
 }
 
-// proposed is a partition with what was asked for it.
+// proposed is a partition with its proposal.
 type proposed struct {
-	p    *Partition
-	what partition.Proposal
+	p        *Partition
+	proposal partition.Proposal
 }
 
-// union adds the partitions that are not there yet. Each is asked once what it wants: what it said
-// the first time is on its way from then on, and what it said after newer metadata, too.
+// union appends the partitions of more that are not in batch. A partition that was listed twice could put two
+// proposals into one request, if newer metadata arrived between them.
 func union(batch, more []*Partition) []*Partition {
 	listed := make(map[*Partition]bool, len(batch))
 	for _, p := range batch {
@@ -134,10 +134,9 @@ func union(batch, more []*Partition) []*Partition {
 	return batch
 }
 
-// propose asks for what the partitions want, each listed once, and returns those that are to ask
-// again.
+// propose sends the proposals of the given distinct partitions, and returns those that must retry.
 func (k *isrKeeper) propose(t *task.T, batch []*Partition) (again []*Partition) {
-	epoch := k.m.brokerEpoch()
+	epoch := k.env.brokerEpoch()
 	var wanted []proposed
 	for _, p := range batch {
 		if what, ok := p.proposal(t, k.lagMax(), epoch); ok {
@@ -148,8 +147,8 @@ func (k *isrKeeper) propose(t *task.T, batch []*Partition) (again []*Partition) 
 		return nil
 	}
 	slices.SortFunc(wanted, func(a, b proposed) int { return a.p.key.Compare(b.p.key) })
-	until := t.Now().Add(min(k.lagMax(), millis(int64(k.m.config().RequestTimeoutMs))))
-	resp, _, err := k.m.controller.Propose(t, k.request(wanted, epoch), until)
+	until := t.Now().Add(min(k.lagMax(), millis(int64(k.env.config().RequestTimeoutMs))))
+	resp, _, err := k.env.controller.Propose(t, k.request(wanted, epoch), until)
 	if err != nil {
 		return k.unsettled(t, wanted)
 	}
@@ -157,13 +156,13 @@ func (k *isrKeeper) propose(t *task.T, batch []*Partition) (again []*Partition) 
 	if !ok || r.ErrorCode != 0 {
 		return k.unsettled(t, wanted)
 	}
-	if task.Buggify(k.m.rt, "lost-alter-partition-response") {
+	if task.Buggify(k.env.rt, "lost-alter-partition-response") {
 		return k.unsettled(t, wanted)
 	}
 	results := indexResults(r)
 	for _, x := range wanted {
 		code, now := resultOf(results[x.p.key])
-		if x.p.answered(t, x.what, code, now) {
+		if x.p.applyProposalResult(t, x.proposal, code, now) {
 			again = append(again, x.p)
 		}
 	}
@@ -172,7 +171,7 @@ func (k *isrKeeper) propose(t *task.T, batch []*Partition) (again []*Partition) 
 
 func (k *isrKeeper) request(wanted []proposed, epoch int64) *kmsg.AlterPartitionRequest {
 	req := kmsg.NewPtrAlterPartitionRequest()
-	req.Version, req.BrokerID, req.BrokerEpoch = 3, k.m.self, epoch
+	req.Version, req.BrokerID, req.BrokerEpoch = 3, k.env.self, epoch
 	for _, x := range wanted {
 		if n := len(req.Topics); n == 0 || req.Topics[n-1].TopicID != x.p.key.Topic {
 			topic := kmsg.NewAlterPartitionRequestTopic()
@@ -180,18 +179,18 @@ func (k *isrKeeper) request(wanted []proposed, epoch int64) *kmsg.AlterPartition
 			req.Topics = append(req.Topics, topic)
 		}
 		topic := &req.Topics[len(req.Topics)-1]
-		topic.Partitions = append(topic.Partitions, wire(x.p.key.Partition, k.m.self, x.what, epoch))
+		topic.Partitions = append(topic.Partitions, encodeProposal(x.p.key.Partition, k.env.self, x.proposal, epoch))
 	}
 	return req
 }
 
-// codeUnsettled stands for the lack of an answer: UNKNOWN_SERVER_ERROR.
+// codeUnsettled is UNKNOWN_SERVER_ERROR, which stands in for a missing response.
 const codeUnsettled = -1
 
-// unsettled notes for all that nobody knows what became of it.
+// unsettled records that the outcome of the proposals is unknown, and returns the partitions that must retry.
 func (k *isrKeeper) unsettled(t *task.T, wanted []proposed) (again []*Partition) {
 	for _, x := range wanted {
-		if x.p.answered(t, x.what, codeUnsettled, partition.Registration{}) {
+		if x.p.applyProposalResult(t, x.proposal, codeUnsettled, partition.Registration{}) {
 			again = append(again, x.p)
 		}
 	}

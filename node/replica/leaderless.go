@@ -13,11 +13,11 @@ import (
 	"seedlog/storage/destroy"
 )
 
-// errMissing is the state of a replica whose folder or last segments are gone while the controller
-// may elect it for its records. It gets a log once the metadata says that the replica was lost.
+// errMissing marks a replica whose folder or last segments are gone, but which the controller could still
+// elect. The replica gets a log once the metadata records the loss.
 var errMissing = errors.New("the partition's folder or its last segments are missing")
 
-// replicaMissing says that a partition's folder or last segments are missing. They are copied from
+// replicaMissing reports that a partition's folder or last segments are missing. They are copied from
 // the other replicas, if there are any.
 type replicaMissing struct {
 	topic     string
@@ -31,9 +31,9 @@ func (e replicaMissing) Fields(f *event.Fields) {
 	f.Int("partition", int64(e.partition))
 }
 
-// checkMissing returns errMissing if an empty log could be mistaken for the replica that this
-// broker had before it started. That includes an out-of-sync replica with an assigned directory,
-// which an unclean election could choose. A sole replica goes on with a warning.
+// checkMissing returns errMissing if an empty log could be mistaken for the replica that this broker had
+// before it started. That includes an out-of-sync replica with an assigned directory, which an unclean
+// election could choose. For a sole replica it only emits a warning.
 func (m *Manager) checkMissing(a assignment, state *meta.Partition) error {
 	if a.atStart && len(state.Replicas) == 1 {
 		m.emit(replicaMissing{a.topic.Name, a.index})
@@ -42,15 +42,15 @@ func (m *Manager) checkMissing(a assignment, state *meta.Partition) error {
 	missing := a.atStart || errors.Is(m.failed[Key{a.topic.ID, a.index}], errMissing)
 	m.mu.Unlock()
 	dir, known := state.Dir(m.self)
-	mayHaveExisted := m.countedOn(state) || known && !meta.ReservedUUID(dir)
-	if missing && mayHaveExisted && m.placed != nil && len(state.Replicas) > 1 && !m.lostIn(state) {
+	mayHaveExisted := m.expectsRecords(state) || known && !meta.ReservedUUID(dir)
+	if missing && mayHaveExisted && m.placed != nil && len(state.Replicas) > 1 && !m.assignedDirLost(state) {
 		return errMissing
 	}
 	return nil
 }
 
-// countedOn reports whether the controller expects this broker's replica to have committed records.
-func (m *Manager) countedOn(state *meta.Partition) bool {
+// expectsRecords reports whether the controller expects this broker's replica to have committed records.
+func (m *Manager) expectsRecords(state *meta.Partition) bool {
 	return slices.Contains(state.ISR, m.self) || slices.Contains(state.ELR, m.self) || slices.Contains(state.LastKnownELR, m.self)
 }
 
@@ -88,8 +88,8 @@ func (m *Manager) dropWithheld(t *task.T, k Key, why destroy.Reason) {
 	}
 }
 
-// lostIn reports whether the metadata places this broker's replica in a directory that it lacks.
-func (m *Manager) lostIn(state *meta.Partition) bool {
+// assignedDirLost reports whether the metadata places this broker's replica in a directory that it lacks.
+func (m *Manager) assignedDirLost(state *meta.Partition) bool {
 	dir, known := state.Dir(m.self)
 	return known && (dir == meta.DirLost || !meta.ReservedUUID(dir) && !slices.ContainsFunc(m.dirs, func(d Dir) bool { return d.ID == dir }))
 }
@@ -98,22 +98,22 @@ func (m *Manager) lostIn(state *meta.Partition) bool {
 // not told its directory until it has fetched from a leader. The lost directory in the metadata
 // keeps it from being elected meanwhile, across restarts of brokers and controllers.
 func (p *Partition) replacesLost(state *meta.Partition) bool {
-	if len(state.Replicas) < 2 || !p.m.lostIn(state) || p.log.Unloaded() {
+	if len(state.Replicas) < 2 || !p.env.assignedDirLost(state) || p.log.Unloaded() {
 		return false
 	}
 	o := p.log.Offsets()
 	return o.LogEnd == o.LogStart
 }
 
-// fetchedFromLeader ends the state of replacesLost.
+// fetchedFromLeader reports the directory of a replacement log after its first fetch; see replacesLost.
 func (p *Partition) fetchedFromLeader() {
 	if p.replaced.Load() == 1 {
 		p.replaced.Store(0)
-		p.m.tellPlace(p.key)
+		p.env.reportDir(p.key)
 	}
 }
 
-// noteLeader keeps the set of partitions whose logs are reported to the controller.
+// noteLeader updates the set of leaderless partitions.
 func (m *Manager) noteLeader(k Key, state *meta.Partition) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -124,8 +124,7 @@ func (m *Manager) noteLeader(k Key, state *meta.Partition) {
 	}
 }
 
-// LogReports describes the next replicas that have no leader. Successive calls go round all of
-// them; more says that the round is not finished. Only the heartbeat task calls it.
+// next implements Manager.LogReports.
 func (m *Manager) LogReports(most int) (reports []logreport.Report, more bool) {
 	if len(m.unreported) == 0 {
 		m.mu.Lock()

@@ -14,21 +14,21 @@ import (
 	"seedlog/storage"
 )
 
-// ErrUnknownReplica: the follower has no replica by this leader's metadata. The metadata of
-// one of them is older; the follower asks again.
+// ErrUnknownReplica means that the leader's metadata does not list the follower as a replica. One of the two
+// brokers has stale metadata, and the follower retries.
 var ErrUnknownReplica = errors.New("unknown replica")
 
-// ReplicaBound is how far followers read: to the end of the log or, where only what is synced
-// counts, of what is synced: nothing that a power loss could take is seen anywhere else.
+// ReplicaBound returns how far followers may read. That is the log end, or with flush.messages=1 the synced
+// end, so that no follower sees records that the leader could lose in a power failure.
 func (p *Partition) ReplicaBound() storage.Bound {
-	if p.everySync() {
+	if p.syncsEveryAppend() {
 		return storage.ToSynced
 	}
 	return storage.ToLogEnd
 }
 
-// CheckFollower refuses a follower that has no replica of the partition that this broker
-// leads. currentEpoch -1 is a follower that does not say what it believes.
+// CheckFollower returns an error unless this broker leads and broker id has a replica. currentEpoch is the
+// leader epoch in the follower's request, or -1.
 func (p *Partition) CheckFollower(id, currentEpoch int32) error {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -43,24 +43,23 @@ func (p *Partition) CheckFollower(id, currentEpoch int32) error {
 	return fmt.Errorf("%s: %w: broker %d in leader epoch %d", p, ErrUnknownReplica, id, currentEpoch)
 }
 
-// FollowerFetched notes that a follower asked in the leader epoch for f.Offset and was
-// answered: the high watermark may move, and the follower join the ISR. The error is
-// ErrNotLeader if the leadership was lost meanwhile: then what was read may be another
-// leader's.
+// FollowerFetched records a follower's fetch that was served in the leader epoch. The high watermark may
+// advance, and the follower may join the ISR. It returns ErrNotLeader if leadership was lost meanwhile, in
+// which case the records that were read may be another leader's.
 func (p *Partition) FollowerFetched(epoch int32, f partition.FollowerFetch) error {
 	p.mu.Lock()
-	if p.gone || p.leader == nil || p.leader.LeaderEpoch() != epoch {
+	if p.closed || p.leader == nil || p.leader.LeaderEpoch() != epoch {
 		p.mu.Unlock()
 		return fmt.Errorf("%s: %w (any more)", p, ErrNotLeader)
 	}
 	_, startMoved := p.leader.FollowerFetched(f)
 	joins := p.leader.Joins(f.Replica, p.standings()) && f.Now >= p.proposeAfter
 	p.mu.Unlock()
-	if !p.advance() && startMoved {
-		p.check() // the low watermark may have moved; after a late fetch, the current session corrects it
+	if !p.advanceHighWatermark() && startMoved {
+		p.notifyWaiters() // the low watermark may have moved; if this fetch was stale, the follower's session corrects it
 	}
 	if joins {
-		p.m.isr.ask(p)
+		p.env.isr.enqueue(p)
 	}
 	return nil
 }
@@ -82,8 +81,8 @@ func (p *Partition) InSync(follower int32) bool {
 	return p.leader != nil && p.leader.InSync(follower)
 }
 
-// LowWatermark is the offset below which no living replica has anything (DeleteRecords waits
-// for it). From now on, no follower joins the ISR without the log's present start. The error is LeaderEpoch's.
+// LowWatermark returns the lowest log start offset among live replicas, which DeleteRecords waits for. From
+// this call on, a follower must reach the current log start to join the ISR. It fails like LeaderEpoch.
 func (p *Partition) LowWatermark() (int64, error) {
 	if err := p.log.Err(); err != nil {
 		return -1, err
@@ -98,33 +97,33 @@ func (p *Partition) LowWatermark() (int64, error) {
 	return p.leader.LowWatermark(start, p.standings()), nil
 }
 
-// NearestInRack is the replica that a consumer in the rack is to read from (KIP-392), this
-// broker's own if there is no better one. listener is the consumer's.
+// NearestInRack returns the preferred read replica for a consumer in the rack (KIP-392), or this broker if no
+// replica is better. listener is the listener that the consumer uses.
 func (p *Partition) NearestInRack(rack string, offset int64, listener string) int32 {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if p.leader == nil {
-		return p.m.self
+		return p.env.self
 	}
-	return p.leader.NearestInRack(rack, offset, racks{p.m.image.Load(), listener})
+	return p.leader.NearestInRack(rack, offset, racks{p.env.image.Load(), listener})
 }
 
-// Throttled reports whether the partition's data must not be sent to the follower now: it is
-// throttled, not in sync, and the leader has sent as much as it may.
+// Throttled reports whether a replication throttle forbids sending records to the follower now. ISR members
+// are never throttled.
 func (p *Partition) Throttled(t *task.T, follower int32) bool {
-	if p.copyThrottled(t, &p.m.copiesSent, follower) {
+	if p.copyThrottled(t, &p.env.copiesSent, follower) {
 		return true
 	}
-	if !p.Settings().LeaderThrottled.Has(p.key.Partition, p.m.self) {
+	if !p.Settings().LeaderThrottled.Has(p.key.Partition, p.env.self) {
 		return false
 	}
-	return !p.InSync(follower) && p.m.sent.exceeded(p.m.config().LeaderThrottledRate, t.Now())
+	return !p.InSync(follower) && p.env.sent.exceeded(p.env.config().LeaderThrottledRate, t.Now())
 }
 
-// SentToFollower counts what a follower is sent.
+// SentToFollower counts bytes sent to a follower against the leader throttle.
 func (p *Partition) SentToFollower(t *task.T, bytes int64) {
-	if bytes > 0 && p.Settings().LeaderThrottled.Has(p.key.Partition, p.m.self) {
-		p.m.sent.add(bytes, t.Now())
+	if bytes > 0 && p.Settings().LeaderThrottled.Has(p.key.Partition, p.env.self) {
+		p.env.sent.add(bytes, t.Now())
 	}
 }
 
@@ -135,19 +134,19 @@ func (p *Partition) lagging(end int64, lagMax time.Duration, now clock.Instant) 
 	return p.leader != nil && len(p.leader.OutOfSync(end, lagMax, now)) > 0
 }
 
-// proposal is what the controller is to be asked for: what is unsettled, or something new.
+// proposal returns the ISR change to send to the controller, if any: a retry of the pending one, or a new one.
 func (p *Partition) proposal(t *task.T, lagMax time.Duration, ownEpoch int64) (partition.Proposal, bool) {
 	if p.log.Err() != nil {
 		return partition.Proposal{}, false
 	}
 	end, now := p.ownEnd(), t.Now()
 	if p.lagging(end, lagMax, now) {
-		p.m.purgatory.Check(&p.Appended) // sessions in which the partition is idle call FollowerCaughtUp
+		p.env.purgatory.Check(&p.Appended) // sessions in which the partition is idle call FollowerCaughtUp
 		p.excuseStalls(now, lagMax)
 	}
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if p.gone || p.leader == nil {
+	if p.closed || p.leader == nil {
 		return partition.Proposal{}, false
 	}
 	if again, ok := p.leader.Pending(); ok {
@@ -162,19 +161,18 @@ func (p *Partition) proposal(t *task.T, lagMax time.Duration, ownEpoch int64) (p
 		p.handingOver = nil
 		return p.leader.ProposeHandOver(ownEpoch)
 	}
-	if ok && task.Checked(p.m.rt) {
+	if ok && task.Checked(p.env.rt) {
 		p.assert("I8", p.leader.AssertProposal(what, partition.Surroundings{Brokers: p.standings(), LagMax: lagMax, Now: now}))
 	}
 	return what, ok
 }
 
-// refusedPause is how long a leader waits after the controller refused a change: the
-// metadata that tells why is on its way.
+// refusedPause is how long a leader waits for newer metadata after the controller rejects a proposal.
 const refusedPause = 100 * time.Millisecond
 
-// answered takes the controller's answer to a proposal. It reports whether the same has to be
-// proposed again.
-func (p *Partition) answered(t *task.T, to partition.Proposal, code int16, now partition.Registration) (again bool) {
+// applyProposalResult handles the controller's response to a proposal. It reports whether the proposal must be
+// sent again.
+func (p *Partition) applyProposalResult(t *task.T, to partition.Proposal, code int16, now partition.Registration) (again bool) {
 	p.mu.Lock()
 	if p.leader == nil {
 		p.mu.Unlock()
@@ -192,31 +190,31 @@ func (p *Partition) answered(t *task.T, to partition.Proposal, code int16, now p
 	}
 	p.mu.Unlock()
 	if verdict == partition.Accepted {
-		p.tellISR(before, after)
+		p.emitISRChange(before, after)
 	} else {
-		p.m.emit(ISRProposalFailed{Topic: p.topic, Partition: p.key.Partition, Code: code, Verdict: verdict})
+		p.env.emit(ISRProposalFailed{Topic: p.topic, Partition: p.key.Partition, Code: code, Verdict: verdict})
 	}
-	// A smaller ISR may be too small. Neither a replica that left nor one that was refused holds the high
-	// and low watermarks back any more, and no fetch or append may come to notice.
-	if !p.advance() {
-		p.check()
+	// The ISR may now be below min.insync.replicas, and a removed or rejected replica no longer holds the
+	// watermarks back. Check now, because no further fetch or append may arrive.
+	if !p.advanceHighWatermark() {
+		p.notifyWaiters()
 	}
 	return verdict == partition.Unsettled
 }
 
-func (p *Partition) tellISR(before, after partition.Registration) {
-	left, joined := missing(before.ISR, after.ISR), missing(after.ISR, before.ISR)
+func (p *Partition) emitISRChange(before, after partition.Registration) {
+	left, joined := countMissing(before.ISR, after.ISR), countMissing(after.ISR, before.ISR)
 	if left+joined > 0 {
-		p.m.emit(ISRChanged{Topic: p.topic, Partition: p.key.Partition, LeaderEpoch: after.LeaderEpoch,
+		p.env.emit(ISRChanged{Topic: p.topic, Partition: p.key.Partition, LeaderEpoch: after.LeaderEpoch,
 			PartitionEpoch: after.PartitionEpoch, Left: left, Joined: joined, ISR: after.ISR})
 	}
 	if before.Recovering && !after.Recovering {
-		p.m.emit(LeaderRecovered{Topic: p.topic, Partition: p.key.Partition, LeaderEpoch: after.LeaderEpoch})
+		p.env.emit(LeaderRecovered{Topic: p.topic, Partition: p.key.Partition, LeaderEpoch: after.LeaderEpoch})
 	}
 }
 
-// missing counts the elements of a that b has not.
-func missing(a, b []int32) (n int) {
+// countMissing counts the elements of a that are not in b.
+func countMissing(a, b []int32) (n int) {
 	for _, x := range a {
 		if !slices.Contains(b, x) {
 			n++
@@ -225,9 +223,9 @@ func missing(a, b []int32) (n int) {
 	return n
 }
 
-// wire is the proposal as AlterPartition carries it. A leader that asks for anything has
-// recovered.
-func wire(index, self int32, p partition.Proposal, ownEpoch int64) kmsg.AlterPartitionRequestTopicPartition {
+// encodeProposal converts a proposal for an AlterPartition request. The leader recovery state is always
+// RECOVERED.
+func encodeProposal(index, self int32, p partition.Proposal, ownEpoch int64) kmsg.AlterPartitionRequestTopicPartition {
 	out := kmsg.NewAlterPartitionRequestTopicPartition()
 	out.Partition, out.LeaderEpoch, out.PartitionEpoch = index, p.LeaderEpoch, p.PartitionEpoch
 	if p.HandOver {
@@ -237,7 +235,7 @@ func wire(index, self int32, p partition.Proposal, ownEpoch int64) kmsg.AlterPar
 		b := kmsg.NewAlterPartitionRequestTopicPartitionNewEpochISR()
 		b.BrokerID, b.BrokerEpoch = m.ID, m.BrokerEpoch
 		if m.ID == self {
-			b.BrokerEpoch = ownEpoch // the newest, where the proposal is made again
+			b.BrokerEpoch = ownEpoch // the broker epoch may have changed before a retry
 		}
 		out.NewEpochISR = append(out.NewEpochISR, b)
 	}

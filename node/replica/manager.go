@@ -15,39 +15,39 @@ import (
 	"seedlog/storage"
 )
 
-// Env is what a Manager works with.
+// Env holds the dependencies of a Manager.
 type Env struct {
 	RT   task.Runtime
 	Self int32 // this broker's id
-	// Config is the newest settings of the broker.
+	// Config returns the broker's current settings.
 	Config func() *config.Config
-	// Dirs are the opened and loaded log directories, the metadata's among them.
+	// Dirs are the opened and loaded log directories, including the one with the metadata log.
 	Dirs []Dir
 	// Events may be nil.
 	Events event.Sink
 
-	// Dial makes the client through which a fetcher asks another broker; name is what errors
-	// call it. Without it nothing is copied from other brokers.
+	// Dial creates a client for requests to another broker. The name identifies the client in errors. If Dial is
+	// nil, followers do not fetch.
 	Dial func(name string) Remote
 	// InterBrokerListener is the listener that brokers are reached on.
 	InterBrokerListener string
-	// Controller is asked for in-sync sets. Without it they stay as they are.
+	// Controller receives proposed ISR changes. If it is nil, none are proposed.
 	Controller Controller
 	// BrokerEpoch is the epoch of this broker's registration.
 	BrokerEpoch func() int64
-	// Incarnation is this run of the broker, as it registers. Until the metadata shows it, what
-	// it says of leaders is from before the start, and nothing is led: whoever led then may have
-	// lost its tail since, or its leadership. Zero is nobody in particular.
+	// Incarnation is the ID with which this run of the broker registers. The broker leads nothing until the
+	// metadata shows it: older metadata may name this broker as leader although it has since lost the leadership
+	// or the tail of its log. Zero disables the check.
 	Incarnation meta.UUID
-	// Placed has the controller told where a replica is (PlaceOf); who does so calls PlaceTold. It
-	// must not wait. Without it nobody is told.
+	// Placed, if set, is called when a replica's directory (PlaceOf) should be reported to the controller. It must
+	// not wait. The reporter calls PlaceTold when the controller has responded.
 	Placed func(Key)
-	// Created, if set, is called when a log exists whose creation had to be retried.
+	// Created, if set, is called when a retried log creation succeeds.
 	Created func(*task.T, Key)
 
 	Tiering TieringEnv
 
-	// Watchdog is told of fetches, and DiskCalls of the calls that replication waits for. Both may be nil.
+	// Watchdog monitors fetches, and DiskCalls the disk calls that replication waits for. Both may be nil.
 	Watchdog  *watchdog.Watchdog
 	DiskCalls *watchdog.DiskCalls
 }
@@ -95,24 +95,24 @@ type Manager struct {
 	unreported []Key // of the heartbeat task; see LogReports
 
 	mu         task.Mutex
-	leaderless map[Key]bool              // hosted partitions with other replicas and no leader
-	partitions task.Map[Key, *Partition] // requests read it without mu
-	failed     map[Key]error             // assigned here, and no directory could take them
-	unclaimed  map[Key][]*storage.Log    // loaded, and not yet seen in the metadata; several where a topic id is missing
-	withheld   map[Key]*storage.Log      // claimed, and out of service; see withhold
-	deleted    []meta.UUID               // topics that the first metadata says were deleted
-	names      map[name][]*storage.Log   // of unclaimed
-	futures    map[Key]*storage.Log      // loaded copies of replicas that were moving between directories
-	wishes     map[name]*storage.Dir     // where replicas are to be that are not here
-	hosts      map[*storage.Dir]int      // how many partitions each directory has
-	strayed    []*storage.Dir            // see forgetStrayStarts
+	leaderless map[Key]bool                     // hosted partitions with other replicas and no leader
+	partitions task.Map[Key, *Partition]        // requests read it without mu
+	failed     map[Key]error                    // assigned here, and no directory could take them
+	unclaimed  map[Key][]*storage.Log           // loaded, and not yet seen in the metadata; several where a topic id is missing
+	withheld   map[Key]*storage.Log             // claimed, and out of service; see withhold
+	deleted    []meta.UUID                      // topics that the first metadata says were deleted
+	names      map[partitionName][]*storage.Log // of unclaimed
+	futures    map[Key]*storage.Log             // loaded copies of replicas that were moving between directories
+	wishes     map[partitionName]*storage.Dir   // where replicas are to be that are not here
+	hosts      map[*storage.Dir]int             // how many partitions each directory has
+	strayed    []*storage.Dir                   // see forgetStrayStarts
 	fetchers   map[source]*fetcher
 	sources    []*fetcher                   // of fetchers, in the order of creation
 	list       task.Published[[]*Partition] // in the order of creation; copied on write
 }
 
-// name is what a log's directory is called.
-type name struct {
+// partitionName identifies a partition by topic name, as the name of its folder does.
+type partitionName struct {
 	topic     string
 	partition int32
 }
@@ -130,9 +130,9 @@ func NewManager(env Env) *Manager {
 		failed:     map[Key]error{},
 		unclaimed:  map[Key][]*storage.Log{},
 		withheld:   map[Key]*storage.Log{},
-		names:      map[name][]*storage.Log{},
+		names:      map[partitionName][]*storage.Log{},
 		futures:    map[Key]*storage.Log{},
-		wishes:     map[name]*storage.Dir{},
+		wishes:     map[partitionName]*storage.Dir{},
 		hosts:      map[*storage.Dir]int{},
 		fetchers:   map[source]*fetcher{},
 
@@ -172,7 +172,7 @@ func (m *Manager) Adopt(skip ...string) {
 				m.moves.Add(1)
 			} else if !slices.Contains(skip, l.Topic()) {
 				m.unclaimed[keyOf(l)] = append(m.unclaimed[keyOf(l)], l)
-				n := name{l.Topic(), l.Partition()}
+				n := partitionName{l.Topic(), l.Partition()}
 				m.names[n] = append(m.names[n], l)
 			}
 		}
@@ -194,20 +194,20 @@ func (m *Manager) Start() {
 	if m.tiers != nil {
 		m.tiers.Start()
 	}
-	m.every("high watermark checkpoint", cfg.HighWatermarkCheckpointMs, (*storage.Dir).RefreshHighWatermarks)
-	m.every("recovery point checkpoint", cfg.RecoveryPointCheckpointMs, (*storage.Dir).CheckpointRecoveryPoints)
-	m.every("log start checkpoint", cfg.LogStartCheckpointMs, (*storage.Dir).CheckpointLogStarts)
-	m.group.Go("idle producers", m.forgetProducers)
+	m.checkpointEvery("high watermark checkpoint", cfg.HighWatermarkCheckpointMs, (*storage.Dir).RefreshHighWatermarks)
+	m.checkpointEvery("recovery point checkpoint", cfg.RecoveryPointCheckpointMs, (*storage.Dir).CheckpointRecoveryPoints)
+	m.checkpointEvery("log start checkpoint", cfg.LogStartCheckpointMs, (*storage.Dir).CheckpointLogStarts)
+	m.group.Go("idle producers", m.expireProducers)
 	for _, d := range m.dirs {
 		m.group.Go("dir "+d.Dir.Path(), d.Dir.Run)
 		d.Dir.OnOffline(func(error) { m.group.Go("offline "+d.Dir.Path(), func(*task.T) { m.wakeDir(d.Dir) }) })
 	}
 }
 
-// every writes a checkpoint of each online directory every so many milliseconds. A failed
-// write takes the directory offline, which the directory says itself. A full directory is
-// skipped: these checkpoints only shorten a recovery, and would use up its ballast.
-func (m *Manager) every(name string, ms int64, write func(*storage.Dir, *task.T) error) {
+// checkpointEvery starts a task that checkpoints each online directory every ms milliseconds. A failed write
+// takes the directory offline. Full directories are skipped: these checkpoints only shorten recovery, and
+// would use up the directory's ballast.
+func (m *Manager) checkpointEvery(name string, ms int64, write func(*storage.Dir, *task.T) error) {
 	m.group.Go(name, func(t *task.T) {
 		for t.Sleep(t.Now().Add(millis(ms))) {
 			for _, d := range m.dirs {
@@ -222,9 +222,9 @@ func (m *Manager) every(name string, ms int64, write func(*storage.Dir, *task.T)
 	})
 }
 
-// forgetProducers has every replica, whoever leads it, forget the producers that are idle for
-// producer.id.expiration.ms.
-func (m *Manager) forgetProducers(t *task.T) {
+// expireProducers periodically removes, on leaders and followers, the state of producers that have been idle
+// for producer.id.expiration.ms.
+func (m *Manager) expireProducers(t *task.T) {
 	for t.Sleep(t.Now().Add(millis(m.config().ProducerIDExpirationCheckMs))) {
 		for _, p := range m.Partitions() {
 			p.log.ExpireProducers(t.UnixMilli())
@@ -236,7 +236,7 @@ func (m *Manager) forgetProducers(t *task.T) {
 func (m *Manager) wakeDir(d *storage.Dir) {
 	for _, p := range m.Partitions() {
 		if p.log.Dir() == d {
-			p.check()
+			p.notifyWaiters()
 		}
 	}
 	m.wakeMovers()
@@ -275,11 +275,11 @@ func (m *Manager) Partition(k Key) (*Partition, error) {
 	return nil, fmt.Errorf("partition %d of topic %s: %w", k.Partition, meta.UUIDString(k.Topic), ErrUnknownPartition)
 }
 
-// minISRRaised takes a higher min.insync.replicas over before the partitions that change with it: on
-// it may rest that an ISR is smaller now, and that who left it may still lead. A lower one comes after
-// them, with the other settings (configsChanged).
-func (m *Manager) minISRRaised(d *meta.Delta) {
-	m.configured(d, func(p *Partition, next *config.Topic) {
+// raiseMinISR applies an increase of min.insync.replicas before the delta's partition changes. The controller
+// may have relied on the higher value to keep a replica that left the ISR eligible to lead. A decrease is
+// applied after the partition changes, by configsChanged.
+func (m *Manager) raiseMinISR(d *meta.Delta) {
+	m.eachReconfigured(d, func(p *Partition, next *config.Topic) {
 		if now := *p.Settings(); now.MinInsyncReplicas < next.MinInsyncReplicas {
 			now.MinInsyncReplicas = next.MinInsyncReplicas
 			p.settings.Store(&now)
@@ -287,7 +287,7 @@ func (m *Manager) minISRRaised(d *meta.Delta) {
 	})
 }
 
-// configsChanged takes over changed settings.
+// configsChanged applies changed broker and topic settings.
 func (m *Manager) configsChanged(t *task.T, d *meta.Delta) {
 	if len(d.Configs) == 0 {
 		return
@@ -295,7 +295,7 @@ func (m *Manager) configsChanged(t *task.T, d *meta.Delta) {
 	cfg := m.config()
 	m.spread(cfg.NumReplicaFetchers)
 	var newlyTiered []*storage.Dir
-	m.configured(d, func(p *Partition, settings *config.Topic) {
+	m.eachReconfigured(d, func(p *Partition, settings *config.Topic) {
 		configure := func(l *storage.Log) {
 			if settings.Tiering.Enabled && !l.Config().Tiered && l.LogStartOffset() > 0 && !slices.Contains(newlyTiered, l.Dir()) {
 				newlyTiered = append(newlyTiered, l.Dir())
@@ -307,9 +307,9 @@ func (m *Manager) configsChanged(t *task.T, d *meta.Delta) {
 		if f := m.FutureOf(p); f != nil {
 			configure(f)
 		}
-		p.syncRest(t)
-		p.advance()
-		p.check()
+		p.syncTail(t)
+		p.advanceHighWatermark()
+		p.notifyWaiters()
 		if p.remote != nil {
 			_ = p.log.FinishDisabling(t) // a failure takes the log offline
 			p.resumeElection(t)
@@ -321,9 +321,9 @@ func (m *Manager) configsChanged(t *task.T, d *meta.Delta) {
 	}
 }
 
-// configured calls fn for each partition whose settings may be others now: those of its topic
-// changed, or those of the broker, which all topics inherit from.
-func (m *Manager) configured(d *meta.Delta, fn func(*Partition, *config.Topic)) {
+// eachReconfigured calls fn for each partition whose settings may have changed. A change of the broker's
+// settings affects all partitions, because topics inherit them.
+func (m *Manager) eachReconfigured(d *meta.Delta, fn func(*Partition, *config.Topic)) {
 	if len(d.Configs) == 0 {
 		return
 	}

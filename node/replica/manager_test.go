@@ -23,7 +23,7 @@ import (
 
 const self = 1
 
-// host is a Manager over a real directory, with metadata that the test makes.
+// host is a Manager on a real directory, with metadata supplied by the test.
 type host struct {
 	t     *testing.T
 	tk    *task.T
@@ -32,31 +32,31 @@ type host struct {
 	cfg   *config.Config
 	image *meta.Image
 
-	mu   sync.Mutex
-	told []meta.UUID // the directories that the controller was told of
+	mu       sync.Mutex
+	reported []meta.UUID // the directories reported to the controller
 }
 
-// tell notes what the controller is told.
-func (h *host) tell(k Key) {
+// reportDir implements Env.Placed by recording the replica's directory.
+func (h *host) reportDir(k Key) {
 	id, ok := h.m.PlaceOf(k)
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	if ok {
-		h.told = append(h.told, id)
+		h.reported = append(h.reported, id)
 	}
 }
 
-// lastTold is the directory that the controller was told of last.
-func (h *host) lastTold() meta.UUID {
+// lastReported returns the directory that was last reported to the controller.
+func (h *host) lastReported() meta.UUID {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	if len(h.told) == 0 {
+	if len(h.reported) == 0 {
 		return meta.UUID{}
 	}
-	return h.told[len(h.told)-1]
+	return h.reported[len(h.reported)-1]
 }
 
-// until waits for what other tasks do.
+// until polls until cond holds.
 func (h *host) until(what string, cond func() bool) {
 	h.t.Helper()
 	for deadline := h.tk.Now().Add(time.Minute); !cond(); h.tk.Sleep(h.tk.Now().Add(time.Millisecond)) {
@@ -96,7 +96,7 @@ func onDisk(t *testing.T, path string, image *meta.Image, fn func(h *host)) {
 		fn(h)
 		h.m.Close(tk)
 		if h.dir.Err() != nil {
-			_ = h.dir.Close(tk) // it failed on purpose: what matters is that nothing is left
+			_ = h.dir.Close(tk) // the test failed the directory; only release its resources
 			return
 		}
 		if err := h.dir.CloseClean(tk, 1); err != nil {
@@ -105,7 +105,7 @@ func onDisk(t *testing.T, path string, image *meta.Image, fn func(h *host)) {
 	})
 }
 
-// apply lets the manager see records.
+// apply publishes metadata records to the manager.
 func (h *host) apply(bodies ...meta.Body) {
 	h.t.Helper()
 	next, delta := withRecords(h.t, h.image, bodies...)
@@ -126,7 +126,7 @@ func withRecords(t *testing.T, image *meta.Image, bodies ...meta.Body) (*meta.Im
 	return next, delta
 }
 
-// topicOf are the records of a topic with one partition that broker 1 leads.
+// topicOf returns the records of a topic with one partition that broker 1 leads.
 func topicOf(name string, id byte, epoch int32) []meta.Body {
 	return []meta.Body{
 		&meta.TopicRecord{Name: name, TopicID: meta.UUID{id}},
@@ -205,8 +205,8 @@ func TestLogsAreFoundAgainAfterARestart(t *testing.T) {
 	})
 }
 
-// What the metadata of before the start says of leaders is not followed: the broker may have
-// lost its tail since, or its leadership. It leads when the metadata shows this run of it.
+// A broker leads only once the metadata shows its current incarnation. Since older metadata was written, it
+// may have lost the leadership or the tail of its log.
 func TestNothingIsLedBeforeTheRegistration(t *testing.T) {
 	path := t.TempDir()
 	before, _ := withRecords(t, meta.Empty(), append(topicOf("orders", 7, 3), &meta.RegisterBrokerRecord{BrokerID: self, IncarnationID: meta.UUID{1}})...)
@@ -227,8 +227,8 @@ func TestNothingIsLedBeforeTheRegistration(t *testing.T) {
 	})
 }
 
-// The names of directories say nothing about which topic they are of: a topic that was
-// deleted and made again while the broker was down does not get the old one's records.
+// A topic that was deleted and recreated while the broker was down does not get the old topic's records,
+// although their folders have the same name.
 func TestARecreatedTopicDoesNotGetTheOldOnesLog(t *testing.T) {
 	path := t.TempDir()
 	old, _ := withRecords(t, meta.Empty(), topicOf("orders", 7, 0)...)
@@ -251,8 +251,8 @@ func TestARecreatedTopicDoesNotGetTheOldOnesLog(t *testing.T) {
 	})
 }
 
-// What a broker reads of a deletion when it comes back is a deletion: nothing is left of the
-// topic, whatever has its name now. Of a creation that was interrupted nothing is left either.
+// If the first metadata after a restart records a topic's deletion, its logs are deleted, even if the name was
+// reused. The folder of an interrupted creation is deleted too.
 func TestATopicDeletedMeanwhileLeavesNothing(t *testing.T) {
 	path := t.TempDir()
 	old, _ := withRecords(t, meta.Empty(), append(append(topicOf("orders", 7, 0), topicOf("gone", 9, 0)...), topicOf("unread", 10, 0)...)...)
@@ -286,7 +286,7 @@ func TestATopicDeletedMeanwhileLeavesNothing(t *testing.T) {
 	}
 }
 
-// Only what the metadata does not assign is stray; what it does assign stays (KAFKA-13127).
+// Only logs that the metadata does not assign to the broker become strays (KAFKA-13127).
 func TestOnlyUnassignedLogsAreStray(t *testing.T) {
 	path := t.TempDir()
 	both, _ := withRecords(t, meta.Empty(), append(topicOf("kept", 7, 0), topicOf("gone", 8, 0)...)...)
@@ -303,8 +303,8 @@ func TestOnlyUnassignedLogsAreStray(t *testing.T) {
 	})
 }
 
-// A creation that was interrupted leaves a directory without a topic id. Several such
-// directories of one index are stray all the same (seed 700267 of the swarm).
+// An interrupted creation leaves a folder without a topic ID. Several such folders with the same partition
+// index share a Key, and all of them must be cleared.
 func TestDirectoriesWithoutATopicIDAreStray(t *testing.T) {
 	path := t.TempDir()
 	onDisk(t, path, meta.Empty(), func(h *host) {})
@@ -358,8 +358,8 @@ func (w *commitWaiter) Ready() bool {
 	return done
 }
 
-// Who waits for a commit when leadership is lost is told so then, and not when its time is
-// up; and it stays lost if the leadership comes back in a later epoch (KAFKA-2960).
+// An append that waits for its commit fails as soon as leadership is lost. It still fails if the broker leads
+// again in a later epoch (KAFKA-2960).
 func TestLosingLeadershipFailsTheWaiters(t *testing.T) {
 	onDisk(t, t.TempDir(), meta.Empty(), func(h *host) {
 		bodies := topicOf("orders", 7, 0)
@@ -427,8 +427,7 @@ func TestFailingADirectoryFailsTheWaiters(t *testing.T) {
 	})
 }
 
-// With flush.messages=1 nothing counts before it is synced, and what is appended meanwhile
-// shares the sync.
+// With flush.messages=1 a record is committed only once it is synced, and concurrent appends share a sync.
 func TestOnlySyncedRecordsAreCommittedWhereEveryMessageIsFlushed(t *testing.T) {
 	onDisk(t, t.TempDir(), meta.Empty(), func(h *host) {
 		one := "1"
@@ -458,8 +457,8 @@ func TestOnlySyncedRecordsAreCommittedWhereEveryMessageIsFlushed(t *testing.T) {
 	})
 }
 
-// Where only what is synced counts a leader syncs what it has when it begins, and when that
-// begins to be so: perhaps nobody writes any more.
+// A leader syncs its log when it is elected with flush.messages=1, and when that setting is enabled. No later
+// append may come to trigger the sync.
 func TestALeaderSyncsWhatItHas(t *testing.T) {
 	for _, leading := range []bool{true, false} {
 		onDisk(t, t.TempDir(), meta.Empty(), func(h *host) {
@@ -484,8 +483,7 @@ func TestALeaderSyncsWhatItHas(t *testing.T) {
 	}
 }
 
-// What was wanted to be synced may be cut before it is, when another broker leads: the task that
-// syncs must not go on for ever for the sake of an end that the log does not have.
+// The sync task must end even if the log was truncated below the offset that it was asked to sync.
 func TestWhatIsCutNeedsNoSync(t *testing.T) {
 	onDisk(t, t.TempDir(), meta.Empty(), func(h *host) {
 		h.apply(topicOf("orders", 7, 0)...)
@@ -537,9 +535,8 @@ func TestPartitionsAreListedByName(t *testing.T) {
 	})
 }
 
-// A broker that was behind sees several changes at once. What it was told last of an ISR rests on
-// the min.insync.replicas that came before it, whichever of the two it looks at first: here 3 may
-// lead, for nothing is committed by two of three any more; there, for nothing was yet.
+// One delta may change both the ISR and min.insync.replicas. The leader must not combine the old value of one
+// with the new value of the other, or it could commit a record that the eligible replica 3 lacks.
 func TestAnISRIsSeenWithTheSettingItRestsOn(t *testing.T) {
 	minISR := func(to string) meta.Body {
 		return &meta.ConfigRecord{ResourceType: meta.TopicResource, ResourceName: "orders", Name: "min.insync.replicas", Value: &to}

@@ -21,7 +21,7 @@ func (m *Manager) newMover() *dirmove.Manager {
 	return dirmove.New(m.rt, env)
 }
 
-// wakeMovers lets the moves look at the metadata and the directories again.
+// wake makes the moves in progress check the metadata and the directories again.
 func (m *Manager) wakeMovers() {
 	if m.moves.Load() > 0 {
 		m.mover.Wake()
@@ -31,29 +31,29 @@ func (m *Manager) wakeMovers() {
 // movable implements dirmove.Host.
 type movable struct{ *Partition }
 
-func (p movable) TellPlace()                            { p.m.tellPlace(p.key) }
-func (p movable) Delete(t *task.T, future *storage.Log) { p.m.deleteCopy(t, future) }
+func (p movable) TellPlace()                            { p.env.reportDir(p.key) }
+func (p movable) Delete(t *task.T, future *storage.Log) { p.env.deleteDuplicate(t, future) }
 
 func (p movable) Swapped(from, to *storage.Dir) {
-	if !p.isGone() {
-		p.m.moveHost(from, -1)
-		p.m.moveHost(to, 1)
+	if !p.isClosed() {
+		p.env.moveHost(from, -1)
+		p.env.moveHost(to, 1)
 	}
 	p.synced()
 }
 
 func (p movable) Report(stage dirmove.Stage, to *storage.Dir, offset int64) {
 	stages := [...]MoveStage{dirmove.Began: MoveBegan, dirmove.Resumed: MoveResumed, dirmove.Done: MoveDone, dirmove.Cancelled: MoveCancelled}
-	p.m.emit(ReplicaMove{Topic: p.topic, Partition: p.key.Partition, To: to.Path(), Stage: stages[stage], Offset: offset})
+	p.env.emit(ReplicaMove{Topic: p.topic, Partition: p.key.Partition, To: to.Path(), Stage: stages[stage], Offset: offset})
 	if stage == dirmove.Began || stage == dirmove.Resumed {
-		p.m.moves.Add(1)
+		p.env.moves.Add(1)
 	}
 }
 
 func (p movable) Diverged(from, to int64, step partition.MoveStep) {
-	p.m.emit(CopyDiverged{Topic: p.topic, Partition: p.key.Partition, From: from, To: to, Step: step})
+	p.env.emit(CopyDiverged{Topic: p.topic, Partition: p.key.Partition, From: from, To: to, Step: step})
 }
 
 func (p movable) Failed(err error) {
-	p.m.emit(MoveFailed{Topic: p.topic, Partition: p.key.Partition, Err: err})
+	p.env.emit(MoveFailed{Topic: p.topic, Partition: p.key.Partition, Err: err})
 }

@@ -21,14 +21,14 @@ func TestFormerReplicaIsDeletedOnlyIfItIsRedundant(t *testing.T) {
 	} {
 		inCluster(t, 3, nil, func(c *cluster) {
 			k := c.create(1, 1, 3)
-			c.hear()
+			c.publish()
 			c.produce(1, k, 3)
 			c.caughtUp(k, 1, 3)
 			c.stop(3)
 			change := meta.NewPartitionChange(k.Topic, k.Partition)
 			change.Leader, change.Replicas, change.ISR = 1, []int32{1, 2}, []int32{1, 2}
 			x.edit(change)
-			c.decide(change)
+			c.commit(change)
 			c.start(3)
 			inventory := storage.NewInventory(c.brokers[3].dir)
 			check(inventory.Scan(c.tk, true))

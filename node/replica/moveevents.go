@@ -5,23 +5,24 @@ import (
 	"seedlog/node/partition"
 )
 
-// MoveStage is what became of a replica's move to another directory.
+// MoveStage is a stage of a replica's move to another log directory.
 type MoveStage uint8
 
 const (
-	// MoveBegan: an empty copy is there.
+	// MoveBegan means that an empty future log was created.
 	MoveBegan MoveStage = iota
-	// MoveResumed: a copy from before the start is filled on.
+	// MoveResumed means that copying continues into a future log from before the restart.
 	MoveResumed
-	// MoveDone: the replica is in the other directory.
+	// MoveDone means that the replica is in the target directory.
 	MoveDone
-	// MoveCancelled: the copy was deleted.
+	// MoveCancelled means that the future log was deleted.
 	MoveCancelled
-	// MoveLeftTwo: a crash left the replica in two directories; it is in To.
+	// MoveLeftTwo means that a crash left the replica in two directories. The log in To is used.
 	MoveLeftTwo
 )
 
-// ReplicaMove: a replica moves to the directory To, or does so no more. Offset is its end.
+// ReplicaMove reports that a replica's move to the directory To has reached a stage. Offset is the log end
+// offset.
 type ReplicaMove struct {
 	Topic     string
 	Partition int32
@@ -40,8 +41,8 @@ func (e ReplicaMove) Fields(f *event.Fields) {
 	f.Int("offset", e.Offset)
 }
 
-// CopyDiverged: a copy was not a prefix of its log, which was cut meanwhile; it was cut, too, or
-// begun anew.
+// CopyDiverged reports that a future log was truncated or restarted, because it was no longer a prefix of its
+// source log.
 type CopyDiverged struct {
 	Topic     string
 	Partition int32
@@ -58,7 +59,7 @@ func (e CopyDiverged) Fields(f *event.Fields) {
 	f.Str("step", e.Step.String())
 }
 
-// MoveFailed: a step of a move failed. It is tried again, unless a log is offline.
+// MoveFailed reports that a step of a move failed. The step is retried unless a log is offline.
 type MoveFailed struct {
 	Topic     string
 	Partition int32

@@ -15,15 +15,15 @@ import (
 	"seedlog/storage/destroy"
 )
 
-// Errors of a replica that is to move to another directory.
+// Errors returned by MoveTo.
 var (
-	// ErrUnknownDir: the broker has no such log directory.
+	// ErrUnknownDir means that the broker has no such log directory.
 	ErrUnknownDir = errors.New("unknown log directory")
-	// ErrNoReplica: the partition has no replica here, yet; the wish is remembered.
+	// ErrNoReplica means that the partition has no replica here yet. The requested directory is remembered.
 	ErrNoReplica = dirmove.ErrNoReplica
-	// ErrNameTooLong: the directory of a copy could not have its name.
+	// ErrNameTooLong means that the future replica's folder name would be too long.
 	ErrNameTooLong = errors.New("the topic's name is too long")
-	// ErrCordoned: the log directory takes no new replicas.
+	// ErrCordoned means that the log directory accepts no new replicas.
 	ErrCordoned = errors.New("the log directory is cordoned")
 
 	errCopyOnly = errors.New("only an incomplete future replica was found: bring the source log directory back, or delete the -future folder to give up its records")
@@ -32,10 +32,7 @@ var (
 // wishesMax bounds how many replicas that are not here have a directory wished for.
 const wishesMax = 10_000
 
-// MoveTo has the replica moved to the log directory at path (KIP-113): a copy is made there and
-// takes the log's place once it is complete. Where the replica is, or is moving to, nothing is
-// done but to end a move elsewhere. For a replica that is not here the directory is remembered,
-// for when it comes.
+// moveTo implements Manager.MoveTo.
 func (m *Manager) MoveTo(t *task.T, topic string, index int32, path string) error {
 	if len(topic)+1+len(strconv.Itoa(int(index))) > storage.FutureNameMax {
 		return fmt.Errorf("%s-%d: %w", topic, index, ErrNameTooLong)
@@ -53,7 +50,7 @@ func (m *Manager) MoveTo(t *task.T, topic string, index int32, path string) erro
 		return fmt.Errorf("%w: %s", ErrCordoned, path)
 	}
 	if errors.Is(err, ErrNoReplica) || errors.Is(err, ErrUnknownPartition) {
-		m.wish(name{topic, index}, dir.Dir)
+		m.wish(partitionName{topic, index}, dir.Dir)
 	}
 	if err != nil {
 		return err
@@ -63,8 +60,8 @@ func (m *Manager) MoveTo(t *task.T, topic string, index int32, path string) erro
 
 func trimSlash(path string) string { return strings.TrimRight(path, "/") }
 
-// byName finds a hosted partition. Beside Partition's errors there is ErrNoReplica, for one
-// that others host.
+// byName returns a hosted partition. It fails like catalog.lookup, or with ErrNoReplica if only other brokers
+// host the partition.
 func (m *Manager) byName(topic string, index int32) (*Partition, error) {
 	known := m.image.Load().Topic(topic)
 	if known == nil || known.Partition(index) == nil {
@@ -77,7 +74,7 @@ func (m *Manager) byName(topic string, index int32) (*Partition, error) {
 	return p, err
 }
 
-func (m *Manager) wish(n name, d *storage.Dir) {
+func (m *Manager) wish(n partitionName, d *storage.Dir) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	if _, again := m.wishes[n]; again || len(m.wishes) < wishesMax {
@@ -94,11 +91,11 @@ func (m *Manager) forgetWishes(topic *meta.Topic) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	for i := range topic.Partitions {
-		delete(m.wishes, name{topic.Name, int32(i)})
+		delete(m.wishes, partitionName{topic.Name, int32(i)})
 	}
 }
 
-// FutureOf is the copy of the partition that is being made in another directory, or nil.
+// futureOf implements Manager.FutureOf.
 func (m *Manager) FutureOf(p *Partition) *storage.Log {
 	if m.moves.Load() == 0 {
 		return nil
@@ -106,9 +103,7 @@ func (m *Manager) FutureOf(p *Partition) *storage.Log {
 	return p.moves.Future()
 }
 
-// PlaceOf is the directory that the controller is to have the partition's replica in: the one
-// that it is in, or that it is about to be in. A replica whose folder is missing, or of which there is
-// only an unfinished copy, is in none.
+// dirToReport implements Manager.PlaceOf.
 func (m *Manager) PlaceOf(k Key) (id meta.UUID, ok bool) {
 	m.mu.Lock()
 	p, lost := m.partitions.Get(k), m.failed[k] != nil && m.futures[k] != nil || errors.Is(m.failed[k], errMissing)
@@ -134,10 +129,10 @@ func (m *Manager) PlaceOf(k Key) (id meta.UUID, ok bool) {
 	return meta.UUID{}, false
 }
 
-// PlaceTold notes that the controller knows that the replica is in the directory: it answered.
+// dirReported implements Manager.PlaceTold.
 func (m *Manager) PlaceTold(k Key, id meta.UUID) {
 	if now, ok := m.PlaceOf(k); !ok || now != id {
-		return // it has to hear something else
+		return // the acknowledged directory is out of date
 	}
 	m.mu.Lock()
 	p := m.partitions.Get(k)
@@ -149,14 +144,14 @@ func (m *Manager) PlaceTold(k Key, id meta.UUID) {
 	m.wakeMovers()
 }
 
-// tellPlace has the controller told where the replica is, if it does not know.
-func (m *Manager) tellPlace(k Key) {
+// reportDir schedules a report of the replica's directory to the controller.
+func (m *Manager) reportDir(k Key) {
 	if m.placed != nil {
 		m.placed(k)
 	}
 }
 
-// takeFuture takes the copy of a partition's log that the directories were loaded with.
+// takeFuture removes and returns the partition's future log that was loaded at startup, or nil.
 func (m *Manager) takeFuture(k Key) *storage.Log {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -165,10 +160,10 @@ func (m *Manager) takeFuture(k Key) *storage.Log {
 	return f
 }
 
-// unfinished is the error for a replica of which there is only a copy, if the controller has it
-// in the copy's directory: then it was about to be there, and what it has is elsewhere, and an
-// empty log, or what was copied, would pass for it. Otherwise the copy is set aside.
-func (m *Manager) unfinished(t *task.T, f *storage.Log, state *meta.Partition) error {
+// checkLoneFuture handles a future log f whose source log is missing. If the metadata may assign the replica
+// to f's directory, it returns an error: the move was about to finish, and f or an empty log would be mistaken
+// for the complete log. Otherwise it sets f aside.
+func (m *Manager) checkLoneFuture(t *task.T, f *storage.Log, state *meta.Partition) error {
 	if f == nil {
 		return nil
 	}
@@ -185,17 +180,17 @@ func (m *Manager) unfinished(t *task.T, f *storage.Log, state *meta.Partition) e
 	return nil
 }
 
-// dropFuture deletes a loaded copy.
+// dropFuture deletes the partition's loaded future log, if there is one.
 func (m *Manager) dropFuture(t *task.T, k Key) {
 	if m.moves.Load() == 0 {
 		return
 	}
 	if f := m.takeFuture(k); f != nil {
-		m.deleteCopy(t, f)
+		m.deleteDuplicate(t, f)
 	}
 }
 
-func (m *Manager) deleteCopy(t *task.T, f *storage.Log) {
+func (m *Manager) deleteDuplicate(t *task.T, f *storage.Log) {
 	if err := deleteLog(t, f, destroy.UnfinishedCopy{Unfinished: f.Future()}); err != nil {
 		m.emit(event.PartitionFailed{Topic: f.Topic(), Partition: f.Partition(), Err: err})
 	}

@@ -19,8 +19,7 @@ func placedTopic(name string, id byte, dir meta.UUID) []meta.Body {
 	return bodies
 }
 
-// assign lets the metadata have the replica of a topic in a directory, as the controller does
-// once it was told.
+// assign assigns a topic's replica to a directory, as the controller does after a report.
 func (h *host) assign(id byte, dir meta.UUID) {
 	h.t.Helper()
 	change := meta.NewPartitionChange(meta.UUID{id}, 0)
@@ -40,8 +39,8 @@ func (h *host) fill(p *Partition, n int) {
 
 func (h *host) in(p *Partition, path string) bool { return p.Log().Dir().Path() == path }
 
-// The controller hears of the new directory when the copy has caught up, and the replica is
-// there once it has answered, not before.
+// The new directory is reported when the future log has caught up. The replica moves only after the controller
+// has responded.
 func TestAReplicaMovesWhenTheControllerKnows(t *testing.T) {
 	paths := [2]string{t.TempDir(), t.TempDir()}
 	withDirs(t, paths, "", meta.Empty(), func(h *host) {
@@ -51,7 +50,7 @@ func TestAReplicaMovesWhenTheControllerKnows(t *testing.T) {
 		if err := h.m.MoveTo(h.tk, "a", 0, paths[1]+"/"); err != nil {
 			t.Error(err)
 		}
-		h.until("told", func() bool { return h.lastTold() == meta.UUID{2} })
+		h.until("told", func() bool { return h.lastReported() == meta.UUID{2} })
 		f := h.m.FutureOf(p)
 		if f == nil || f.LogEndOffset() != 20 || !h.in(p, paths[0]) {
 			t.Errorf("the copy is %v, the replica in %s", f, p.Log().Dir().Path())
@@ -70,12 +69,12 @@ func TestAReplicaMovesWhenTheControllerKnows(t *testing.T) {
 		if dirNames(t, paths[1]) != "a-0" || !strings.HasSuffix(dirNames(t, paths[0]), "-delete") {
 			t.Errorf("directories: %q and %q", dirNames(t, paths[0]), dirNames(t, paths[1]))
 		}
-		// There, a move there is nothing. The first call waits for the last step, which tells the controller.
+		// A move to the current directory does nothing. The first call waits for the previous move's final report.
 		if err := h.m.MoveTo(h.tk, "a", 0, paths[1]); err != nil {
 			t.Error(err)
 		}
-		told := h.tells()
-		if err := h.m.MoveTo(h.tk, "a", 0, paths[1]); err != nil || h.m.FutureOf(p) != nil || h.tells() != told {
+		told := h.reportCount()
+		if err := h.m.MoveTo(h.tk, "a", 0, paths[1]); err != nil || h.m.FutureOf(p) != nil || h.reportCount() != told {
 			t.Errorf("a move to where it is: %v", err)
 		}
 	})
@@ -87,8 +86,8 @@ func TestAReplicaMovesWhenTheControllerKnows(t *testing.T) {
 	})
 }
 
-// Moved back, a replica is where it was; the copy that the controller was told of stays until it
-// has been told otherwise.
+// A cancelled move leaves the replica in place. If the target directory was already reported, the future log
+// stays until the controller has the original directory again.
 func TestAMoveIsTakenBack(t *testing.T) {
 	paths := [2]string{t.TempDir(), t.TempDir()}
 	withDirs(t, paths, "", meta.Empty(), func(h *host) {
@@ -102,19 +101,19 @@ func TestAMoveIsTakenBack(t *testing.T) {
 			}
 		}
 		move(paths[1])
-		h.until("told", func() bool { return h.lastTold() == meta.UUID{2} })
+		h.until("told", func() bool { return h.lastReported() == meta.UUID{2} })
 		move(paths[0])
-		h.until("told of the old one", func() bool { return h.lastTold() == meta.UUID{1} })
+		h.until("told of the old one", func() bool { return h.lastReported() == meta.UUID{1} })
 		if h.m.FutureOf(p) == nil {
 			t.Error("the copy went before the controller knew")
 		}
-		// Nor does it know when it answers what it was told before.
+		// A response to the earlier report does not finish the cancellation.
 		h.m.PlaceTold(p.Key(), meta.UUID{2})
 		h.tk.Sleep(h.tk.Now().Add(50 * time.Millisecond))
 		if h.m.FutureOf(p) == nil {
 			t.Error("the copy went when the controller knew that the replica was to be there")
 		}
-		// What it was told first comes true now, and must be taken back all the same.
+		// The earlier report reaches the metadata now, and must still be reverted.
 		change := meta.NewPartitionChange(meta.UUID{7}, 0)
 		change.Directories = []meta.UUID{{2}}
 		h.apply(change)
@@ -126,23 +125,23 @@ func TestAMoveIsTakenBack(t *testing.T) {
 		if !h.in(p, paths[0]) || strings.Contains(dirNames(t, paths[1]), "future") {
 			t.Errorf("in %s, beside %q", p.Log().Dir().Path(), dirNames(t, paths[1]))
 		}
-		// Taken back and begun anew before that was heard: it begins when it was.
+		// A move that is requested during a cancellation begins once the controller has confirmed the cancellation.
 		move(paths[1])
-		h.until("told", func() bool { return h.lastTold() == meta.UUID{2} })
+		h.until("told", func() bool { return h.lastReported() == meta.UUID{2} })
 		first := h.m.FutureOf(p)
 		move(paths[0])
 		move(paths[1])
-		h.until("told of the old one", func() bool { return h.lastTold() == meta.UUID{1} })
+		h.until("told of the old one", func() bool { return h.lastReported() == meta.UUID{1} })
 		h.assign(7, meta.UUID{1})
 		h.until("another copy", func() bool { f := h.m.FutureOf(p); return f != nil && f != first })
-		h.until("told", func() bool { return h.lastTold() == meta.UUID{2} })
+		h.until("told", func() bool { return h.lastReported() == meta.UUID{2} })
 		h.assign(7, meta.UUID{2})
 		h.until("moved", func() bool { return h.in(p, paths[1]) })
 		h.fill(p, 1)
 	})
 }
 
-// A deleted topic takes its copy along.
+// Deleting a topic deletes its future log too.
 func TestADeletedReplicaHasNoCopy(t *testing.T) {
 	paths := [2]string{t.TempDir(), t.TempDir()}
 	withDirs(t, paths, "", meta.Empty(), func(h *host) {
@@ -151,7 +150,7 @@ func TestADeletedReplicaHasNoCopy(t *testing.T) {
 		if err := h.m.MoveTo(h.tk, "a", 0, paths[1]); err != nil {
 			t.Error(err)
 		}
-		h.until("told", func() bool { return h.lastTold() == meta.UUID{2} })
+		h.until("told", func() bool { return h.lastReported() == meta.UUID{2} })
 		h.apply(&meta.RemoveTopicRecord{TopicID: meta.UUID{7}})
 		for _, path := range paths {
 			if names := dirNames(t, path); !strings.HasSuffix(names, "-delete") || strings.Contains(names, " ") {
@@ -161,8 +160,8 @@ func TestADeletedReplicaHasNoCopy(t *testing.T) {
 	})
 }
 
-// A start goes on with a copy; a controller that was told already is told nothing else. A copy of
-// nothing goes.
+// After a restart a move resumes, and keeps reporting the target directory if the controller already has it. A
+// future log without a replica is deleted.
 func TestAStartGoesOnWithACopy(t *testing.T) {
 	paths := [2]string{t.TempDir(), t.TempDir()}
 	image, _ := withRecords(t, meta.Empty(), append(placedTopic("a", 7, meta.UUID{1}), placedTopic("b", 8, meta.UUID{1})...)...)
@@ -194,8 +193,8 @@ func TestAStartGoesOnWithACopy(t *testing.T) {
 	})
 }
 
-// Where the log's directory is offline, a copy in the assigned one is not taken for the replica,
-// nor is an empty log made: the controller hears that the replica is lost.
+// If the source directory is offline, neither the future log nor a new empty log replaces the replica. The
+// replica is reported as lost.
 func TestACopyAloneIsNoReplica(t *testing.T) {
 	paths := [2]string{t.TempDir(), t.TempDir()}
 	image, _ := withRecords(t, meta.Empty(), placedTopic("a", 7, meta.UUID{1})...)
@@ -204,7 +203,7 @@ func TestACopyAloneIsNoReplica(t *testing.T) {
 		if err := h.m.MoveTo(h.tk, "a", 0, paths[1]); err != nil {
 			t.Error(err)
 		}
-		h.until("told", func() bool { return h.lastTold() == meta.UUID{2} })
+		h.until("told", func() bool { return h.lastReported() == meta.UUID{2} })
 	})
 	image, _ = withRecords(t, meta.Empty(), placedTopic("a", 7, meta.UUID{2})...)
 	k := Key{Topic: meta.UUID{7}}
@@ -226,8 +225,8 @@ func TestACopyAloneIsNoReplica(t *testing.T) {
 	})
 }
 
-// Two logs of a replica, as a crash between two renames leaves them: the one that went on is
-// it, whatever the metadata of before the start says.
+// A crash between two renames leaves two logs of a replica. The longer one is used, even if stale metadata
+// names the other directory.
 func TestOfTwoLogsOfAReplicaTheLongerIsTaken(t *testing.T) {
 	paths := [2]string{t.TempDir(), t.TempDir()}
 	image, _ := withRecords(t, meta.Empty(), placedTopic("a", 7, meta.UUID{1})...)
@@ -302,7 +301,8 @@ func TestALeftoverFolderIsNotServed(t *testing.T) {
 	})
 }
 
-// A sole replica began again while its directory was away. Its first folder has records that the second lacks.
+// A sole replica was recreated while its directory was absent. The first folder has records that the second
+// lacks.
 func TestAFolderWithRecordsOfItsOwnIsKept(t *testing.T) {
 	paths := [2]string{t.TempDir(), t.TempDir()}
 	image, _ := withRecords(t, meta.Empty(), placedTopic("a", 7, meta.UUID{1})...)
@@ -326,8 +326,8 @@ func TestAFolderWithRecordsOfItsOwnIsKept(t *testing.T) {
 	})
 }
 
-// What cannot be moved is refused with the reason; a replica that is not here comes where it was
-// wished for.
+// An impossible move returns the reason. A replica that does not exist yet is later created in the requested
+// directory.
 func TestWhatCannotMoveIsRefused(t *testing.T) {
 	paths := [2]string{t.TempDir(), t.TempDir()}
 	withDirs(t, paths, "", meta.Empty(), func(h *host) {
@@ -356,7 +356,7 @@ func TestWhatCannotMoveIsRefused(t *testing.T) {
 		if p := h.partition(9); !h.in(p, paths[1]) {
 			t.Errorf("the replica came to %s", p.Log().Dir().Path())
 		}
-		// With a directory offline no copy is begun anywhere; to it, none at all.
+		// A move to an offline directory fails.
 		p := h.partition(7)
 		other := 1
 		if h.in(p, paths[1]) {
@@ -370,8 +370,8 @@ func TestWhatCannotMoveIsRefused(t *testing.T) {
 	})
 }
 
-// When the copy's directory fails, the replica stays, and the controller hears so; when the
-// replica's fails, it is offline, and not in the copy's either.
+// If the target directory fails, the replica stays in the source, which is reported to the controller. If the
+// source fails, the replica is offline and the future log does not replace it.
 func TestADirectoryThatFailsEndsTheMove(t *testing.T) {
 	for failing := range 2 {
 		paths := [2]string{t.TempDir(), t.TempDir()}
@@ -382,9 +382,9 @@ func TestADirectoryThatFailsEndsTheMove(t *testing.T) {
 			if err := h.m.MoveTo(h.tk, "a", 0, paths[1]); err != nil {
 				t.Error(err)
 			}
-			h.until("told", func() bool { return h.lastTold() == meta.UUID{2} })
+			h.until("told", func() bool { return h.lastReported() == meta.UUID{2} })
 			h.m.Dirs()[failing].Dir.Fail(errors.New("the disk burns"))
-			h.until("told of the old one", func() bool { return h.lastTold() == meta.UUID{1} })
+			h.until("told of the old one", func() bool { return h.lastReported() == meta.UUID{1} })
 			h.assign(7, meta.UUID{2}) // too late
 			if !h.in(p, paths[0]) || (p.Log().Err() == nil) != (failing == 1) {
 				t.Errorf("in %s: %v", p.Log().Dir().Path(), p.Log().Err())
@@ -403,7 +403,7 @@ func TestADirectoryThatFailsEndsTheMove(t *testing.T) {
 	}
 }
 
-// A follower's log is cut while its copy has the part that goes; the copy loses it, too.
+// Truncating a log also truncates its future log.
 func TestACopyFollowsATruncation(t *testing.T) {
 	paths := [2]string{t.TempDir(), t.TempDir()}
 	withDirs(t, paths, "", meta.Empty(), func(h *host) {
@@ -418,7 +418,7 @@ func TestACopyFollowsATruncation(t *testing.T) {
 			t.Error(err)
 		}
 		h.apply(&meta.PartitionChangeRecord{TopicID: meta.UUID{7}, Leader: self, LeaderRecoveryState: meta.RecoveryUnchanged})
-		h.fill(p, 9) // in the next epoch, and further than the copy was
+		h.fill(p, 9) // in the next epoch, and beyond the future log's end
 		h.assign(7, meta.UUID{2})
 		h.until("moved", func() bool { return h.in(p, paths[1]) })
 		if epoch, end := p.Log().EndOffsetForEpoch(0); epoch != 0 || end != 4 {
@@ -437,7 +437,7 @@ func TestACopyFollowsATruncation(t *testing.T) {
 	})
 }
 
-// The rate bounds how fast a replica is copied, but for the end, which appends wait for.
+// The throttle limits a move's rate, except in the last step, which blocks appends.
 func TestACopyIsThrottled(t *testing.T) {
 	paths := [2]string{t.TempDir(), t.TempDir()}
 	withDirs(t, paths, "", meta.Empty(), func(h *host) {
@@ -462,9 +462,9 @@ func TestACopyIsThrottled(t *testing.T) {
 	})
 }
 
-// tells is how often the controller was told.
-func (h *host) tells() int {
+// reportCount returns the number of reports to the controller.
+func (h *host) reportCount() int {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	return len(h.told)
+	return len(h.reported)
 }

@@ -17,8 +17,7 @@ import (
 	"seedlog/storage"
 )
 
-// withDirs runs fn with a manager over two loaded directories, of which those in broken are
-// offline from the start.
+// withDirs runs fn with a manager on two directories. The one whose path is broken is offline from the start.
 func withDirs(t *testing.T, paths [2]string, broken string, image *meta.Image, fn func(h *host)) {
 	t.Helper()
 	rt := live.New(live.Options{})
@@ -44,7 +43,7 @@ func withDirs(t *testing.T, paths [2]string, broken string, image *meta.Image, f
 			dirs = append(dirs, Dir{ID: meta.UUID{byte(i + 1)}, Dir: dir})
 		}
 		h := &host{t: t, tk: tk, cfg: cfg, image: image}
-		h.m = NewManager(Env{RT: rt, Self: self, Config: func() *config.Config { return cfg }, Dirs: dirs, Placed: h.tell})
+		h.m = NewManager(Env{RT: rt, Self: self, Config: func() *config.Config { return cfg }, Dirs: dirs, Placed: h.reportDir})
 		h.m.Adopt()
 		h.m.Start()
 		if image.Offset >= 0 {
@@ -53,13 +52,13 @@ func withDirs(t *testing.T, paths [2]string, broken string, image *meta.Image, f
 		fn(h)
 		h.m.Close(tk)
 		for _, d := range dirs {
-			_ = d.Dir.CloseClean(tk, 1) // a broken one says so
+			_ = d.Dir.CloseClean(tk, 1) // fails for an offline directory
 		}
 	})
 }
 
-// A partition whose directory is offline is offline, and not a new, empty one in another
-// directory: what it acknowledged would be gone, and the next start would find it twice.
+// A partition in an offline directory is not recreated in another. That would lose acknowledged records, and
+// the next start would find two logs.
 func TestAPartitionOfAnOfflineDirectoryIsNotMadeElsewhere(t *testing.T) {
 	paths := [2]string{t.TempDir(), t.TempDir()}
 	image, _ := withRecords(t, meta.Empty(), append(topicOf("a", 7, 0), topicOf("b", 8, 0)...)...)
@@ -77,12 +76,12 @@ func TestAPartitionOfAnOfflineDirectoryIsNotMadeElsewhere(t *testing.T) {
 		if end := h.partition(8).Log().LogEndOffset(); end != 1 {
 			t.Errorf("the other partition ends at %d", end)
 		}
-		// A change of its leadership does not make it anew either.
+		// A leader change does not recreate the log either.
 		h.apply(&meta.PartitionChangeRecord{TopicID: meta.UUID{7}, Leader: self})
 		if _, err := h.m.Partition(Key{Topic: meta.UUID{7}}); !errors.Is(err, storage.ErrOffline) {
 			t.Errorf("the partition of the offline directory, after a change: %v", err)
 		}
-		// What is created now can be nowhere else.
+		// A new topic cannot be in the offline directory, so its log is created.
 		h.apply(topicOf("c", 9, 0)...)
 		h.partition(9)
 	})
@@ -115,9 +114,8 @@ func TestASoleReplicaIsNotCreatedWhileADirectoryIsOffline(t *testing.T) {
 	})
 }
 
-// A replica that is assigned to this broker anew is in no directory yet, the offline one included:
-// it is made in one that is online, or the reassignment would never end. What the broker hosted
-// before, and lost the directory of, is such a one, too, once it was taken away.
+// A newly assigned replica is created in an online directory, or its reassignment would never finish. That
+// includes a replica from the offline directory that is removed and then added again.
 func TestAReplicaAddedWhileADirectoryIsOfflineIsMade(t *testing.T) {
 	paths := [2]string{t.TempDir(), t.TempDir()}
 	elsewhere := topicOf("b", 8, 0)
@@ -147,9 +145,8 @@ func TestAReplicaAddedWhileADirectoryIsOfflineIsMade(t *testing.T) {
 	})
 }
 
-// A directory that fails while a partition is made in it fails alone: the partition is made in
-// another. It has no directory that the controller could know to have failed, so nobody else would
-// lead it.
+// If a directory fails while a log is created in it, another directory is used. The controller does not know
+// the replica's directory yet, so it would not elect another leader.
 func TestAPartitionIsMadeElsewhereWhenItsDirectoryFailsMeanwhile(t *testing.T) {
 	paths := [2]string{t.TempDir(), t.TempDir()}
 	image, _ := withRecords(t, meta.Empty(), topicOf("a", 7, 0)...)
@@ -169,7 +166,7 @@ func TestAPartitionIsMadeElsewhereWhenItsDirectoryFailsMeanwhile(t *testing.T) {
 	})
 }
 
-// So does one that fails over what is left in it of an older topic of the name.
+// Another directory is used if the first fails while an older topic's folder of the same name is set aside.
 func TestAPartitionIsMadeElsewhereWhenTheOldOneCannotBePutAside(t *testing.T) {
 	paths := [2]string{t.TempDir(), t.TempDir()}
 	old, _ := withRecords(t, meta.Empty(), topicOf("a", 7, 0)...)

@@ -19,15 +19,15 @@ import (
 	"seedlog/storage/producer"
 )
 
-// Errors of a partition; the text adds its name and the numbers.
+// Errors of a partition. They are wrapped with its name and details.
 var (
-	// ErrNotLeader: this broker does not lead the partition (any more).
+	// ErrNotLeader means that this broker does not lead the partition.
 	ErrNotLeader = errors.New("not the leader")
-	// ErrUnknownPartition: this broker has no replica of it.
+	// ErrUnknownPartition means that this broker has no replica of the partition.
 	ErrUnknownPartition = errors.New("unknown partition")
 )
 
-// Key names a partition: topics by id, because names come back.
+// Key identifies a partition. It uses the topic ID because topic names can be reused.
 type Key struct {
 	Topic     [16]byte
 	Partition int32
@@ -43,49 +43,49 @@ func (k Key) hash() uint32 { return binary.BigEndian.Uint32(k.Topic[12:]) + uint
 
 // Partition is this broker's replica of one partition.
 //
-// Lock order: the moves, the role, Watchers, Partition, then the log's own.
+// Lock order: the gate in moves, role, Watchers, mu, then the log's locks.
 type Partition struct {
 	key   Key
 	topic string
-	m     *Manager
+	env   *Manager
 	log   *storage.Log
 	// remote is nil on a broker without tiered storage.
 	remote *tiering.Partition
 
-	// Appended waits for data, Committed for the high watermark or the synced end. Both are
-	// checked after every change of what they wait for.
+	// Appended lists the operations that wait for data, and Committed those that wait for the high watermark or
+	// the synced end. Every such change must be followed by Purgatory.Check.
 	Appended, Committed Watchers
-	bytes               task.Int64 // appended since the start
+	bytes               task.Int64 // appended since the broker started
 	settings            task.Published[config.Topic]
 
-	// role orders what a follower does to its log with the changes of role: it is held across
-	// both. Leaders' appends do not take it; see storage.Log.Fence.
-	role      task.Gate
-	lastCut   truncation // under role
-	leaderHW  task.Int64 // the leader's high watermark, as this follower was told last
-	fetchedBy *fetcher   // under Manager.mu
-	isrAsked  bool       // under isrKeeper.mu
+	// role serializes a follower's log writes with role changes. Leader appends do not take it; see
+	// storage.Log.Fence.
+	role           task.Gate
+	lastTruncation truncation // under role
+	leaderHW       task.Int64 // the high watermark in the leader's last response
+	fetchedBy      *fetcher   // under fetcherPool.mu
+	isrQueued      bool       // under isrKeeper.mu
 
 	reloading task.Int64 // 1 while a repaired log returns to service
 	replaced  task.Int64 // 1 while the log replaces a lost one; see replacesLost
 
-	moves dirmove.Replica // between directories; it shares mu
+	moves dirmove.Replica // moves between log directories; shares mu
 
-	mu       task.Mutex
-	leader   *partition.Leader      // nil while another broker leads, or none
-	reg      partition.Registration // the newest metadata
-	brokers  standings              // what the newest metadata say of the replicas' brokers
-	gone     bool                   // deleted, or the node stops
-	syncing  bool                   // a task is syncing the log
-	wantSync int64                  // up to where
-	askers   int                    // appends that want it, since the last sync began
-	asked    clock.Instant          // when the last of them came
-	enough   int                    // so many end the syncer's wait for more; 0: it does not wait
-	history  historySearch
-	syncer   *task.T // who waits
+	mu              task.Mutex
+	leader          *partition.Leader      // nil unless this broker leads
+	reg             partition.Registration // the newest metadata
+	brokers         standings              // the state of the replicas' brokers in the newest metadata
+	closed          bool                   // the replica was removed, or the node is stopping
+	syncing         bool                   // a task is syncing the log
+	wantSync        int64                  // the offset up to which a sync was requested
+	syncRequests    int                    // calls of syncSoon since the last sync began
+	lastSyncRequest clock.Instant          // when syncSoon was last called
+	gatherTarget    int                    // the value of syncRequests that ends gather; 0 outside gather
+	history         historySearch
+	syncer          *task.T // the task that waits in gather
 
-	unsettled    bool          // the pending proposal is to be made again
-	proposeAfter clock.Instant // after a refusal
+	unsettled    bool          // the pending ISR proposal must be sent again
+	proposeAfter clock.Instant // delays the next proposal after a rejection
 
 	handingOver   *partition.Leader // the leadership that is to be handed over
 	handOverAfter clock.Instant
@@ -94,7 +94,7 @@ type Partition struct {
 }
 
 func newPartition(m *Manager, key Key, log *storage.Log, settings *config.Topic) *Partition {
-	p := &Partition{key: key, topic: log.Topic(), m: m, log: log}
+	p := &Partition{key: key, topic: log.Topic(), env: m, log: log}
 	p.reg = partition.Registration{Leader: -1, LeaderEpoch: -1, PartitionEpoch: -1}
 	p.role.Init(m.rt, "replica.Partition.role")
 	p.moves.Init(m.mover, movable{p}, log, &p.mu)
@@ -120,14 +120,13 @@ func (p *Partition) Log() *storage.Log { return p.log }
 // Settings are the topic's settings. Partitions share them, so the caller must not change them.
 func (p *Partition) Settings() *config.Topic { return p.settings.Load() }
 
-// BytesAppended is a counter of appended bytes, for who waits for a certain number.
+// BytesAppended returns a running count of appended bytes, for fetches that wait for a minimum size.
 func (p *Partition) BytesAppended() int64 { return p.bytes.Load() }
 
 func (p *Partition) String() string { return fmt.Sprintf("%s-%d", p.topic, p.key.Partition) }
 
-// LeaderEpoch returns the epoch that this broker leads in. currentEpoch is what the client
-// believes, -1 for nothing. The errors are ErrNotLeader, those of partition.CheckEpoch and
-// storage.ErrOffline.
+// LeaderEpoch returns the epoch in which this broker leads. currentEpoch is the epoch in the client's request,
+// or -1. The errors are ErrNotLeader, storage.ErrOffline and those of partition.CheckEpoch.
 func (p *Partition) LeaderEpoch(currentEpoch int32) (int32, error) {
 	if err := p.log.Err(); err != nil {
 		return -1, err
@@ -138,7 +137,7 @@ func (p *Partition) LeaderEpoch(currentEpoch int32) (int32, error) {
 }
 
 func (p *Partition) leaderEpoch(currentEpoch int32) (int32, error) {
-	if p.gone {
+	if p.closed {
 		return -1, fmt.Errorf("%s: %w", p, ErrUnknownPartition)
 	}
 	if err := partition.CheckEpoch(currentEpoch, p.reg.LeaderEpoch); err != nil {
@@ -157,7 +156,7 @@ func (p *Partition) Leads(epoch int32) bool {
 	}
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	return !p.gone && p.leader != nil && p.leader.LeaderEpoch() == epoch
+	return !p.closed && p.leader != nil && p.leader.LeaderEpoch() == epoch
 }
 
 // BehindEpochStart reports that the high watermark has not reached the start of this
@@ -168,21 +167,20 @@ func (p *Partition) BehindEpochStart() bool {
 	return p.leader != nil && p.leader.HighWatermark() < p.leader.EpochStart()
 }
 
-// Leader returns the broker that leads by the newest metadata, and the epoch.
+// Leader returns the leader and leader epoch in the newest metadata.
 func (p *Partition) Leader() (id, epoch int32) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	return p.reg.Leader, p.reg.LeaderEpoch
 }
 
-// Append writes validated batches as the leader. allISR asks that the in-sync set is large
-// enough for acks=all (partition.ErrNotEnoughReplicas). The returned epoch is the one that
-// the batches were written in.
+// Append writes validated batches as the leader, and returns the epoch in which it wrote them. If allISR is
+// set, it fails with partition.ErrNotEnoughReplicas when the ISR is too small for acks=all.
 func (p *Partition) Append(t *task.T, batches []byte, origin storage.Origin, allISR bool) (storage.AppendInfo, int32, error) {
 	return p.AppendIn(t, -1, batches, origin, allISR)
 }
 
-// AppendIn is Append for one who must not write in another epoch than its own.
+// AppendIn is like Append, but fails unless the leader epoch is ownEpoch.
 func (p *Partition) AppendIn(t *task.T, ownEpoch int32, batches []byte, origin storage.Origin, allISR bool) (storage.AppendInfo, int32, error) {
 	return p.appendChecked(t, ownEpoch, batches, origin, allISR, nil)
 }
@@ -202,19 +200,19 @@ func (p *Partition) appendChecked(t *task.T, ownEpoch int32, batches []byte, ori
 	if err == nil && allISR {
 		err = p.leader.CheckMinInSync(p.minInSync())
 	}
-	var unasked partition.Registration
+	var toSearch partition.Registration
 	if err == nil && origin == storage.Client && p.leader.Registration().PartitionEpoch+1 != p.history.next {
-		unasked = p.leader.Registration()
+		toSearch = p.leader.Registration()
 	}
 	p.mu.Unlock()
-	if unasked.ISR != nil {
-		err = p.searchHistory(t, unasked, batches)
+	if toSearch.ISR != nil {
+		err = p.searchHistory(t, toSearch, batches)
 	}
 	if origin == storage.Client && errors.Is(err, partition.ErrNotEnoughReplicas) {
 		p.log.NoteRefused(epoch, batches)
 	}
 	if errors.Is(err, ErrNotLeader) {
-		// A log that is damaged never led; its clients must hear of the damage.
+		// A damaged log never becomes leader. Report the damage to the client instead.
 		err = cmp.Or(p.log.Err(), err)
 	}
 	if err != nil {
@@ -231,7 +229,7 @@ func (p *Partition) appendChecked(t *task.T, ownEpoch int32, batches []byte, ori
 }
 
 func (p *Partition) appendIn(t *task.T, epoch int32, batches []byte, origin storage.Origin, check *producer.TxnCheck) (info storage.AppendInfo, err error) {
-	defer p.m.diskCalls.Begin(t).End()
+	defer p.env.diskCalls.Begin(t).End()
 	if check != nil {
 		info, err = p.log.AppendTxn(t, epoch, batches, origin, *check)
 	} else if origin == storage.Client {
@@ -247,120 +245,121 @@ func (p *Partition) appendIn(t *task.T, epoch int32, batches []byte, origin stor
 	}
 	if info.MustSync {
 		p.syncSoon(t, info.LastOffset+1)
-		return info, err // nothing of it counts before the sync, whose task tells everybody
+		return info, err // the sync task advances the high watermark and notifies the waiters
 	}
-	if !p.advance() {
-		// Somebody else's append may have moved the high watermark past ours already, before our
-		// bytes were counted: who waits for a number of them is to count again.
-		p.m.purgatory.Check(&p.Appended)
+	if !p.advanceHighWatermark() {
+		// A concurrent append may have moved the high watermark past this one before p.bytes was updated. Fetches that
+		// wait for a minimum size must count again.
+		p.env.purgatory.Check(&p.Appended)
 	}
 	return info, err
 }
 
 func (p *Partition) minInSync() int { return int(p.Settings().MinInsyncReplicas) }
 
-// everySync reports whether only what is synced counts (flush.messages=1).
-func (p *Partition) everySync() bool { return p.Settings().FlushMessages == 1 }
+// syncsEveryAppend reports whether records must be synced before they are committed (flush.messages=1).
+func (p *Partition) syncsEveryAppend() bool { return p.Settings().FlushMessages == 1 }
 
-// ownEnd is what the leader counts itself with in the high watermark.
+// ownEnd returns the leader's end offset for the purpose of computing the high watermark.
 func (p *Partition) ownEnd() int64 {
-	if p.everySync() {
+	if p.syncsEveryAppend() {
 		return p.log.SyncedEnd()
 	}
 	return p.log.LogEndOffset()
 }
 
-// syncRest has the rest of a leader's log synced where nothing else counts: what it fetched when
-// it followed, or took under other settings, and nobody may ask for again.
-func (p *Partition) syncRest(t *task.T) {
+// syncTail syncs a leader's unsynced records if flush.messages=1. They were fetched as a follower or appended
+// under other settings, and no later append may come to trigger their sync.
+func (p *Partition) syncTail(t *task.T) {
 	p.mu.Lock()
 	leads := p.leader != nil
 	p.mu.Unlock()
-	if o := p.log.Offsets(); leads && p.everySync() && o.SyncedEnd < o.LogEnd {
+	if o := p.log.Offsets(); leads && p.syncsEveryAppend() && o.SyncedEnd < o.LogEnd {
 		p.syncSoon(t, o.LogEnd)
 	}
 }
 
-// advance moves the high watermark as far as it may and completes who waited for it.
-func (p *Partition) advance() bool {
+// advanceHighWatermark raises a leader's high watermark if possible, and then notifies the waiters. It reports
+// whether the high watermark moved.
+func (p *Partition) advanceHighWatermark() bool {
 	p.mu.Lock()
 	moved := p.leader != nil && p.raiseHighWatermark()
 	p.mu.Unlock()
 	if moved {
-		p.check()
+		p.notifyWaiters()
 	}
 	return moved
 }
 
-// raiseHighWatermark moves a leader's high watermark as far as it may. Under mu.
+// raiseHighWatermark raises a leader's high watermark as far as possible. The caller holds mu.
 func (p *Partition) raiseHighWatermark() bool {
 	hw, moved := p.leader.AdvanceHighWatermark(p.ownEnd(), p.minInSync(), p.surroundings())
 	if moved {
 		p.log.SetHighWatermark(hw)
-		if task.Checked(p.m.rt) {
+		if task.Checked(p.env.rt) {
 			p.assert("I7", p.leader.AssertCommitted(p.minInSync()))
 		}
 	}
 	return moved
 }
 
-// standings are those of the brokers for this partition; mu is held, as long as they are used.
+// standings returns the state of the replicas' brokers. The caller holds mu while it uses the result.
 func (p *Partition) standings() *standings {
-	p.brokers.image = p.m.image.Load()
+	p.brokers.image = p.env.image.Load()
 	return &p.brokers
 }
 
-// surroundings are what the leader must know beside its own log. The clock is read only
-// where it matters.
+// surroundings returns the inputs, other than the log, of the leader's decisions. It reads the clock only if a
+// replica is outside the ISR.
 func (p *Partition) surroundings() partition.Surroundings {
-	w := partition.Surroundings{Brokers: p.standings(), LagMax: p.m.isr.lagMax()}
+	w := partition.Surroundings{Brokers: p.standings(), LagMax: p.env.isr.lagMax()}
 	if !p.leader.Complete() {
-		w.Now = p.m.rt.Now()
+		w.Now = p.env.rt.Now()
 	}
 	return w
 }
 
-func (p *Partition) check() {
-	p.m.purgatory.Check(&p.Committed)
-	p.m.purgatory.Check(&p.Appended)
+func (p *Partition) notifyWaiters() {
+	p.env.purgatory.Check(&p.Committed)
+	p.env.purgatory.Check(&p.Appended)
 }
 
-// syncSoon has everything below offset synced by a task of its own, one for all who ask
-// meanwhile. Who waits for it watches Committed.
+// syncSoon requests a background sync of all records below offset. Concurrent requests share one sync. To wait
+// for it, watch Committed.
 func (p *Partition) syncSoon(t *task.T, offset int64) {
 	now := t.Now()
 	p.mu.Lock()
 	p.wantSync = max(p.wantSync, offset)
-	p.askers++
-	p.asked = now
-	begin := !p.syncing && !p.gone
+	p.syncRequests++
+	p.lastSyncRequest = now
+	begin := !p.syncing && !p.closed
 	p.syncing = p.syncing || begin
 	var wake *task.T
-	if p.enough > 0 && p.askers >= p.enough {
-		wake, p.enough = p.syncer, 0
+	if p.gatherTarget > 0 && p.syncRequests >= p.gatherTarget {
+		wake, p.gatherTarget = p.syncer, 0
 	}
 	p.mu.Unlock()
 	if begin {
-		p.m.group.Go("sync "+p.String(), p.sync)
+		p.env.group.Go("sync "+p.String(), p.sync)
 	}
 	if wake != nil {
 		wake.Wake()
 	}
 }
 
-// sync is the task that syncs until nobody wants more. A failed sync takes the log
-// offline; those who wait see that.
+// sync is the task that syncs the log until no request remains. A failed sync takes the log offline, which
+// fails the waiting operations.
 func (p *Partition) sync(t *task.T) {
 	for {
 		p.mu.Lock()
-		// What a truncation took since it was wanted is nobody's any more.
+		// A truncation may have removed records whose sync was requested.
 		p.wantSync = min(p.wantSync, p.log.NextOffset())
-		want, served := p.wantSync, p.askers
-		p.askers = 0
-		if want <= p.log.SyncedEnd() || p.gone {
+		want, served := p.wantSync, p.syncRequests
+		p.syncRequests = 0
+		if want <= p.log.SyncedEnd() || p.closed {
 			p.syncing = false
 			p.mu.Unlock()
-			p.synced() // maybe by somebody else, who tells nobody: a roll, a flush
+			p.synced() // a segment roll or a flush may have synced without notifying the waiters
 			return
 		}
 		p.mu.Unlock()
@@ -369,50 +368,46 @@ func (p *Partition) sync(t *task.T) {
 			p.mu.Lock()
 			p.syncing = false
 			p.mu.Unlock()
-			p.check()
+			p.notifyWaiters()
 			return
 		}
 		took := t.Now().Sub(began)
 		p.mu.Lock()
-		waiting, back := p.askers, p.asked.Sub(began)
+		waiting, back := p.syncRequests, p.lastSyncRequest.Sub(began)
 		p.mu.Unlock()
 		p.synced()
-		// Who was just served, or was about to append, gets there first: a sync costs more than they do,
-		// and serves them all.
+		// Let runnable producers append first. An append is cheaper than a sync, and one sync covers them all.
 		t.Yield()
-		producers, patience := group(served, waiting, took, back)
+		producers, patience := planGather(served, waiting, took, back)
 		p.gather(t, producers, min(patience, gatherMax))
 	}
 }
 
 // syncTo syncs the log for writes that wait for it.
 func (p *Partition) syncTo(t *task.T, offset int64) error {
-	defer p.m.diskCalls.Begin(t).End()
+	defer p.env.diskCalls.Begin(t).End()
 	return p.log.SyncTo(t, offset)
 }
 
-// synced tells who waits that more is durable.
+// synced notifies the waiters that the synced end has advanced.
 func (p *Partition) synced() {
-	if !p.advance() {
-		p.check() // followers read up to the synced end
+	if !p.advanceHighWatermark() {
+		p.notifyWaiters() // followers read up to the synced end
 	}
 }
 
 // gatherMax bounds how long a sync waits for more appends.
 const gatherMax = 5 * time.Millisecond
 
-// group decides for how many producers the next sync waits, and how long at most. The last
-// one served some of them and took its time; others came meanwhile, the last of them after
-// back, and wait now.
+// planGather returns how many producers the next sync waits for, and for how long at most. The arguments
+// describe the previous sync: served is the number of requests that it covered, took its duration, waiting the
+// number of requests that arrived during it, and back the time from its start to the last arrival.
 //
-// If everybody can be back before another sync would be over, one sync for all is the
-// faster way: two halves that take turns would each wait for a sync that the other cannot
-// share. On a disk that is faster than that, halves are better, for one half is served
-// while the other is synced: then patience shrinks with how many wait, so that neither the
-// disk nor the processors are idle for the few who would make the group as large as the
-// last one.
-func group(served, waiting int, took, back time.Duration) (producers int, patience time.Duration) {
-	if waiting == 0 || served == 0 { // served is 0 where a truncation undid what was synced
+// If all producers can send again within the duration of a sync, one sync for all is fastest. On a faster disk
+// it is better to alternate between two halves, serving one while syncing the other. The wait then shrinks as
+// more producers are already waiting, so that the disk and the CPUs do not idle for a few latecomers.
+func planGather(served, waiting int, took, back time.Duration) (producers int, patience time.Duration) {
+	if waiting == 0 || served == 0 { // served is 0 after a truncation of synced records
 		return served, took
 	}
 	if all := served + waiting; back*time.Duration(all) < took*time.Duration(waiting) {
@@ -421,16 +416,16 @@ func group(served, waiting int, took, back time.Duration) (producers int, patien
 	return served, took * time.Duration(max(served-waiting, 0)) / time.Duration(served)
 }
 
-// gather waits until so many producers want a sync, for at most the patience. A lone
+// gather waits, for at most patience, until the given number of producers have requested a sync. A single
 // producer never waits.
 func (p *Partition) gather(t *task.T, producers int, patience time.Duration) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if producers < 2 || p.askers >= producers || p.gone {
+	if producers < 2 || p.syncRequests >= producers || p.closed {
 		return
 	}
-	p.enough, p.syncer = producers, t
-	for until := t.Now().Add(patience); p.enough > 0; {
+	p.gatherTarget, p.syncer = producers, t
+	for until := t.Now().Add(patience); p.gatherTarget > 0; {
 		p.mu.Unlock()
 		r := t.Park(until)
 		p.mu.Lock()
@@ -438,14 +433,14 @@ func (p *Partition) gather(t *task.T, producers int, patience time.Duration) {
 			break
 		}
 	}
-	p.enough = 0
+	p.gatherTarget = 0
 }
 
 // Synced reports whether everything below offset is durable.
 func (p *Partition) Synced(offset int64) bool { return p.log.SyncedEnd() >= offset }
 
-// CommittedTo answers for an acks=all append of the epoch that ends at required: not yet,
-// committed (nil), or why it never will be.
+// CommittedTo reports the outcome of an acks=all append that was written in epoch and ends at required. done
+// is false while the append must wait. Otherwise a nil error means that it is committed.
 func (p *Partition) CommittedTo(required int64, epoch int32) (done bool, err error) {
 	if err := p.log.Err(); err != nil {
 		return true, err
@@ -460,8 +455,8 @@ func (p *Partition) CommittedTo(required int64, epoch int32) (done bool, err err
 	return p.leader.CommittedAndEnough(required, p.minInSync())
 }
 
-// lead takes the leadership that the metadata gives, or keeps it with new replicas. What a
-// fetcher was appending is in the log before the epoch begins, and nothing comes after.
+// lead makes the replica the leader, or updates its replicas and ISR if it already leads in that epoch. A
+// fetcher's append in progress finishes before the epoch begins, and later ones are dropped.
 func (p *Partition) lead(t *task.T, reg partition.Registration) error {
 	p.role.Enter(t)
 	defer p.role.Leave(t)
@@ -474,9 +469,9 @@ func (p *Partition) lead(t *task.T, reg partition.Registration) error {
 		}
 		p.mu.Unlock()
 		if updated {
-			p.tellISR(before, reg)
-			p.advance()
-			p.check()
+			p.emitISRChange(before, reg)
+			p.advanceHighWatermark()
+			p.notifyWaiters()
 		}
 		return nil
 	}
@@ -488,36 +483,36 @@ func (p *Partition) lead(t *task.T, reg partition.Registration) error {
 	if err := p.repeatDeletion(t); err != nil {
 		return err
 	}
-	call := p.m.diskCalls.Begin(t)
+	call := p.env.diskCalls.Begin(t)
 	start, err := p.log.BeginEpoch(t, reg.LeaderEpoch)
 	call.End()
 	if err != nil {
 		return err
 	}
-	p.m.emit(event.LeaderBegan{Topic: p.topic, Partition: p.key.Partition, LeaderEpoch: reg.LeaderEpoch, Offset: start})
+	p.env.emit(event.LeaderBegan{Topic: p.topic, Partition: p.key.Partition, LeaderEpoch: reg.LeaderEpoch, Offset: start})
 	p.mu.Lock()
-	p.leader = partition.NewLeader(p.m.self, reg, start, p.log.HighWatermark(), t.Now())
+	p.leader = partition.NewLeader(p.env.self, reg, start, p.log.HighWatermark(), t.Now())
 	p.leader.RequireLogStart(p.log.LogStartOffset()) // an earlier leader may have acknowledged it
 	p.reg = reg
 	p.raiseHighWatermark() // before a consumer can see a stale one from the checkpoint
 	p.mu.Unlock()
-	p.syncRest(t)
-	p.advance()
-	p.check()
+	p.syncTail(t)
+	p.advanceHighWatermark()
+	p.notifyWaiters()
 	if reg.Recovering {
-		p.m.isr.ask(p)
+		p.env.isr.enqueue(p)
 	}
 	return nil
 }
 
-// follow gives the leadership up: another broker leads, or none. Whoever waits is answered at
-// once; appends under way end before anything is fetched. A closed replica enters no new epoch: its
+// follow makes the replica a follower of reg.Leader, which may be no broker. Delayed operations fail at once,
+// and leader appends in progress finish before anything is fetched. A closed replica enters no new epoch: its
 // log has not been fenced, and still writes its staged batches when it closes.
 func (p *Partition) follow(t *task.T, reg partition.Registration) {
 	p.role.Enter(t)
 	defer p.role.Leave(t)
 	p.mu.Lock()
-	if p.gone || reg.LeaderEpoch < p.reg.LeaderEpoch {
+	if p.closed || reg.LeaderEpoch < p.reg.LeaderEpoch {
 		p.mu.Unlock()
 		return
 	}
@@ -525,31 +520,32 @@ func (p *Partition) follow(t *task.T, reg partition.Registration) {
 	led := p.leader != nil
 	p.leader, p.reg = nil, reg
 	p.mu.Unlock()
-	p.check()
+	p.notifyWaiters()
 	if led {
 		p.log.Fence(t, reg.LeaderEpoch)
 	}
 	if began && !p.log.Unloaded() || p.reloading.Load() > 0 { // an unloaded log has no end yet
 		o := p.log.Offsets()
-		p.m.emit(FollowerBegan{Topic: p.topic, Partition: p.key.Partition, Leader: reg.Leader, LeaderEpoch: reg.LeaderEpoch,
+		p.env.emit(FollowerBegan{Topic: p.topic, Partition: p.key.Partition, Leader: reg.Leader, LeaderEpoch: reg.LeaderEpoch,
 			Offset: o.LogEnd, Epoch: int64(o.LatestEpoch)})
 	}
 }
 
-// close ends the replica; whoever waits gets an error. cancelMove is nil unless a move is under way.
+// close takes the replica out of service and fails its delayed operations. cancelMove is nil unless a move is
+// in progress.
 func (p *Partition) close() (cancelMove func(*task.T)) {
 	p.mu.Lock()
-	p.gone, p.leader = true, nil
+	p.closed, p.leader = true, nil
 	cancelMove = p.moves.CloseLocked()
 	p.mu.Unlock()
-	p.check()
+	p.notifyWaiters()
 	return cancelMove
 }
 
-func (p *Partition) isGone() bool {
+func (p *Partition) isClosed() bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	return p.gone
+	return p.closed
 }
 
 // ByName orders partitions by topic name and index.

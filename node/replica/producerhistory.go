@@ -30,13 +30,13 @@ func (p *Partition) historyQuery(epoch int32) (q producersync.Query, missing boo
 	return producersync.Query{Topic: p.topic, TopicID: p.key.Topic, Partition: p.key.Partition, LeaderEpoch: epoch, Offset: offset}, missing
 }
 
-// lacksHistory reports that the follower must ask for producers before it fetches.
+// lacksHistory reports whether the follower must request producer state before it fetches.
 func (x *followed) lacksHistory() bool {
 	q, missing := x.p.historyQuery(x.epoch)
 	return missing && x.noHistoryAt != q.Offset+1
 }
 
-// fetchHistories asks the leader for the producers of the partitions that compose has left out.
+// fetchHistories requests the producer state of the partitions that buildRequest left out.
 func (f *fetcher) fetchHistories(t *task.T) {
 	list := f.lacking[:min(len(f.lacking), historyQueries)]
 	f.lacking = nil
@@ -44,23 +44,23 @@ func (f *fetcher) fetchHistories(t *task.T) {
 	for i, x := range list {
 		queries[i], _ = x.p.historyQuery(x.epoch)
 	}
-	resp, err := f.do(t, producersync.Request(f.m.self, queries...))
+	resp, err := f.do(t, producersync.Request(f.env.self, queries...))
 	if err != nil {
 		f.failed(t, err)
 		return
 	}
 	for i, x := range list {
-		if err := x.takeHistory(t, queries[i], resp); err != nil {
+		if err := x.applyHistory(t, queries[i], resp); err != nil {
 			x.failures++
-			x.notUntil = t.Now().Add(f.pause(x.failures))
-			f.m.emit(x.p.refusal(0, err))
+			x.retryAt = t.Now().Add(f.pause(x.failures))
+			f.env.emit(x.p.refusal(0, err))
 		} else if _, missing := x.p.historyQuery(x.epoch); missing {
 			x.noHistoryAt = queries[i].Offset + 1
 		}
 	}
 }
 
-func (x *followed) takeHistory(t *task.T, q producersync.Query, resp kmsg.Response) error {
+func (x *followed) applyHistory(t *task.T, q producersync.Query, resp kmsg.Response) error {
 	x.p.role.Enter(t)
 	defer x.p.role.Leave(t)
 	if !x.p.follows(x.epoch) {
@@ -74,33 +74,34 @@ func (p *Partition) importHistory(t *task.T, q producersync.Query, resp kmsg.Res
 	if state == nil {
 		return err
 	}
-	defer p.m.diskCalls.Begin(t).End()
+	defer p.env.diskCalls.Begin(t).End()
 	return storage.ProducerHistory{Log: p.log}.Import(t, state)
 }
 
-// historySearch is a leader's progress in asking the ISR. Under Partition.mu.
+// historySearch is a leader's progress in collecting producer state from the ISR. Partition.mu guards it.
 type historySearch struct {
 	next   int32         // the first partition epoch whose ISR has not been asked
 	giveUp clock.Instant // when an unreachable follower stops holding up producers, or 0
 }
 
-// searchHistory completes a leader's producers from the ISR of reg before it appends a client's batch. Until all
-// have responded, and at most for replica.lag.time.max.ms, the error is partition.ErrNotEnoughReplicas.
+// searchHistory fetches a leader's missing producer state from the ISR before a client's batch is appended. It
+// returns partition.ErrNotEnoughReplicas until all members have responded, or for at most
+// replica.lag.time.max.ms.
 func (p *Partition) searchHistory(t *task.T, reg partition.Registration, batch []byte) (failure error) {
 	for _, id := range reg.ISR {
 		q, missing := p.historyQuery(reg.LeaderEpoch)
-		if !missing || id == p.m.self || p.m.dial == nil {
+		if !missing || id == p.env.self || p.env.dial == nil {
 			continue
 		}
 		if h, err := record.ParseHeader(batch); err != nil || !h.HasProducerID() {
 			return nil
 		}
-		if err := p.askHistory(t, id, q); err != nil {
+		if err := p.requestHistory(t, id, q); err != nil {
 			failure = fmt.Errorf("%s: %w: waiting for the producer state of broker %d: %v", p, partition.ErrNotEnoughReplicas, id, err)
 		}
 	}
 	_, missing := p.historyQuery(reg.LeaderEpoch)
-	now, patience := t.Now(), p.m.isr.lagMax()
+	now, patience := t.Now(), p.env.isr.lagMax()
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if p.history.giveUp = cmp.Or(p.history.giveUp, now.Add(patience)); missing && failure != nil && now < p.history.giveUp {
@@ -110,14 +111,14 @@ func (p *Partition) searchHistory(t *task.T, reg partition.Registration, batch [
 	return nil
 }
 
-func (p *Partition) askHistory(t *task.T, broker int32, q producersync.Query) error {
-	addr, ok := brokerAddr(p.m.image.Load(), broker, p.m.listener)
+func (p *Partition) requestHistory(t *task.T, broker int32, q producersync.Query) error {
+	addr, ok := brokerAddr(p.env.image.Load(), broker, p.env.listener)
 	if !ok {
 		return errNoAddress
 	}
-	remote := p.m.dial("producer state")
+	remote := p.env.dial("producer state")
 	defer remote.Close()
-	resp, err := remote.Do(t, addr, producersync.Request(p.m.self, q), t.Now().Add(historyTimeout))
+	resp, err := remote.Do(t, addr, producersync.Request(p.env.self, q), t.Now().Add(historyTimeout))
 	if err != nil {
 		return err
 	}

@@ -6,34 +6,33 @@ import (
 	"seedlog/wheel"
 )
 
-// Operation is what a client's request waits for: the high watermark, bytes to read.
+// Operation is a request that waits for a condition, such as a high watermark or bytes to read.
 type Operation interface {
-	// Ready reports whether there is nothing left to wait for, be it that the condition
-	// holds or that it never can (leadership lost, directory offline). It is called with the
-	// lock of a watch list held: it may lock a partition or a log, and must not wait.
+	// Ready reports whether the condition holds, or can never hold (leadership lost, directory offline). It is
+	// called with the lock of a watch list held. It may lock a partition or a log, and must not wait.
 	Ready() bool
-	// Complete is called exactly once, with no lock held; it must not wait. expired tells
-	// that the time ran out before Ready held.
+	// Complete is called exactly once, with no lock held, and must not wait. expired is set if the deadline passed
+	// before the operation was ready.
 	Complete(expired bool)
 }
 
-// Delayed is an operation's place in a Purgatory. It may be reused there once the operation is
+// Delayed is an operation's entry in a Purgatory. It may be reused in the same Purgatory once the operation is
 // complete. The zero value is ready for use.
 type Delayed struct {
-	timer wheel.Entry[*Delayed]
-	op    Operation
-	shard *purgatoryShard // set at its first use, for good: a late Check may still look at it
-	state delayedState    // under the shard's mu
-	life  uint64          // counts uses; under the shard's mu
-	poked bool            // a Check came while registering; under the shard's mu
-	nodes []watchNode
+	timer      wheel.Entry[*Delayed]
+	op         Operation
+	shard      *purgatoryShard // fixed at first use, because a late Check may still read it
+	state      delayedState    // under the shard's mu
+	generation uint64          // counts uses; under the shard's mu
+	recheck    bool            // a Check ran during registration; under the shard's mu
+	nodes      []watchNode
 }
 
 type delayedState uint8
 
 const (
 	delayedIdle        delayedState = iota
-	delayedRegistering              // on some lists; nobody may complete it yet
+	delayedRegistering              // being added to its lists; cannot be completed yet
 	delayedWaiting
 )
 
@@ -52,20 +51,18 @@ type Watchers struct {
 	subscriptions []*Subscription
 }
 
-// Init sets an embedded list up.
+// Init initializes the list.
 func (w *Watchers) Init(rt task.Runtime) { w.mu.Init(rt, "replica.Watchers") }
 
-// Purgatory holds operations until their condition holds or their time is up, and completes
-// each exactly once.
+// Purgatory holds operations until they are ready or expire, and completes each exactly once.
 //
 //	Watch ---> on the lists and the wheel ---> Check(list): Ready ---> Complete(false)
 //	                                     \---> deadline           ---> Complete(true)
 //
-// A change (an append, a new high watermark, a lost leadership) is made first and Check
-// called after it. Watch puts the operation on the lists first and asks Ready after that.
-// So whichever comes second sees the other.
+// Callers make a change first and call Check afterwards. Watch adds the operation to its lists first and calls
+// Ready afterwards. One of the two therefore sees the other, and no wake-up is lost.
 //
-// Lock order: Watchers, then a shard; and Watchers, then whatever Ready locks.
+// Lock order: Watchers before a shard, and Watchers before any lock that Ready takes.
 type Purgatory struct {
 	shards   *task.Shards[purgatoryShard]
 	assigned task.Int64 // counts the Delayed that were given a shard
@@ -76,12 +73,12 @@ type purgatoryShard struct {
 	mu      task.Mutex
 	wheel   *wheel.Wheel[*Delayed]
 	runner  *task.T
-	sleeps  clock.Instant // until when the runner sleeps
+	wakeAt  clock.Instant // when the runner will wake
 	waiting int
 	parked  task.Int64
 }
 
-// NewPurgatory returns an empty one. Its Run must be started.
+// NewPurgatory returns an empty Purgatory. The caller must start Run.
 func NewPurgatory(rt task.Runtime) *Purgatory {
 	p := &Purgatory{shards: new(task.Shards[purgatoryShard])}
 	p.shards.Init(rt, func(s *purgatoryShard) {
@@ -111,13 +108,13 @@ func (p *Purgatory) Watch(d *Delayed, op Operation, until clock.Instant, lists .
 
 func (p *purgatoryShard) watch(d *Delayed, op Operation, until clock.Instant, lists []*Watchers) {
 	p.mu.Lock()
-	d.op, d.state, d.poked = op, delayedRegistering, false
-	d.life++
+	d.op, d.state, d.recheck = op, delayedRegistering, false
+	d.generation++
 	p.waiting++
 	p.mu.Unlock()
 	d.register(lists)
 	for !op.Ready() {
-		if p.settle(d, until) {
+		if p.beginWait(d, until) {
 			return // from here on d may be complete and in use again
 		}
 	}
@@ -128,8 +125,8 @@ func (p *purgatoryShard) watch(d *Delayed, op Operation, until clock.Instant, li
 	p.finish(d, false)
 }
 
-// register puts d on the lists. One that is named again, as often as a client likes, has it once: each
-// change would look at it as often.
+// register adds d to the lists, skipping repeats. A client may name a partition many times, and every change
+// would otherwise check d as many times.
 func (d *Delayed) register(lists []*Watchers) {
 	if cap(d.nodes) < len(lists) {
 		d.nodes = make([]watchNode, 0, len(lists))
@@ -146,11 +143,12 @@ func (d *Delayed) register(lists []*Watchers) {
 	}
 }
 
-// settle lets d wait, unless a Check has passed it by since it was put on its lists.
-func (p *purgatoryShard) settle(d *Delayed, until clock.Instant) bool {
+// beginWait marks d as waiting and starts its timer. It returns false instead if a Check skipped d during
+// registration, in which case the caller must call Ready again.
+func (p *purgatoryShard) beginWait(d *Delayed, until clock.Instant) bool {
 	p.mu.Lock()
-	if d.poked {
-		d.poked = false
+	if d.recheck {
+		d.recheck = false
 		p.mu.Unlock()
 		return false
 	}
@@ -159,7 +157,7 @@ func (p *purgatoryShard) settle(d *Delayed, until clock.Instant) bool {
 	if until != clock.Never {
 		d.timer.Value = d
 		p.wheel.Add(&d.timer, int64(until))
-		if until < p.sleeps {
+		if until < p.wakeAt {
 			wake = p.runner
 		}
 	}
@@ -190,10 +188,10 @@ func (p *Purgatory) Check(w *Watchers) {
 	}
 	for {
 		var ready [8]*Delayed
-		var lives [8]uint64
-		n, more := p.collect(w, ready[:], lives[:])
+		var generations [8]uint64
+		n, more := p.collect(w, ready[:], generations[:])
 		for i := range n {
-			ready[i].shard.complete(ready[i], lives[i], false)
+			ready[i].shard.complete(ready[i], generations[i], false)
 		}
 		if !more {
 			return
@@ -201,36 +199,35 @@ func (p *Purgatory) Check(w *Watchers) {
 	}
 }
 
-// collect fills in ready operations of the list and tells whether there may be more.
-func (p *Purgatory) collect(w *Watchers, ready []*Delayed, lives []uint64) (n int, more bool) {
+// collect fills ready with the list's ready operations, and reports whether there may be more.
+func (p *Purgatory) collect(w *Watchers, ready []*Delayed, generations []uint64) (n int, more bool) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	for _, node := range w.nodes {
 		if n == len(ready) {
 			return n, true
 		}
-		life, ok := node.d.shard.waits(node.d)
+		generation, ok := node.d.shard.waits(node.d)
 		if ok && node.d.op.Ready() {
-			ready[n], lives[n] = node.d, life
+			ready[n], generations[n] = node.d, generation
 			n++
 		}
 	}
 	return n, false
 }
 
-// waits tells whether d can be completed. One that is just being registered is told to look
-// again.
-func (p *purgatoryShard) waits(d *Delayed) (life uint64, ok bool) {
+// waits reports whether d can be completed. If d is still registering, it is marked for another call of Ready.
+func (p *purgatoryShard) waits(d *Delayed) (generation uint64, ok bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	d.poked = d.state == delayedRegistering
-	return d.life, d.state == delayedWaiting
+	d.recheck = d.state == delayedRegistering
+	return d.generation, d.state == delayedWaiting
 }
 
-// complete takes d out and completes it, unless somebody else did.
-func (p *purgatoryShard) complete(d *Delayed, life uint64, expired bool) {
+// complete completes d, unless another task has already completed this generation of it.
+func (p *purgatoryShard) complete(d *Delayed, generation uint64, expired bool) {
 	p.mu.Lock()
-	if d.life != life || d.state != delayedWaiting {
+	if d.generation != generation || d.state != delayedWaiting {
 		p.mu.Unlock()
 		return
 	}
@@ -241,7 +238,7 @@ func (p *purgatoryShard) complete(d *Delayed, life uint64, expired bool) {
 	p.finish(d, expired)
 }
 
-// finish takes d off its lists and runs the operation's end. The caller has claimed d.
+// finish removes d from its lists and calls Complete. The caller has claimed d.
 func (p *purgatoryShard) finish(d *Delayed, expired bool) {
 	for i := range d.nodes {
 		d.nodes[i].unlink()
@@ -264,7 +261,7 @@ func (n *watchNode) unlink() {
 	n.list = nil
 }
 
-// Run starts the tasks in t's group that expire operations until it stops.
+// Run starts the tasks that expire operations. They run until t's group stops.
 func (p *Purgatory) Run(t *task.T) {
 	for s := range p.shards.All() {
 		t.Go("purgatory", s.run)
@@ -277,7 +274,7 @@ func (p *purgatoryShard) run(t *task.T) {
 			p.finish(d, true)
 			continue
 		}
-		if t.Park(p.sleeping()) == task.Stopping {
+		if t.Park(p.nextWake()) == task.Stopping {
 			return
 		}
 	}
@@ -292,9 +289,9 @@ func (p *purgatoryShard) expire(t *task.T) *Delayed {
 	p.wheel.Advance(int64(now))
 	e := p.wheel.Pop()
 	if e == nil {
-		p.sleeps = clock.Never
+		p.wakeAt = clock.Never
 		if at, ok := p.wheel.NextExpiry(); ok {
-			p.sleeps = clock.Instant(at)
+			p.wakeAt = clock.Instant(at)
 		}
 		return nil
 	}
@@ -303,8 +300,8 @@ func (p *purgatoryShard) expire(t *task.T) *Delayed {
 	return e.Value
 }
 
-func (p *purgatoryShard) sleeping() clock.Instant {
+func (p *purgatoryShard) nextWake() clock.Instant {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	return p.sleeps
+	return p.wakeAt
 }

@@ -9,7 +9,7 @@ import (
 	"seedlog/clock/task"
 )
 
-// waiter is an operation that is ready when told so, and counts how it ends.
+// waiter is an Operation that becomes ready when set is called, and records its completions.
 type waiter struct {
 	mu      task.Mutex
 	ready   bool
@@ -52,7 +52,7 @@ func (w *waiter) ended() (n int, expired bool) {
 	return w.ends, w.expired
 }
 
-// inPurgatory runs fn with a purgatory and a list, in production's world with random yields.
+// inPurgatory runs fn with a purgatory and a list, on the production runtime with random yields.
 func inPurgatory(t *testing.T, fn func(tk *task.T, p *Purgatory, list *Watchers)) {
 	t.Helper()
 	rt := live.New(live.Options{Chaos: 7})
@@ -154,7 +154,7 @@ func TestAnOperationLeavesAllItsLists(t *testing.T) {
 	})
 }
 
-// A client may name a partition a hundred thousand times, and each change of it is looked at once.
+// A request may name a partition many times, but each change checks its operation only once.
 func TestAnOperationIsOnAListOnce(t *testing.T) {
 	inPurgatory(t, func(tk *task.T, p *Purgatory, list *Watchers) {
 		other := new(Watchers)
@@ -173,8 +173,8 @@ func TestAnOperationIsOnAListOnce(t *testing.T) {
 	})
 }
 
-// Completion by condition races with the deadline and with registration, a thousand times
-// over, and each operation ends exactly once. The places are used again.
+// Check races with the deadline and with registration, and each operation still completes exactly once. All
+// operations reuse one Delayed.
 func TestCompletionIsExactlyOnceUnderRaces(t *testing.T) {
 	inPurgatory(t, func(tk *task.T, p *Purgatory, list *Watchers) {
 		rt := tk.Runtime()
@@ -206,7 +206,7 @@ func TestCompletionIsExactlyOnceUnderRaces(t *testing.T) {
 	})
 }
 
-// chain is an operation whose completion does something else.
+// chain is a waiter that calls a function when it completes.
 type chain struct {
 	waiter
 	then func()
@@ -217,8 +217,8 @@ func (c *chain) Complete(expired bool) {
 	c.then()
 }
 
-// A Check has found two that are ready. Before it comes to the second, another Check completes it,
-// and its place waits for something else: that is not complete.
+// A Check finds two ready operations. Before it completes the second, another Check does so, and the Delayed
+// is reused. The first Check must not complete the new operation.
 func TestACheckDoesNotCompleteWhoTookThePlace(t *testing.T) {
 	inPurgatory(t, func(tk *task.T, p *Purgatory, list *Watchers) {
 		rt := tk.Runtime()

@@ -6,14 +6,14 @@ import (
 	"seedlog/storage/producer"
 )
 
-// NoteRefused tells a leader of a client's batch that was refused before Append, with an error that is retried.
+// NoteRefused records that a client's batch was rejected with a retriable error before it reached Append.
 func (p *Partition) NoteRefused(batch []byte) {
 	_, epoch := p.Leader()
 	p.log.NoteRefused(epoch, batch)
 }
 
-// deferGap turns the error of a batch that is out of order into one that is retried, if an earlier
-// batch may still follow. A partition with one replica answers as Kafka does.
+// deferGap turns an out-of-order error into a retriable one if an earlier batch may still arrive. A partition
+// with one replica keeps the error, as Kafka does.
 func (p *Partition) deferGap(epoch int32, batch []byte, gap error) error {
 	p.mu.Lock()
 	if _, err := p.leaderEpoch(epoch); err != nil {

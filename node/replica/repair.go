@@ -49,18 +49,18 @@ func (m *Manager) repairables(yield func(repairer.Replica) bool) {
 
 func (p repairable) Registration() partition.Registration { return p.registration() }
 func (p repairable) HandOver(t *task.T)                   { p.handOver(t, storage.ErrCorrupt) }
-func (p repairable) Reload(t *task.T) error               { return p.m.reload(t, p.Partition) }
+func (p repairable) Reload(t *task.T) error               { return p.env.reload(t, p.Partition) }
 
 func (p repairable) Repaired() {
-	stuck.Resolve(p.m.events, RepairFailed{Topic: p.topic, Partition: p.key.Partition})
-	p.check()
+	stuck.Resolve(p.env.events, RepairFailed{Topic: p.topic, Partition: p.key.Partition})
+	p.notifyWaiters()
 }
 
 func (p repairable) Failed(err error, warn bool) {
 	failed := RepairFailed{Topic: p.topic, Partition: p.key.Partition, Err: err}
-	stuck.Repeat(p.m.events, failed)
+	stuck.Repeat(p.env.events, failed)
 	if warn {
-		p.m.emit(failed)
+		p.env.emit(failed)
 	}
 }
 
@@ -73,9 +73,10 @@ func (p repairable) DropDamaged(t *task.T, leaderEpoch int32, offset int64) bool
 // Repairing reports whether the replica is out of service until its log is repaired.
 func (p *Partition) Repairing() bool { return p.log.Unloaded() || p.reloading.Load() > 0 }
 
-// registration is the partition in the newest metadata. A replica that could not lead has no other.
+// registration returns the partition's state in the newest metadata. p.reg is stale if the replica failed to
+// become leader.
 func (p *Partition) registration() partition.Registration {
-	if state := p.m.image.Load().Partition(p.key.Topic, p.key.Partition); state != nil {
+	if state := p.env.image.Load().Partition(p.key.Topic, p.key.Partition); state != nil {
 		return registration(state)
 	}
 	return partition.Registration{Leader: meta.NoLeader}
@@ -87,7 +88,7 @@ func (m *Manager) reload(t *task.T, p *Partition) error {
 	defer m.assigning.Leave(t)
 	p.reloading.Store(1)
 	defer p.reloading.Store(0)
-	if err := p.log.Reload(t); err != nil || p.isGone() {
+	if err := p.log.Reload(t); err != nil || p.isClosed() {
 		return err
 	}
 	m.refetch(p, partition.Registration{Leader: meta.NoLeader}) // its fetcher has given up
@@ -97,7 +98,7 @@ func (m *Manager) reload(t *task.T, p *Partition) error {
 	return nil
 }
 
-// RepairFailed says that a damaged log could not be repaired. The broker keeps trying.
+// RepairFailed reports that a damaged log could not be repaired. The broker keeps trying.
 type RepairFailed struct {
 	Topic     string
 	Partition int32

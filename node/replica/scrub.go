@@ -22,7 +22,7 @@ func (m *Manager) logs(yield func(*storage.Log) bool) {
 	}
 }
 
-// LogScrubbed says that the scrubber has finished a pass over a log.
+// LogScrubbed reports that the scrubber has finished a pass over a log.
 type LogScrubbed struct {
 	Topic     string
 	Partition int32

@@ -7,7 +7,7 @@ import (
 	"seedlog/node/meta"
 )
 
-// derivedSettings are the settings of a topic with what they follow from.
+// derivedSettings holds a topic's settings and the inputs from which they were computed.
 type derivedSettings struct {
 	broker    *config.Config
 	overrides meta.Config

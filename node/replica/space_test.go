@@ -20,23 +20,23 @@ const reserveBytes = 1 << 20
 func (c *cluster) leaveFree(bytes int64) {
 	c.device.WriteFile("/data/filler", make([]byte, 16*reserveBytes))
 	c.device.SetCapacity(c.device.Used() + bytes)
-	c.pass(time.Second)
+	c.sleep(time.Second)
 }
 
-func (c *cluster) pass(d time.Duration) { c.tk.Sleep(c.tk.Now().Add(d)) }
+func (c *cluster) sleep(d time.Duration) { c.tk.Sleep(c.tk.Now().Add(d)) }
 
 func TestAnAddedReplicaWaitsForSpaceWhileOthersReplicate(t *testing.T) {
 	inCluster(t, 3, nil, func(c *cluster) {
 		k := c.create(7, 1, 2)
-		c.hear()
+		c.publish()
 		c.leaveFree(reserveBytes * 3 / 2)
 		c.produce(1, k, 20)
 		c.caughtUp(k, 1, 2)
 		change := meta.NewPartitionChange(k.Topic, 0)
 		change.Replicas, change.AddingReplicas = []int32{1, 2, 3}, []int32{3}
-		c.decide(change)
-		c.hear()
-		c.pass(5 * time.Second)
+		c.commit(change)
+		c.publish()
+		c.sleep(5 * time.Second)
 		if end := must(c.brokers[3].m.Partition(k)).Log().LogEndOffset(); end != 0 {
 			panic(fmt.Sprint("the new replica took the producers' space for offsets up to ", end))
 		}
@@ -48,12 +48,12 @@ func TestAnAddedReplicaWaitsForSpaceWhileOthersReplicate(t *testing.T) {
 func TestAMoveWaitsForSpaceAndGivesItBack(t *testing.T) {
 	inCluster(t, 1, nil, func(c *cluster) {
 		k := c.create(7, 1)
-		c.hear()
+		c.publish()
 		c.produce(1, k, 20)
 		p := must(c.brokers[1].m.Partition(k))
 		target := must(storage.OpenDir(c.tk, storage.Env{RT: c.tk.Runtime(), Disk: c.disk}, "/data/target", storage.DirConfig{ReserveBytes: reserveBytes}))
 		// The throttle lets each step copy one batch at most, so the copy never catches up.
-		cfg, throttled := *p.m.config(), true
+		cfg, throttled := *p.env.config(), true
 		cfg.ReplicaFetchMaxBytes, cfg.ReplicaFetchBackoffMs = 1, 100
 		group := task.NewGroup(c.tk.Runtime(), "moves")
 		var moves dirmove.Replica
@@ -63,7 +63,7 @@ func TestAMoveWaitsForSpaceAndGivesItBack(t *testing.T) {
 		}), movable{p}, p.log, &p.mu)
 		step := func() int64 {
 			throttled = false
-			c.pass(time.Second)
+			c.sleep(time.Second)
 			throttled = true
 			return moves.Future().Size()
 		}

@@ -99,7 +99,7 @@ func (s *leaderStalls) recent(now clock.Instant, lagMax time.Duration) (stalls [
 
 // excuseStalls keeps this broker's stalls from counting as lag of the partition's followers.
 func (p *Partition) excuseStalls(now clock.Instant, lagMax time.Duration) {
-	stalls := p.m.isr.stalls.recent(now, lagMax)
+	stalls := p.env.isr.stalls.recent(now, lagMax)
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if p.leader == nil {

@@ -9,7 +9,7 @@ import (
 func TestALeadersStallIsNotLagOfItsFollower(t *testing.T) {
 	inCluster(t, 3, map[string]string{"replica.lag.time.max.ms": "10000"}, func(c *cluster) {
 		waiting, silent := c.create(7, 1, 2), c.create(8, 1, 3)
-		c.hear()
+		c.publish()
 		c.produce(1, waiting, 3)
 		c.produce(1, silent, 3)
 		c.caughtUp(waiting, 1, 2)
@@ -21,7 +21,7 @@ func TestALeadersStallIsNotLagOfItsFollower(t *testing.T) {
 				t.Errorf("the ISR is %v, want %v", got, want)
 			}
 		}
-		c.cut[2], c.cut[3] = true, true
+		c.isolated[2], c.isolated[3] = true, true
 		read := c.brokers[1].m.BeginFollowerRead(c.tk, 2)
 		c.produce(1, waiting, 3)
 		c.produce(1, silent, 3)

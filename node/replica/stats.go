@@ -12,10 +12,10 @@ type Stats struct {
 
 // Stats returns the replication state.
 func (p *Partition) Stats() Stats {
-	end, now := p.log.LogEndOffset(), p.m.rt.Now()
+	end, now := p.log.LogEndOffset(), p.env.rt.Now()
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if p.gone || p.leader == nil {
+	if p.closed || p.leader == nil {
 		return Stats{}
 	}
 	reg := p.leader.Registration()

@@ -21,7 +21,7 @@ import (
 // ErrRemotePending means that a read needs the object store, which has not answered yet or is unavailable.
 var ErrRemotePending = tiering.ErrPending
 
-// TieringEnv is what tiered storage works with. Without Objects no partition is tiered.
+// TieringEnv holds the dependencies of tiered storage. If Objects is nil, no partition is tiered.
 type TieringEnv struct {
 	Objects   objstore.Store
 	Disk      disk.Disk
@@ -32,7 +32,7 @@ type TieringEnv struct {
 // TieringStats is the state of a replica's tiered storage. It is zero unless the topic is tiered.
 type TieringStats struct {
 	Tiered bool
-	// Known says that the manifest has been read. A follower reads it only when it needs it.
+	// Known is set once the manifest has been read. A follower reads it only on demand.
 	Known      bool
 	LocalStart int64
 	// RemoteEnd is the first offset that is not uploaded.
@@ -95,8 +95,8 @@ func (m *Manager) tieredPartitions(yield func(*tiering.Partition) bool) {
 
 func (p *Partition) tiered() bool { return p.remote != nil && p.Settings().Tiering.Enabled }
 
-// firstLogConfig is what a log is created with. That of a new replica is not tiered yet, or it would count
-// as replacing one whose records may be in the store.
+// firstLogConfig returns the configuration with which a log is created. A fresh replica's log starts untiered.
+// Otherwise it would be taken for the replacement of a lost log, whose records may be in the object store.
 func firstLogConfig(c *config.Config, t *config.Topic, fresh bool) storage.Config {
 	lc := logConfig(c, t)
 	lc.Tiered = lc.Tiered && !fresh
@@ -106,12 +106,12 @@ func firstLogConfig(c *config.Config, t *config.Topic, fresh bool) storage.Confi
 // tierable implements tiering.Replica.
 type tierable struct{ *Partition }
 
-func (p tierable) Changed() { p.check() }
+func (p tierable) Changed() { p.notifyWaiters() }
 
 func (p tierable) Role() tiering.Role {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	return tiering.Role{LeaderEpoch: p.reg.LeaderEpoch, Leads: p.leader != nil, Recovers: p.recovery.waiting, Gone: p.gone}
+	return tiering.Role{LeaderEpoch: p.reg.LeaderEpoch, Leads: p.leader != nil, Recovers: p.recovery.waiting, Gone: p.closed}
 }
 
 func (p tierable) WhileNotLeading(t *task.T, leaderEpoch int32, change func() error) error {
@@ -120,30 +120,30 @@ func (p tierable) WhileNotLeading(t *task.T, leaderEpoch int32, change func() er
 	if !p.follows(leaderEpoch) {
 		return storage.ErrInterrupted
 	}
-	defer p.check()
+	defer p.notifyWaiters()
 	return change()
 }
 
 func (p tierable) Recovered(t *task.T, leaderEpoch int32, generation int64) {
-	p.m.assigning.Enter(t)
-	defer p.m.assigning.Leave(t)
+	p.env.assigning.Enter(t)
+	defer p.env.assigning.Leave(t)
 	p.mu.Lock()
 	p.recovery.done, p.recovery.leaderEpoch, p.recovery.generation = true, leaderEpoch, generation
 	p.mu.Unlock()
 	p.resumeElection(t)
 }
 
-// remoteRecovery is what an elected replica of a tiered topic needs from the store before it leads.
+// remoteRecovery tracks an elected replica that must read the object store before it leads.
 type remoteRecovery struct {
 	waiting bool
-	// done says that the log continues the remote log of the generation in the leader epoch.
+	// done is set once the local log continues the remote log. It holds only for leaderEpoch and generation.
 	done        bool
 	leaderEpoch int32
 	generation  int64
 }
 
-// awaitsRemote reports whether the replica may not lead yet although it is elected. If so, it starts the
-// recovery. The caller holds Manager.assigning.
+// awaitsRemote reports whether an elected replica must recover from the object store before it leads. If so,
+// it starts the recovery. The caller holds reconciler.gate.
 func (p *Partition) awaitsRemote(t *task.T, reg partition.Registration, elected bool) bool {
 	waits := elected && p.mayLackTiered(reg)
 	if waits {
@@ -159,8 +159,8 @@ func (p *Partition) awaitsRemote(t *task.T, reg partition.Registration, elected 
 }
 
 // mayLackTiered reports whether an elected replica's log may lack records that were uploaded. After a clean
-// election it has them all. So has a sole replica with its files intact, since only synced records are uploaded,
-// and a reassignment keeps the other replicas until it has recovered.
+// election it has them all. A sole replica with intact files has them too: only synced records are uploaded,
+// and a reassignment keeps the other replicas until the leader has recovered.
 func (p *Partition) mayLackTiered(reg partition.Registration) bool {
 	p.mu.Lock()
 	r, leads := p.recovery, p.leader != nil && p.reg.LeaderEpoch == reg.LeaderEpoch
@@ -177,13 +177,13 @@ func (p *Partition) mayLackTiered(reg partition.Registration) bool {
 		// The gap in the epochs shows that nothing was written since.
 		last := max(p.log.LatestEpoch(), 0)
 		unwritten := reg.LeaderEpoch-last > meta.RecoveryEpochGap(last)/2
-		suspect = suspect || reg.Recovering && unwritten && p.m.image.Load().Recovery().ID != ""
+		suspect = suspect || reg.Recovering && unwritten && p.env.image.Load().Recovery().ID != ""
 	}
 	if !suspect {
 		return false
 	}
 	// The partition's own settings may not have caught up with this metadata yet.
-	topic := p.m.config().Topic(p.m.image.Load().Config(meta.TopicResource, p.topic).Map()).Tiering
+	topic := p.env.config().Topic(p.env.image.Load().Config(meta.TopicResource, p.topic).Map()).Tiering
 	return topic.Enabled && !(r.done && r.leaderEpoch == reg.LeaderEpoch && r.generation == topic.Generation)
 }
 
@@ -191,8 +191,8 @@ func (p *Partition) mayLackTiered(reg partition.Registration) bool {
 // Manager.assigning.
 func (p *Partition) resumeElection(t *task.T) {
 	if role := (tierable{p}).Role(); role.Recovers && !role.Gone {
-		image := p.m.image.Load()
-		p.m.assign(t, image, assignment{topic: image.TopicByID(p.key.Topic), index: p.key.Partition})
+		image := p.env.image.Load()
+		p.env.assign(t, image, assignment{topic: image.TopicByID(p.key.Topic), index: p.key.Partition})
 	}
 }
 
@@ -242,16 +242,16 @@ func (p *Partition) UploadedEnd(t *task.T, until clock.Instant) (int64, error) {
 // earliestLocalTimestamp asks ListOffsets for the local start.
 const earliestLocalTimestamp = -4
 
-// restartFromRemote has the followers whose logs end below their leader's local start begin again from
-// the store. They pause meanwhile, as after any refusal.
+// restartFromRemote restarts from the object store those followers whose logs end below the leader's local
+// start. They back off meanwhile, as after any error.
 func (f *fetcher) restartFromRemote(t *task.T, behind []*followed) {
-	starts, err := f.offsets(t, behind, earliestLocalTimestamp)
-	if err != nil && !errors.Is(err, errMoved) {
+	starts, err := f.listOffsets(t, behind, earliestLocalTimestamp)
+	if err != nil && !errors.Is(err, errStaleFetch) {
 		f.failed(t, err)
 	}
 	for _, x := range behind {
-		if start, ok := starts[x.p.key]; ok && start > x.asked.offset {
-			x.p.remote.Restart(x.epoch, x.asked.offset, start)
+		if start, ok := starts[x.p.key]; ok && start > x.requested.offset {
+			x.p.remote.Restart(x.epoch, x.requested.offset, start)
 		}
 	}
 }

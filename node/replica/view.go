@@ -19,8 +19,7 @@ func (s *standings) Standing(id int32) partition.Standing {
 	return partition.Standing{Known: true, Fenced: b.Fenced, ShuttingDown: b.InControlledShutdown, DirLost: s.state.DirLost(b), Epoch: b.Epoch}
 }
 
-// racks looks up where the brokers are that a listener's clients can reach; it implements
-// partition.Racks.
+// racks implements partition.Racks for the brokers that have an endpoint on a listener.
 type racks struct {
 	image    *meta.Image
 	listener string
@@ -35,7 +34,7 @@ func (r racks) Rack(id int32) (string, bool) {
 	return *b.Rack, ok
 }
 
-// brokerAddr is where a broker is reached on a listener.
+// brokerAddr returns a broker's address on a listener.
 func brokerAddr(image *meta.Image, id int32, listener string) (addr string, ok bool) {
 	b := image.Broker(id)
 	if b == nil {
