@@ -15,9 +15,11 @@ import (
 // auditor holds the assertions that the simulator evaluates while the broker is idle: the partitions agree
 // with the metadata, and no delayed operation has missed its wake-up.
 type auditor struct {
-	m    *Manager
-	last clock.Instant // of the previous audit
-	seen map[*Partition]*audited
+	env         *brokerEnv
+	partitions  func() []*Partition
+	reconciling *task.Gate    // audits are skipped while a task holds it
+	last        clock.Instant // the time of the previous audit
+	seen        map[*Partition]*audited
 }
 
 // audited is what the auditor remembers about a partition.
@@ -32,21 +34,22 @@ type audited struct {
 	before clock.Instant
 }
 
-func (m *Manager) startAudit() {
-	task.Audit(m.rt, (&auditor{m: m, seen: map[*Partition]*audited{}}).audit)
+func startAudit(env *brokerEnv, partitions func() []*Partition, reconciling *task.Gate) {
+	a := &auditor{env: env, partitions: partitions, reconciling: reconciling, seen: map[*Partition]*audited{}}
+	task.Audit(env.rt, a.audit)
 }
 
 func (a *auditor) audit() {
-	if !a.m.assigning.Held(nil) {
+	if !a.reconciling.Held(nil) {
 		return
 	}
 	a.delayedOperations()
-	for _, p := range a.m.Partitions() {
+	for _, p := range a.partitions() {
 		if p.log.Err() == nil && !p.closed {
 			a.partition(p)
 		}
 	}
-	a.last = a.m.rt.Now()
+	a.last = a.env.rt.Now()
 }
 
 // DelayedAudited is passed to task.Report after an audit. Waiting counts the delayed operations, once for each
@@ -58,13 +61,13 @@ type DelayedAudited struct{ Waiting, Deferred int }
 func (a *auditor) delayedOperations() {
 	// A sync task that waits for more appends reports another task's sync only afterwards.
 	deferred := map[*Delayed]bool{}
-	for _, p := range a.m.Partitions() {
+	for _, p := range a.partitions() {
 		if p.gatherTarget > 0 {
 			p.eachWaiting(func(d *Delayed) { deferred[d] = true })
 		}
 	}
 	var fact DelayedAudited
-	for _, p := range a.m.Partitions() {
+	for _, p := range a.partitions() {
 		p.eachWaiting(func(d *Delayed) {
 			switch fact.Waiting++; {
 			case !d.op.Ready():
@@ -76,7 +79,7 @@ func (a *auditor) delayedOperations() {
 		})
 	}
 	if fact.Waiting > 0 {
-		task.Report(a.m.rt, fact)
+		task.Report(a.env.rt, fact)
 	}
 }
 
@@ -91,12 +94,12 @@ func (p *Partition) eachWaiting(visit func(*Delayed)) {
 }
 
 func (a *auditor) partition(p *Partition) {
-	image := a.m.image.Load()
+	image := a.env.image.Load()
 	state, want := image.Partition(p.key.Topic, p.key.Partition), a.expected(p, image)
 	switch {
-	case state == nil || !slices.Contains(state.Replicas, a.m.self):
+	case state == nil || !slices.Contains(state.Replicas, a.env.self):
 		p.assert("I32", errors.New("the broker hosts a replica that the metadata does not assign to it"))
-	case p.reg.LeaderEpoch != state.LeaderEpoch || p.reg.PartitionEpoch < state.PartitionEpoch || p.leader != nil && state.Leader != a.m.self:
+	case p.reg.LeaderEpoch != state.LeaderEpoch || p.reg.PartitionEpoch < state.PartitionEpoch || p.leader != nil && state.Leader != a.env.self:
 		p.assert("I31", fmt.Errorf("the replica is at %+v, the metadata at %+v", p.reg, registration(state)))
 	case p.minInSync() != want.minInSync:
 		p.assert("I31", fmt.Errorf("min.insync.replicas is %d instead of %d", p.minInSync(), want.minInSync))
@@ -121,7 +124,7 @@ func (a *auditor) expected(p *Partition, image *meta.Image) *audited {
 		want = new(audited)
 		a.seen[p] = want
 	}
-	if broker, overrides := a.m.config(), image.Config(meta.TopicResource, p.topic); want.broker != broker || !slices.Equal(want.overrides, overrides) {
+	if broker, overrides := a.env.config(), image.Config(meta.TopicResource, p.topic); want.broker != broker || !slices.Equal(want.overrides, overrides) {
 		topic := broker.Topic(overrides.Map())
 		want.broker, want.overrides = broker, overrides
 		want.settings, want.minInSync = logConfig(broker, &topic), int(topic.MinInsyncReplicas)

@@ -16,12 +16,17 @@ const backlogBatch = 32
 // that the metadata is published meanwhile. Such a replica neither leads nor fetches, as on a broker
 // that has not seen the change. Topics take turns, so a small one does not wait for a large one.
 type backlog struct {
+	rt      task.Runtime
+	self    int32
 	changed task.Signal
 
-	// The rest is guarded by Manager.mu.
+	// waiting holds the replicas in turns that still need a log. Only the task that holds
+	// reconciler.gate uses it.
 	waiting map[Key]bool
-	turns   []turn // may name replicas that wait no longer; changed under Manager.assigning too
-	closed  bool   // the broker stops, and logs are created at once
+
+	mu     task.Mutex
+	turns  []turn // changed only under reconciler.gate; a batch stays here until its logs exist
+	closed bool   // the broker is stopping, so nothing more is postponed
 }
 
 // turn lists the queued partitions of one topic.
@@ -30,9 +35,43 @@ type turn struct {
 	indexes []int32
 }
 
-func (b *backlog) init(rt task.Runtime) {
+func newBacklog(rt task.Runtime, self int32) *backlog {
+	b := &backlog{rt: rt, self: self, waiting: map[Key]bool{}}
+	b.mu.Init(rt, "replica.Manager")
 	b.changed.Init(rt, "replica.backlog")
-	b.waiting = map[Key]bool{}
+	return b
+}
+
+func (b *backlog) batchSize() int { return task.Knob(b.rt, "backlog-batch", 1, backlogBatch) }
+
+// postpone moves the new replicas to the backlog if they are many, and returns the rest of the work.
+// A replica that is there already gets the newest metadata when its turn comes.
+func (b *backlog) postpone(work []assignment) []assignment {
+	assignedHere := func(a assignment) bool { return slices.Contains(a.state().Replicas, b.self) }
+	// The coordinators need the logs of the internal topics with the same change.
+	mayWait := func(a assignment) bool { return a.fresh && assignedHere(a) && !strings.HasPrefix(a.topic.Name, "__") }
+	n := 0
+	for _, a := range work {
+		if mayWait(a) {
+			n++
+		}
+	}
+	many := n > b.batchSize()
+	if many {
+		defer b.changed.Raise()
+	}
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	return slices.DeleteFunc(work, func(a assignment) bool {
+		k := a.key()
+		if !assignedHere(a) {
+			b.cancel(k)
+		}
+		if many && !b.closed && mayWait(a) {
+			b.add(k)
+		}
+		return b.waiting[k]
+	})
 }
 
 func (b *backlog) add(k Key) {
@@ -43,97 +82,20 @@ func (b *backlog) add(k Key) {
 	last.indexes, b.waiting[k] = append(last.indexes, k.Partition), true
 }
 
-// rotate drops n replicas from the first turn and moves its remainder to the end of the queue.
-func (b *backlog) rotate(n int) {
-	first := b.turns[0]
-	b.turns = b.turns[1:]
-	if first.indexes = first.indexes[n:]; len(first.indexes) > 0 {
-		b.turns = append(b.turns, first)
-	}
-	if len(b.turns) == 0 {
-		b.turns, b.waiting = nil, map[Key]bool{}
-	}
-}
+// cancel prevents the creation of a removed replica's log.
+func (b *backlog) cancel(k Key) { delete(b.waiting, k) }
 
-func (m *Manager) backlogBatch() int { return task.Knob(m.rt, "backlog-batch", 1, backlogBatch) }
-
-// postpone moves the new replicas to the backlog if they are many, and returns the rest of the work.
-// A replica that is there already gets the newest metadata when its turn comes.
-func (m *Manager) postpone(work []assignment) []assignment {
-	mine := func(a assignment) bool { return slices.Contains(a.topic.Partitions[a.index].Replicas, m.self) }
-	// The coordinators need the logs of the internal topics with the same change.
-	mayWait := func(a assignment) bool { return a.fresh && mine(a) && !strings.HasPrefix(a.topic.Name, "__") }
-	n := 0
-	for _, a := range work {
-		if mayWait(a) {
-			n++
-		}
-	}
-	b, many := &m.backlog, n > m.backlogBatch()
-	if many {
-		defer b.changed.Raise()
-	}
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	return slices.DeleteFunc(work, func(a assignment) bool {
-		k := Key{a.topic.ID, a.index}
-		if many && !b.closed && mayWait(a) {
-			b.add(k)
-		}
-		return b.waiting[k] && mine(a)
-	})
-}
-
-// createBacklog creates the logs of the backlog until t's group stops.
-func (m *Manager) createBacklog(t *task.T) {
-	for !t.Stopping() {
-		if seen := m.backlog.changed.Generation(); !m.createBatch(t) {
-			m.backlog.changed.Wait(t, seen, clock.Never)
-		}
-	}
-}
-
-// finishBacklog creates the remaining logs before shutdown. Otherwise the next start would treat them as lost.
-func (m *Manager) finishBacklog(t *task.T) {
-	m.mu.Lock()
-	m.backlog.closed = true
-	m.mu.Unlock()
-	for m.createBatch(t) {
-	}
-}
-
-// createBatch creates the next batch of logs of one topic. It returns false if the backlog is empty.
-func (m *Manager) createBatch(t *task.T) bool {
-	if !m.backlogHas(func(turn) bool { return true }) {
-		return false
-	}
-	m.assigning.Enter(t)
-	defer m.assigning.Leave(t)
-	image := m.image.Load()
-	work, n := m.takeBatch(image)
-	if n == 0 {
-		return false
-	}
-	m.assignAll(t, image, work)
-	for _, a := range work {
-		k := Key{a.topic.ID, a.index}
-		told, known := a.topic.Partitions[a.index].Dir(m.self)
-		if dir, ok := m.PlaceOf(k); ok && known && dir != told {
-			m.reportDir(k)
-		}
-	}
-	m.mu.Lock()
-	m.backlog.rotate(n)
-	m.mu.Unlock()
-	m.backlog.changed.Raise()
-	return true
+func (b *backlog) close() {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	b.closed = true
 }
 
 // takeBatch examines the next n replicas of the first turn, and returns those that still need a log.
-func (m *Manager) takeBatch(image *meta.Image) (work []assignment, n int) {
-	b, most := &m.backlog, m.backlogBatch()
-	m.mu.Lock()
-	defer m.mu.Unlock()
+func (b *backlog) takeBatch(image *meta.Image) (work []assignment, n int) {
+	most := b.batchSize()
+	b.mu.Lock()
+	defer b.mu.Unlock()
 	if len(b.turns) == 0 {
 		return nil, 0
 	}
@@ -148,17 +110,39 @@ func (m *Manager) takeBatch(image *meta.Image) (work []assignment, n int) {
 	return work, n
 }
 
-func (m *Manager) backlogHas(which func(turn) bool) bool {
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	return slices.ContainsFunc(m.backlog.turns, which)
+// finishBatch removes the n replicas that takeBatch examined, and wakes the callers of await.
+func (b *backlog) finishBatch(n int) {
+	b.mu.Lock()
+	b.rotate(n)
+	b.mu.Unlock()
+	b.changed.Raise()
+}
+
+// rotate drops n replicas from the first turn and moves its remainder to the end of the queue.
+func (b *backlog) rotate(n int) {
+	first := b.turns[0]
+	b.turns = b.turns[1:]
+	if first.indexes = first.indexes[n:]; len(first.indexes) > 0 {
+		b.turns = append(b.turns, first)
+	}
+	if len(b.turns) == 0 {
+		b.turns, b.waiting = nil, map[Key]bool{}
+	}
+}
+
+func (b *backlog) empty() bool { return !b.has(func(turn) bool { return true }) }
+
+func (b *backlog) has(which func(turn) bool) bool {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	return slices.ContainsFunc(b.turns, which)
 }
 
 // await implements Manager.AwaitLogs.
-func (m *Manager) AwaitLogs(t *task.T, topic meta.UUID, until clock.Instant) {
+func (b *backlog) await(t *task.T, topic meta.UUID, until clock.Instant) {
 	for {
-		seen := m.backlog.changed.Generation()
-		if !m.backlogHas(func(x turn) bool { return x.topic == topic }) || m.backlog.changed.Wait(t, seen, until) != task.Woken {
+		seen := b.changed.Generation()
+		if !b.has(func(x turn) bool { return x.topic == topic }) || b.changed.Wait(t, seen, until) != task.Woken {
 			return
 		}
 	}

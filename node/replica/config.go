@@ -1,11 +1,9 @@
 package replica
 
 import (
-	"cmp"
 	"time"
 
 	"seedlog/node/config"
-	"seedlog/node/meta"
 	"seedlog/storage"
 )
 
@@ -45,10 +43,6 @@ func logConfig(c *config.Config, t *config.Topic) storage.Config {
 		lc.FileDeleteDelayMs = -1 // no delay; storage treats zero as the default
 	}
 	return lc
-}
-
-func compareResource(a, b meta.ConfigResource) int {
-	return cmp.Or(cmp.Compare(a.Type, b.Type), cmp.Compare(a.Name, b.Name))
 }
 
 func millis(ms int64) time.Duration { return time.Duration(ms) * time.Millisecond }

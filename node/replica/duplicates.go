@@ -18,13 +18,13 @@ import (
 
 // chooseNewest returns the newest of a replica's loaded logs and sets the others aside. It never deletes a log
 // with records, because only reading both logs in full could prove them redundant.
-func (m *Manager) chooseNewest(t *task.T, logs []*storage.Log, state *meta.Partition) *storage.Log {
+func (o *logOpener) chooseNewest(t *task.T, logs []*storage.Log, state *meta.Partition) *storage.Log {
 	if len(logs) == 0 {
 		return nil
 	}
 	best := logs[0]
 	for _, l := range logs[1:] {
-		if partition.Newer(m.summarize(l, state), m.summarize(best, state)) {
+		if partition.Newer(o.summarize(l, state), o.summarize(best, state)) {
 			best = l
 		}
 	}
@@ -32,43 +32,43 @@ func (m *Manager) chooseNewest(t *task.T, logs []*storage.Log, state *meta.Parti
 		if l == best || l.Dir().Err() != nil {
 			continue
 		}
-		m.emit(ReplicaMove{Topic: l.Topic(), Partition: l.Partition(), To: best.Dir().Path(), Stage: MoveLeftTwo, Offset: best.LogEndOffset()})
+		o.env.emit(ReplicaMove{Topic: l.Topic(), Partition: l.Partition(), To: best.Dir().Path(), Stage: MoveLeftTwo, Offset: best.LogEndOffset()})
 		if l.Err() == nil && l.LogEndOffset() == l.LogStartOffset() && l.LogEndOffset() <= best.LogEndOffset() {
-			m.deleteDuplicate(t, l)
+			o.env.deleteDuplicate(t, l)
 			continue
 		}
-		m.emit(replicaConflict{l.Topic(), l.Partition(), best.Dir().Path(), l.Dir().Path()})
+		o.env.emit(replicaConflict{l.Topic(), l.Partition(), best.Dir().Path(), l.Dir().Path()})
 		if err := l.Dir().Stray(t, l); err != nil {
-			m.emit(event.PartitionFailed{Topic: l.Topic(), Partition: l.Partition(), Err: err})
+			o.env.emit(event.PartitionFailed{Topic: l.Topic(), Partition: l.Partition(), Err: err})
 			continue
 		}
-		m.mu.Lock()
-		if !slices.Contains(m.strayed, l.Dir()) {
-			m.strayed = append(m.strayed, l.Dir())
+		o.mu.Lock()
+		if !slices.Contains(o.strayed, l.Dir()) {
+			o.strayed = append(o.strayed, l.Dir())
 		}
-		m.mu.Unlock()
+		o.mu.Unlock()
 	}
 	return best
 }
 
 // forgetStrayStarts rewrites the log start checkpoint of each directory in which chooseNewest has set folders
 // aside. Their offsets must not apply to folders that an operator puts in their place.
-func (m *Manager) forgetStrayStarts(t *task.T) {
-	m.mu.Lock()
-	dirs := m.strayed
-	m.strayed = nil
-	m.mu.Unlock()
+func (o *logOpener) forgetStrayStarts(t *task.T) {
+	o.mu.Lock()
+	dirs := o.strayed
+	o.strayed = nil
+	o.mu.Unlock()
 	for _, dir := range dirs {
 		_ = dir.CheckpointLogStarts(t) // a failure takes the directory offline
 	}
 }
 
-func (m *Manager) summarize(l *storage.Log, state *meta.Partition) partition.Held {
-	o := l.Offsets()
-	h := partition.Held{LatestEpoch: o.LatestEpoch, LogEnd: o.LogEnd, LogStart: o.LogStart, Damaged: l.Err() != nil}
-	for _, d := range m.dirs {
+func (o *logOpener) summarize(l *storage.Log, state *meta.Partition) partition.Held {
+	offsets := l.Offsets()
+	h := partition.Held{LatestEpoch: offsets.LatestEpoch, LogEnd: offsets.LogEnd, LogStart: offsets.LogStart, Damaged: l.Err() != nil}
+	for _, d := range o.env.dirs {
 		if d.Dir == l.Dir() {
-			h.Assigned, _ = dirmove.AssignedTo(state, m.self, d.ID)
+			h.Assigned, _ = dirmove.AssignedTo(state, o.env.self, d.ID)
 		}
 	}
 	return h
@@ -76,16 +76,16 @@ func (m *Manager) summarize(l *storage.Log, state *meta.Partition) partition.Hel
 
 // checkSuperseded refuses a log while the replica is assigned to another directory that may be offline.
 // A move there may have ended without removing this log, which then lacks all later records.
-func (m *Manager) checkSuperseded(state *meta.Partition, log *storage.Log) error {
-	assigned, known := state.Dir(m.self)
+func (o *logOpener) checkSuperseded(state *meta.Partition, log *storage.Log) error {
+	assigned, known := state.Dir(o.env.self)
 	if !known || meta.ReservedUUID(assigned) {
 		return nil
 	}
-	if !slices.ContainsFunc(m.dirs, func(d Dir) bool { return d.ID == assigned }) {
+	if !slices.ContainsFunc(o.env.dirs, func(d Dir) bool { return d.ID == assigned }) {
 		assigned = meta.UUID{} // a directory that cannot be read has no ID
 	}
 	var offline []string
-	for _, d := range m.dirs {
+	for _, d := range o.env.dirs {
 		if d.ID == assigned && d.Dir != log.Dir() && d.Dir.Err() != nil {
 			offline = append(offline, d.Dir.Path())
 		}
@@ -98,10 +98,10 @@ func (m *Manager) checkSuperseded(state *meta.Partition, log *storage.Log) error
 }
 
 // reportRelocated warns of a sole replica whose assigned directory is gone, and which has records elsewhere.
-func (m *Manager) reportRelocated(state *meta.Partition, log *storage.Log) {
-	assigned, _ := state.Dir(m.self)
-	if end := log.LogEndOffset(); len(state.Replicas) == 1 && assigned != meta.DirLost && m.assignedDirLost(state) && end > 0 {
-		m.emit(replicaRelocated{log.Topic(), log.Partition(), log.Dir().Path(), end})
+func (o *logOpener) reportRelocated(state *meta.Partition, log *storage.Log) {
+	assigned, _ := state.Dir(o.env.self)
+	if end := log.LogEndOffset(); len(state.Replicas) == 1 && assigned != meta.DirLost && o.env.assignedDirLost(state) && end > 0 {
+		o.env.emit(replicaRelocated{log.Topic(), log.Partition(), log.Dir().Path(), end})
 	}
 }
 

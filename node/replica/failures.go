@@ -17,11 +17,9 @@ var errAwaitsStore = errors.New("the replica is elected, but cannot lead until i
 // Failures yields an event for each replica that is out of service or whose tiering fails. It does not wait.
 func Failures(m *Manager) iter.Seq[event.Event] {
 	return func(yield func(event.Event) bool) {
-		m.mu.Lock()
-		failed := maps.Clone(m.failed)
-		m.mu.Unlock()
+		failed := m.catalog.failures()
 		for _, k := range slices.SortedFunc(maps.Keys(failed), Key.Compare) {
-			topic := m.image.Load().TopicByID(k.Topic)
+			topic := m.env.image.Load().TopicByID(k.Topic)
 			if topic != nil && !yield(event.PartitionFailed{Topic: topic.Name, Partition: k.Partition, Err: failed[k]}) {
 				return
 			}
@@ -46,7 +44,7 @@ func (p *Partition) failure() event.Event {
 		return nil
 	}
 	err := p.remote.Stats().Err
-	switch recovers := (tierable{p}).Role().Recovers; {
+	switch recovers := p.tieringRole().Recovers; {
 	case recovers && err != nil:
 		return event.PartitionFailed{Topic: p.topic, Partition: p.key.Partition, Err: fmt.Errorf("%w: %w", errAwaitsStore, err)}
 	case recovers:

@@ -12,6 +12,7 @@ import (
 	"seedlog/clock"
 	"seedlog/clock/task"
 	"seedlog/node/internal/failure/stuck"
+	"seedlog/node/internal/retry"
 	"seedlog/node/partition"
 	"seedlog/storage"
 )
@@ -27,7 +28,7 @@ import (
 // A failing partition does not delay the others. A request within a session visits only the partitions that
 // were in the last response, changed locally, or are paused.
 type fetcher struct {
-	env     *Manager
+	env     *brokerEnv
 	source  source
 	changed task.Signal
 
@@ -75,10 +76,10 @@ func (x *followed) Changed() (keep bool) {
 	return false
 }
 
-func newFetcher(m *Manager, s source) *fetcher {
-	f := &fetcher{env: m, source: s, parts: map[Key]*followed{}, requested: map[Key]*followed{}}
-	f.mu.Init(m.rt, "replica.fetcher")
-	f.changed.Init(m.rt, "replica.fetcher.changed")
+func newFetcher(env *brokerEnv, s source) *fetcher {
+	f := &fetcher{env: env, source: s, parts: map[Key]*followed{}, requested: map[Key]*followed{}}
+	f.mu.Init(env.rt, "replica.fetcher")
+	f.changed.Init(env.rt, "replica.fetcher.changed")
 	return f
 }
 
@@ -217,7 +218,7 @@ func (f *fetcher) buildRequest(t *task.T) (more clock.Instant) {
 	f.revisit = due[:0]
 	for _, k := range due {
 		x := f.find(k)
-		at, retry, ok := f.fetchable(t, x)
+		at, retryAt, ok := f.fetchable(t, x)
 		if ok {
 			x.requested, f.requested[k] = at, x
 			f.session.include(req, k, sessionPartition{position: at, leaderEpoch: x.epoch, maxBytes: cfg.ReplicaFetchMaxBytes})
@@ -225,8 +226,8 @@ func (f *fetcher) buildRequest(t *task.T) (more clock.Instant) {
 		}
 		delete(f.requested, k)
 		f.session.exclude(req, k)
-		if retry != clock.Never {
-			more, f.revisit = min(more, retry), append(f.revisit, k)
+		if retryAt != clock.Never {
+			more, f.revisit = min(more, retryAt), append(f.revisit, k)
 		}
 	}
 	req.Version = fetchVersion
@@ -242,7 +243,7 @@ func (f *fetcher) buildRequest(t *task.T) (more clock.Instant) {
 
 // fetchable returns the position to fetch a partition from, or else when to try again. x is nil for
 // a partition that was dropped.
-func (f *fetcher) fetchable(t *task.T, x *followed) (at position, retry clock.Instant, ok bool) {
+func (f *fetcher) fetchable(t *task.T, x *followed) (at position, retryAt clock.Instant, ok bool) {
 	now := t.Now()
 	switch {
 	case x == nil, x.abandoned:
@@ -390,7 +391,7 @@ func (f *fetcher) resolveFailure() {
 // the fifth.
 func (f *fetcher) pause(failures int) time.Duration {
 	most := millis(int64(f.env.config().ReplicaFetchBackoffMs))
-	return most >> max(0, 5-failures)
+	return retry.Backoff{Min: most / 16, Max: most}.After(failures - 1)
 }
 
 // handlePartition applies one partition's part of a Fetch response.

@@ -22,7 +22,7 @@ func (p *Partition) handOver(t *task.T, cause error) {
 	p.mu.Unlock()
 	if ask {
 		p.env.emit(HandOverRequested{Topic: p.topic, Partition: p.key.Partition, Cause: cause})
-		p.env.isr.enqueue(p)
+		p.isr.enqueue(p)
 	}
 }
 

@@ -25,9 +25,10 @@ type Controller interface {
 //	every replica.lag.time.max.ms / 2 -----> all leaders --> propose --> applyProposalResult
 //	                                                          ^-- outcome unknown, after a pause --/
 type isrKeeper struct {
-	env     *Manager
-	arrived task.Signal
-	stalls  leaderStalls
+	env        *brokerEnv
+	partitions func() []*Partition
+	arrived    task.Signal
+	stalls     leaderStalls
 
 	mu    task.Mutex
 	queue []*Partition // has no duplicates; see Partition.isrQueued
@@ -36,12 +37,13 @@ type isrKeeper struct {
 // unsettledPause is the delay before a proposal with an unknown outcome is sent again.
 const unsettledPause = 50 * time.Millisecond
 
-func (k *isrKeeper) init(m *Manager) {
-	k.env = m
-	k.stalls.mu.Init(m.rt, "replica.leaderStalls")
+func newISRKeeper(env *brokerEnv, partitions func() []*Partition) *isrKeeper {
+	k := &isrKeeper{env: env, partitions: partitions}
+	k.stalls.mu.Init(env.rt, "replica.leaderStalls")
 	k.stalls.last = map[int32]leaderStall{}
-	k.mu.Init(m.rt, "replica.isrKeeper")
-	k.arrived.Init(m.rt, "replica.isrKeeper.arrived")
+	k.mu.Init(env.rt, "replica.isrKeeper")
+	k.arrived.Init(env.rt, "replica.isrKeeper.arrived")
+	return k
 }
 
 // enqueue schedules a check of whether the partition's ISR should change.
@@ -61,12 +63,12 @@ func (k *isrKeeper) enqueue(p *Partition) {
 func (k *isrKeeper) take() []*Partition {
 	k.mu.Lock()
 	defer k.mu.Unlock()
-	asked := k.queue
+	queue := k.queue
 	k.queue = nil
-	for _, p := range asked {
+	for _, p := range queue {
 		p.isrQueued = false
 	}
-	return asked
+	return queue
 }
 
 // run proposes until t's group stops.
@@ -78,7 +80,7 @@ func (k *isrKeeper) run(t *task.T) {
 		batch := union(again, k.take())
 		again = nil
 		if now := t.Now(); now >= checkAt || task.Buggify(k.env.rt, "early-isr-check") {
-			batch, checkAt = k.env.ledWithISR(), now.Add(k.checkInterval())
+			batch, checkAt = k.ledWithISR(), now.Add(k.checkInterval())
 			for _, p := range batch {
 				p.advanceHighWatermark() // a lagging replica outside the ISR no longer holds it back
 			}
@@ -96,8 +98,8 @@ func (k *isrKeeper) run(t *task.T) {
 }
 
 // ledWithISR lists the partitions that this broker leads, except sole replicas with nothing to propose.
-func (m *Manager) ledWithISR() (led []*Partition) {
-	for _, p := range m.Partitions() {
+func (k *isrKeeper) ledWithISR() (led []*Partition) {
+	for _, p := range k.partitions() {
 		p.mu.Lock()
 		if p.leader != nil && (len(p.reg.Replicas) > 1 || p.reg.Recovering || p.unsettled || p.handingOver != nil) {
 			led = append(led, p)
@@ -139,8 +141,8 @@ func (k *isrKeeper) propose(t *task.T, batch []*Partition) (again []*Partition) 
 	epoch := k.env.brokerEpoch()
 	var wanted []proposed
 	for _, p := range batch {
-		if what, ok := p.proposal(t, k.lagMax(), epoch); ok {
-			wanted = append(wanted, proposed{p, what})
+		if proposal, ok := p.proposal(t, k.lagMax(), epoch); ok {
+			wanted = append(wanted, proposed{p, proposal})
 		}
 	}
 	if len(wanted) == 0 {

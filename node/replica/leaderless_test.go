@@ -116,7 +116,7 @@ func TestASoleReplicaWarnsOfLostRecords(t *testing.T) {
 			image, _ := withRecords(t, meta.Empty(), placedTopic("a", 7, meta.UUID{1})...)
 			withDirs(t, paths, "", meta.Empty(), func(h *host) {
 				var missing missingCounter
-				h.m.events = &missing
+				h.m.env.events = &missing
 				h.m.MetadataChanged(h.tk, image.Full())
 				if end := h.partition(7).log.LogEndOffset(); end != c.end || missing.Load() != c.warnings {
 					t.Errorf("the log ends at %d after %d warnings, want %d and %d", end, missing.Load(), c.end, c.warnings)

@@ -59,7 +59,7 @@ func (p *Partition) FollowerFetched(epoch int32, f partition.FollowerFetch) erro
 		p.notifyWaiters() // the low watermark may have moved; if this fetch was stale, the follower's session corrects it
 	}
 	if joins {
-		p.env.isr.enqueue(p)
+		p.isr.enqueue(p)
 	}
 	return nil
 }
@@ -106,25 +106,6 @@ func (p *Partition) NearestInRack(rack string, offset int64, listener string) in
 		return p.env.self
 	}
 	return p.leader.NearestInRack(rack, offset, racks{p.env.image.Load(), listener})
-}
-
-// Throttled reports whether a replication throttle forbids sending records to the follower now. ISR members
-// are never throttled.
-func (p *Partition) Throttled(t *task.T, follower int32) bool {
-	if p.copyThrottled(t, &p.env.copiesSent, follower) {
-		return true
-	}
-	if !p.Settings().LeaderThrottled.Has(p.key.Partition, p.env.self) {
-		return false
-	}
-	return !p.InSync(follower) && p.env.sent.exceeded(p.env.config().LeaderThrottledRate, t.Now())
-}
-
-// SentToFollower counts bytes sent to a follower against the leader throttle.
-func (p *Partition) SentToFollower(t *task.T, bytes int64) {
-	if bytes > 0 && p.Settings().LeaderThrottled.Has(p.key.Partition, p.env.self) {
-		p.env.sent.add(bytes, t.Now())
-	}
 }
 
 // lagging reports whether a member of the ISR appears to be out of sync with the log end.

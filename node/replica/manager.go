@@ -1,16 +1,12 @@
 package replica
 
 import (
-	"fmt"
-	"slices"
-
+	"seedlog/clock"
 	"seedlog/clock/task"
 	"seedlog/node/config"
 	"seedlog/node/event"
 	"seedlog/node/internal/failure/watchdog"
-	"seedlog/node/internal/logs/cleaner"
-	"seedlog/node/internal/logs/dirmove"
-	"seedlog/node/internal/remote/tiering"
+	"seedlog/node/internal/rpc/logreport"
 	"seedlog/node/meta"
 	"seedlog/storage"
 )
@@ -58,298 +54,132 @@ type Dir struct {
 	Dir *storage.Dir
 }
 
-// Manager hosts the partitions of one broker.
+// Manager hosts the partitions of one broker. It connects the parts that the package comment lists,
+// starts and stops them, and forwards calls to them.
 type Manager struct {
-	rt        task.Runtime
-	self      int32
-	config    func() *config.Config
-	dirs      []Dir
-	events    event.Sink
-	purgatory *Purgatory
-	group     *task.Group
-
-	dial                       func(name string) Remote
-	listener                   string // between brokers
-	controller                 Controller
-	brokerEpoch                func() int64
-	incarnation                meta.UUID
-	fetchersPerBroker          int32                      // of the task that brings the metadata
-	image                      task.Published[meta.Image] // the newest
-	isr                        isrKeeper
-	sent, received             throttle // of throttled replicas, to followers and from leaders
-	copiesSent, copiesReceived throttle // of replicas that reassignments add
-	mover                      *dirmove.Manager
-	placed                     func(Key)
-	created                    func(*task.T, Key)
-	moves                      task.Int64 // and wishes: how many there were since the start
-	cleaner                    *cleaner.Cleaner
-	watchdog                   *watchdog.Watchdog
-	diskCalls                  *watchdog.DiskCalls
-	tiers                      *tiering.Manager // nil without tiered storage
-	settingsCurrent            task.Int64       // 1 once the logs have settings from after this start
-
-	assigning    task.Gate // orders metadata changes, later creations and reloads
-	backlog      backlog
-	lastSettings task.Published[derivedSettings]
-
-	unreported []Key // of the heartbeat task; see LogReports
-
-	mu         task.Mutex
-	leaderless map[Key]bool                     // hosted partitions with other replicas and no leader
-	partitions task.Map[Key, *Partition]        // requests read it without mu
-	failed     map[Key]error                    // assigned here, and no directory could take them
-	unclaimed  map[Key][]*storage.Log           // loaded, and not yet seen in the metadata; several where a topic id is missing
-	withheld   map[Key]*storage.Log             // claimed, and out of service; see withhold
-	deleted    []meta.UUID                      // topics that the first metadata says were deleted
-	names      map[partitionName][]*storage.Log // of unclaimed
-	futures    map[Key]*storage.Log             // loaded copies of replicas that were moving between directories
-	wishes     map[partitionName]*storage.Dir   // where replicas are to be that are not here
-	hosts      map[*storage.Dir]int             // how many partitions each directory has
-	strayed    []*storage.Dir                   // see forgetStrayStarts
-	fetchers   map[source]*fetcher
-	sources    []*fetcher                   // of fetchers, in the order of creation
-	list       task.Published[[]*Partition] // in the order of creation; copied on write
+	env         *brokerEnv
+	catalog     *catalog
+	reconciler  *reconciler
+	backlog     *backlog
+	fetchers    *fetcherPool
+	isr         *isrKeeper
+	moves       *dirMoves
+	maintenance *maintenance
+	reporter    logReporter
 }
 
-// partitionName identifies a partition by topic name, as the name of its folder does.
-type partitionName struct {
-	topic     string
-	partition int32
-}
-
-func keyOf(l *storage.Log) Key { return Key{l.TopicID(), l.Partition()} }
-
-// NewManager hosts nothing yet. Partitions come with the metadata (MetadataChanged), which
-// claims the logs that were adopted.
+// NewManager returns a Manager without partitions. MetadataChanged adds them.
 func NewManager(env Env) *Manager {
+	e := newBrokerEnv(env)
+	c := newCatalog(e.rt)
 	m := &Manager{
-		rt: env.RT, self: env.Self, config: env.Config, dirs: env.Dirs, events: env.Events,
-		purgatory:  NewPurgatory(env.RT),
-		group:      task.NewGroup(env.RT, "replica"),
-		leaderless: map[Key]bool{},
-		failed:     map[Key]error{},
-		unclaimed:  map[Key][]*storage.Log{},
-		withheld:   map[Key]*storage.Log{},
-		names:      map[partitionName][]*storage.Log{},
-		futures:    map[Key]*storage.Log{},
-		wishes:     map[partitionName]*storage.Dir{},
-		hosts:      map[*storage.Dir]int{},
-		fetchers:   map[source]*fetcher{},
-
-		dial: env.Dial, listener: env.InterBrokerListener, controller: env.Controller, brokerEpoch: env.BrokerEpoch,
-		fetchersPerBroker: env.Config().NumReplicaFetchers, incarnation: env.Incarnation, placed: env.Placed, created: env.Created,
-		watchdog: env.Watchdog, diskCalls: env.DiskCalls,
+		env:         e,
+		catalog:     c,
+		backlog:     newBacklog(e.rt, e.self),
+		fetchers:    newFetcherPool(e),
+		isr:         newISRKeeper(e, c.all),
+		moves:       newDirMoves(e, c),
+		maintenance: newMaintenance(e, c.all, env.Tiering),
+		reporter:    logReporter{catalog: c},
 	}
-	if m.brokerEpoch == nil {
-		m.brokerEpoch = func() int64 { return -1 }
+	m.reconciler = &reconciler{
+		env: e, catalog: c, logs: newLogOpener(e, c), backlog: m.backlog, fetchers: m.fetchers, isr: m.isr,
+		moves: m.moves, maintenance: m.maintenance, incarnation: env.Incarnation, created: env.Created,
 	}
-	m.image.Init(env.RT, meta.Empty())
-	m.lastSettings.Init(env.RT, new(derivedSettings))
-	m.backlog.init(env.RT)
-	m.isr.init(m)
-	m.cleaner = cleaner.New(env.RT, cleaner.Env{Config: m.config, Replicas: m.cleanables, Emit: m.emit, Failures: m.events})
-	m.assigning.Init(env.RT, "replica.Manager.assigning")
-	m.copiesSent.init(env.RT)
-	m.copiesReceived.init(env.RT)
-	m.sent.init(env.RT)
-	m.received.init(env.RT)
-	m.mover, m.tiers = m.newMover(), m.newTiers(env.Tiering)
-	m.mu.Init(env.RT, "replica.Manager")
-	m.partitions.Init(env.RT, "replica.Manager.partitions", Key.hash)
-	m.list.Init(env.RT, new([]*Partition))
+	m.reconciler.init()
 	return m
 }
 
-// Adopt takes over the logs that the directories have loaded, before the first metadata;
-// skip names the topics whose logs are somebody else's.
-func (m *Manager) Adopt(skip ...string) {
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	for _, d := range m.dirs {
-		for _, l := range d.Dir.Logs() {
-			if l.Future() {
-				m.futures[keyOf(l)] = l
-				m.moves.Add(1)
-			} else if !slices.Contains(skip, l.Topic()) {
-				m.unclaimed[keyOf(l)] = append(m.unclaimed[keyOf(l)], l)
-				n := partitionName{l.Topic(), l.Partition()}
-				m.names[n] = append(m.names[n], l)
-			}
-		}
-	}
-}
+// Adopt takes over the logs that the directories have loaded, except those of the topics in skip.
+// Call it before the first MetadataChanged.
+func (m *Manager) Adopt(skip ...string) { m.catalog.adopt(m.env.dirs, skip) }
 
-// Start begins the periodic work. Close ends it.
+// Start starts the background tasks. Close stops them.
 func (m *Manager) Start() {
-	cfg := m.config()
-	m.startRepairs()
-	m.group.Go("deferred logs", m.createDeferred)
-	m.group.Go("new logs", m.createBacklog)
-	m.startAudit()
-	m.group.Go("purgatory", m.purgatory.Run)
-	if m.controller != nil {
-		m.group.Go("in-sync sets", m.isr.run)
+	cfg, group := m.env.config(), m.env.group
+	m.maintenance.startRepairs(m.reconciler)
+	m.reconciler.start()
+	group.Go("purgatory", m.env.purgatory.Run)
+	if m.env.controller != nil {
+		group.Go("in-sync sets", m.isr.run)
 	}
-	m.cleaner.Start(m.group)
-	if m.tiers != nil {
-		m.tiers.Start()
-	}
-	m.checkpointEvery("high watermark checkpoint", cfg.HighWatermarkCheckpointMs, (*storage.Dir).RefreshHighWatermarks)
-	m.checkpointEvery("recovery point checkpoint", cfg.RecoveryPointCheckpointMs, (*storage.Dir).CheckpointRecoveryPoints)
-	m.checkpointEvery("log start checkpoint", cfg.LogStartCheckpointMs, (*storage.Dir).CheckpointLogStarts)
-	m.group.Go("idle producers", m.expireProducers)
-	for _, d := range m.dirs {
-		m.group.Go("dir "+d.Dir.Path(), d.Dir.Run)
-		d.Dir.OnOffline(func(error) { m.group.Go("offline "+d.Dir.Path(), func(*task.T) { m.wakeDir(d.Dir) }) })
+	m.maintenance.startPeriodic(cfg)
+	for _, d := range m.env.dirs {
+		group.Go("dir "+d.Dir.Path(), d.Dir.Run)
+		d.Dir.OnOffline(func(error) { group.Go("offline "+d.Dir.Path(), func(*task.T) { m.dirFailed(d.Dir) }) })
 	}
 }
 
-// checkpointEvery starts a task that checkpoints each online directory every ms milliseconds. A failed write
-// takes the directory offline. Full directories are skipped: these checkpoints only shorten recovery, and
-// would use up the directory's ballast.
-func (m *Manager) checkpointEvery(name string, ms int64, write func(*storage.Dir, *task.T) error) {
-	m.group.Go(name, func(t *task.T) {
-		for t.Sleep(t.Now().Add(millis(ms))) {
-			for _, d := range m.dirs {
-				if d.Dir.Err() != nil || d.Dir.Full() {
-					continue
-				}
-				if err := write(d.Dir, t); err != nil {
-					m.emit(event.CheckpointFailed{Dir: d.Dir.Path(), What: name, Err: err})
-				}
-			}
-		}
-	})
-}
-
-// expireProducers periodically removes, on leaders and followers, the state of producers that have been idle
-// for producer.id.expiration.ms.
-func (m *Manager) expireProducers(t *task.T) {
-	for t.Sleep(t.Now().Add(millis(m.config().ProducerIDExpirationCheckMs))) {
-		for _, p := range m.Partitions() {
-			p.log.ExpireProducers(t.UnixMilli())
-		}
-	}
-}
-
-// wakeDir lets those who wait for a partition of a failed directory see it.
-func (m *Manager) wakeDir(d *storage.Dir) {
+// dirFailed wakes the delayed operations and moves that depend on a failed directory.
+func (m *Manager) dirFailed(d *storage.Dir) {
 	for _, p := range m.Partitions() {
 		if p.log.Dir() == d {
 			p.notifyWaiters()
 		}
 	}
-	m.wakeMovers()
+	m.moves.wake()
 }
 
-func (m *Manager) emit(e event.Event) {
-	if m.events != nil {
-		m.events.Emit(e)
-	}
-}
-
-// Purgatory is where the operations wait that partitions complete.
-func (m *Manager) Purgatory() *Purgatory { return m.purgatory }
-
-// Partitions are all that are hosted, in the order of creation.
-func (m *Manager) Partitions() []*Partition { return *m.list.Load() }
-
-// Dirs are the log directories.
-func (m *Manager) Dirs() []Dir { return m.dirs }
-
-// Partition returns a hosted partition. The errors are ErrUnknownPartition and
-// storage.ErrOffline.
-func (m *Manager) Partition(k Key) (*Partition, error) {
-	if p := m.partitions.Get(k); p != nil {
-		return p, nil
-	}
-	m.mu.Lock()
-	p, err := m.partitions.Get(k), m.failed[k]
-	m.mu.Unlock()
-	if p != nil {
-		return p, nil
-	}
-	if err != nil {
-		return nil, fmt.Errorf("partition %d of topic %s: %w: %w", k.Partition, meta.UUIDString(k.Topic), storage.ErrOffline, err)
-	}
-	return nil, fmt.Errorf("partition %d of topic %s: %w", k.Partition, meta.UUIDString(k.Topic), ErrUnknownPartition)
-}
-
-// raiseMinISR applies an increase of min.insync.replicas before the delta's partition changes. The controller
-// may have relied on the higher value to keep a replica that left the ISR eligible to lead. A decrease is
-// applied after the partition changes, by configsChanged.
-func (m *Manager) raiseMinISR(d *meta.Delta) {
-	m.eachReconfigured(d, func(p *Partition, next *config.Topic) {
-		if now := *p.Settings(); now.MinInsyncReplicas < next.MinInsyncReplicas {
-			now.MinInsyncReplicas = next.MinInsyncReplicas
-			p.settings.Store(&now)
-		}
-	})
-}
-
-// configsChanged applies changed broker and topic settings.
-func (m *Manager) configsChanged(t *task.T, d *meta.Delta) {
-	if len(d.Configs) == 0 {
-		return
-	}
-	cfg := m.config()
-	m.spread(cfg.NumReplicaFetchers)
-	var newlyTiered []*storage.Dir
-	m.eachReconfigured(d, func(p *Partition, settings *config.Topic) {
-		configure := func(l *storage.Log) {
-			if settings.Tiering.Enabled && !l.Config().Tiered && l.LogStartOffset() > 0 && !slices.Contains(newlyTiered, l.Dir()) {
-				newlyTiered = append(newlyTiered, l.Dir())
-			}
-			l.SetConfig(logConfig(cfg, settings))
-		}
-		p.settings.Store(settings)
-		configure(p.log)
-		if f := m.FutureOf(p); f != nil {
-			configure(f)
-		}
-		p.syncTail(t)
-		p.advanceHighWatermark()
-		p.notifyWaiters()
-		if p.remote != nil {
-			_ = p.log.FinishDisabling(t) // a failure takes the log offline
-			p.resumeElection(t)
-		}
-	})
-	// The first segment's name no longer gives the log start of these logs.
-	for _, dir := range newlyTiered {
-		_ = dir.CheckpointLogStarts(t) // a failure takes the directory offline
-	}
-}
-
-// eachReconfigured calls fn for each partition whose settings may have changed. A change of the broker's
-// settings affects all partitions, because topics inherit them.
-func (m *Manager) eachReconfigured(d *meta.Delta, fn func(*Partition, *config.Topic)) {
-	if len(d.Configs) == 0 {
-		return
-	}
-	cfg := m.config()
-	broker := slices.ContainsFunc(d.Configs, func(r meta.ConfigResource) bool { return r.Type == meta.BrokerResource })
-	changed := func(topic string) bool {
-		_, found := slices.BinarySearchFunc(d.Configs, meta.ConfigResource{Type: meta.TopicResource, Name: topic}, compareResource)
-		return found
-	}
-	for _, p := range m.Partitions() {
-		if broker || changed(p.topic) {
-			fn(p, m.topicSettings(cfg, d.To, p.topic))
-		}
-	}
-}
-
-// Close stops the periodic work and fails whoever still waits. The directories stay open:
-// they are their opener's to close.
+// Close stops the background tasks and fails all delayed operations. It does not close the directories.
 func (m *Manager) Close(t *task.T) {
-	m.finishBacklog(t)
+	m.reconciler.finishBacklog(t)
 	for _, p := range m.Partitions() {
 		p.close()
 	}
-	m.group.Stop()
-	for _, f := range m.allFetchers() {
-		f.close()
-	}
-	m.group.Wait(t)
+	m.env.group.Stop()
+	m.fetchers.close()
+	m.env.group.Wait(t)
 }
+
+// MetadataChanged implements quorum.Listener. It creates and removes replicas, and changes their roles
+// and settings.
+func (m *Manager) MetadataChanged(t *task.T, d *meta.Delta) { m.reconciler.apply(t, d) }
+
+// AwaitLogs waits until this broker has created the logs of a topic's new replicas, or until the deadline.
+func (m *Manager) AwaitLogs(t *task.T, topic meta.UUID, until clock.Instant) {
+	m.backlog.await(t, topic, until)
+}
+
+// Purgatory returns the purgatory in which operations wait for this broker's partitions.
+func (m *Manager) Purgatory() *Purgatory { return m.env.purgatory }
+
+// Dirs returns the log directories.
+func (m *Manager) Dirs() []Dir { return m.env.dirs }
+
+// Partitions returns all hosted partitions, in the order of their creation.
+func (m *Manager) Partitions() []*Partition { return m.catalog.all() }
+
+// Partition returns a hosted partition. The errors are ErrUnknownPartition and storage.ErrOffline.
+func (m *Manager) Partition(k Key) (*Partition, error) { return m.catalog.lookup(k) }
+
+// MoveTo starts moving a replica to the log directory at path (KIP-113). A future log is filled there, and
+// replaces the log once it has caught up. Any move to another directory is cancelled. If the replica does
+// not exist here yet, the directory is remembered for its creation.
+func (m *Manager) MoveTo(t *task.T, topic string, index int32, path string) error {
+	return m.moves.moveTo(t, topic, index, path)
+}
+
+// FutureOf returns the future log of a partition that is moving to another directory, or nil.
+func (m *Manager) FutureOf(p *Partition) *storage.Log { return m.moves.futureOf(p) }
+
+// PlaceOf returns the directory to report to the controller for a replica: its current one, or the target
+// of a move that is about to finish. It returns meta.DirLost if the replica's folder is missing or only a
+// future log remains. ok is false if there is nothing to report.
+func (m *Manager) PlaceOf(k Key) (id meta.UUID, ok bool) { return m.moves.dirToReport(k) }
+
+// PlaceTold records that the controller has acknowledged id as the replica's directory.
+func (m *Manager) PlaceTold(k Key, id meta.UUID) { m.moves.dirReported(k, id) }
+
+// LogReports describes the logs of up to most leaderless replicas. Successive calls cycle through all of
+// them, and more is true until a cycle ends. Only the heartbeat task may call it.
+func (m *Manager) LogReports(most int) (reports []logreport.Report, more bool) {
+	return m.reporter.next(most)
+}
+
+// BeginFollowerRead notes that a follower's fetch waits for this broker's disks until End is called.
+func (m *Manager) BeginFollowerRead(t *task.T, follower int32) FollowerRead {
+	return m.isr.beginFollowerRead(t, follower)
+}
+
+// TieringTotals returns the broker's counters of tiered storage.
+func (m *Manager) TieringTotals() TieringTotals { return m.maintenance.tieringTotals() }

@@ -211,7 +211,7 @@ func TestNothingIsLedBeforeTheRegistration(t *testing.T) {
 	path := t.TempDir()
 	before, _ := withRecords(t, meta.Empty(), append(topicOf("orders", 7, 3), &meta.RegisterBrokerRecord{BrokerID: self, IncarnationID: meta.UUID{1}})...)
 	onDisk(t, path, meta.Empty(), func(h *host) {
-		h.m.incarnation = meta.UUID{2}
+		h.m.reconciler.incarnation = meta.UUID{2}
 		h.image = before
 		h.m.MetadataChanged(h.tk, before.Full())
 		if _, _, err := h.append(h.partition(7)); !errors.Is(err, ErrNotLeader) {
@@ -501,7 +501,7 @@ func TestWhatIsCutNeedsNoSync(t *testing.T) {
 		if err := p.log.TruncateTo(h.tk, 2); err != nil {
 			t.Error(err)
 		}
-		h.m.group.Go("sync", func(tk *task.T) {
+		h.m.env.group.Go("sync", func(tk *task.T) {
 			p.sync(tk)
 			ended.Set()
 		})

@@ -7,12 +7,11 @@ import (
 	"strconv"
 	"strings"
 
+	"seedlog/clock"
 	"seedlog/clock/task"
-	"seedlog/node/event"
 	"seedlog/node/internal/logs/dirmove"
 	"seedlog/node/meta"
 	"seedlog/storage"
-	"seedlog/storage/destroy"
 )
 
 // Errors returned by MoveTo.
@@ -29,28 +28,56 @@ var (
 	errCopyOnly = errors.New("only an incomplete future replica was found: bring the source log directory back, or delete the -future folder to give up its records")
 )
 
-// wishesMax bounds how many replicas that are not here have a directory wished for.
-const wishesMax = 10_000
+// dirMoves starts moves between log directories, and decides which directory is reported to the controller
+// for each replica. It has no lock: package dirmove runs the moves, and keeps their state in Partition.moves.
+type dirMoves struct {
+	env     *brokerEnv
+	catalog *catalog
+	mover   *dirmove.Manager
+}
+
+func newDirMoves(e *brokerEnv, c *catalog) *dirMoves {
+	rate := new(throttle)
+	rate.init(e.rt)
+	env := dirmove.Env{
+		Self: e.self, Group: e.group, Config: e.config, Image: e.image.Load, Copied: rate.add,
+		Throttled: func(now clock.Instant) bool { return rate.exceeded(e.config().AlterLogDirsThrottledRate, now) },
+	}
+	for _, d := range e.dirs {
+		env.Dirs = append(env.Dirs, dirmove.Dir(d))
+	}
+	return &dirMoves{env: e, catalog: c, mover: dirmove.New(e.rt, env)}
+}
+
+// attach initializes the move state of a new partition.
+func (m *dirMoves) attach(p *Partition) { p.moves.Init(m.mover, movable{p, m.catalog}, p.log, &p.mu) }
+
+// wake makes the moves in progress check the metadata and the directories again.
+func (m *dirMoves) wake() {
+	if m.catalog.everMoved() {
+		m.mover.Wake()
+	}
+}
 
 // moveTo implements Manager.MoveTo.
-func (m *Manager) MoveTo(t *task.T, topic string, index int32, path string) error {
+func (m *dirMoves) moveTo(t *task.T, topic string, index int32, path string) error {
 	if len(topic)+1+len(strconv.Itoa(int(index))) > storage.FutureNameMax {
 		return fmt.Errorf("%s-%d: %w", topic, index, ErrNameTooLong)
 	}
-	at := slices.IndexFunc(m.dirs, func(d Dir) bool { return trimSlash(d.Dir.Path()) == trimSlash(path) })
+	at := slices.IndexFunc(m.env.dirs, func(d Dir) bool { return trimSlash(d.Dir.Path()) == trimSlash(path) })
 	if at < 0 {
 		return fmt.Errorf("%w: %s", ErrUnknownDir, path)
 	}
-	dir := m.dirs[at]
+	dir := m.env.dirs[at]
 	if err := dir.Dir.Err(); err != nil {
 		return err
 	}
 	p, err := m.byName(topic, index)
-	if m.config().Cordoned(path) && (err != nil || p.log.Dir() != dir.Dir) {
+	if m.env.config().Cordoned(path) && (err != nil || p.log.Dir() != dir.Dir) {
 		return fmt.Errorf("%w: %s", ErrCordoned, path)
 	}
 	if errors.Is(err, ErrNoReplica) || errors.Is(err, ErrUnknownPartition) {
-		m.wish(partitionName{topic, index}, dir.Dir)
+		m.catalog.preferDir(partitionName{topic, index}, dir.Dir)
 	}
 	if err != nil {
 		return err
@@ -62,66 +89,43 @@ func trimSlash(path string) string { return strings.TrimRight(path, "/") }
 
 // byName returns a hosted partition. It fails like catalog.lookup, or with ErrNoReplica if only other brokers
 // host the partition.
-func (m *Manager) byName(topic string, index int32) (*Partition, error) {
-	known := m.image.Load().Topic(topic)
+func (m *dirMoves) byName(topic string, index int32) (*Partition, error) {
+	known := m.env.image.Load().Topic(topic)
 	if known == nil || known.Partition(index) == nil {
 		return nil, fmt.Errorf("%s-%d: %w", topic, index, ErrUnknownPartition)
 	}
-	p, err := m.Partition(Key{known.ID, index})
+	p, err := m.catalog.lookup(Key{known.ID, index})
 	if errors.Is(err, ErrUnknownPartition) {
 		return nil, fmt.Errorf("%s-%d: %w", topic, index, ErrNoReplica)
 	}
 	return p, err
 }
 
-func (m *Manager) wish(n partitionName, d *storage.Dir) {
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	if _, again := m.wishes[n]; again || len(m.wishes) < wishesMax {
-		m.wishes[n] = d
-		m.moves.Add(1)
-	}
-}
-
-// forgetWishes forgets where the replicas of a deleted topic were to be.
-func (m *Manager) forgetWishes(topic *meta.Topic) {
-	if m.moves.Load() == 0 {
-		return
-	}
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	for i := range topic.Partitions {
-		delete(m.wishes, partitionName{topic.Name, int32(i)})
-	}
-}
-
 // futureOf implements Manager.FutureOf.
-func (m *Manager) FutureOf(p *Partition) *storage.Log {
-	if m.moves.Load() == 0 {
+func (m *dirMoves) futureOf(p *Partition) *storage.Log {
+	if !m.catalog.everMoved() {
 		return nil
 	}
 	return p.moves.Future()
 }
 
 // dirToReport implements Manager.PlaceOf.
-func (m *Manager) PlaceOf(k Key) (id meta.UUID, ok bool) {
-	m.mu.Lock()
-	p, lost := m.partitions.Get(k), m.failed[k] != nil && m.futures[k] != nil || errors.Is(m.failed[k], errMissing)
-	m.mu.Unlock()
+func (m *dirMoves) dirToReport(k Key) (id meta.UUID, ok bool) {
+	p, lost := m.catalog.hostedOrLost(k)
 	if p == nil {
 		return meta.DirLost, lost
 	}
 	if p.replaced.Load() == 1 {
 		return meta.UUID{}, false
 	}
-	if m.moves.Load() > 0 {
+	if m.catalog.everMoved() {
 		p.mu.Lock()
 		defer p.mu.Unlock()
 		if id, ok := p.moves.AnnouncedLocked(); ok {
 			return id, true
 		}
 	}
-	for _, d := range m.dirs {
+	for _, d := range m.env.dirs {
 		if d.Dir == p.log.Dir() {
 			return d.ID, true
 		}
@@ -130,86 +134,14 @@ func (m *Manager) PlaceOf(k Key) (id meta.UUID, ok bool) {
 }
 
 // dirReported implements Manager.PlaceTold.
-func (m *Manager) PlaceTold(k Key, id meta.UUID) {
-	if now, ok := m.PlaceOf(k); !ok || now != id {
+func (m *dirMoves) dirReported(k Key, id meta.UUID) {
+	if now, ok := m.dirToReport(k); !ok || now != id {
 		return // the acknowledged directory is out of date
 	}
-	m.mu.Lock()
-	p := m.partitions.Get(k)
-	m.mu.Unlock()
+	p := m.catalog.hosted(k)
 	if p == nil {
 		return
 	}
 	p.moves.PlaceTold()
-	m.wakeMovers()
-}
-
-// reportDir schedules a report of the replica's directory to the controller.
-func (m *Manager) reportDir(k Key) {
-	if m.placed != nil {
-		m.placed(k)
-	}
-}
-
-// takeFuture removes and returns the partition's future log that was loaded at startup, or nil.
-func (m *Manager) takeFuture(k Key) *storage.Log {
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	f := m.futures[k]
-	delete(m.futures, k)
-	return f
-}
-
-// checkLoneFuture handles a future log f whose source log is missing. If the metadata may assign the replica
-// to f's directory, it returns an error: the move was about to finish, and f or an empty log would be mistaken
-// for the complete log. Otherwise it sets f aside.
-func (m *Manager) checkLoneFuture(t *task.T, f *storage.Log, state *meta.Partition) error {
-	if f == nil {
-		return nil
-	}
-	for _, d := range m.dirs {
-		if is, known := dirmove.AssignedTo(state, m.self, d.ID); d.Dir == f.Dir() && (is || !known) {
-			return fmt.Errorf("%w: %s: %w", storage.ErrOffline, f.Path(), errCopyOnly)
-		}
-	}
-	if f := m.takeFuture(keyOf(f)); f != nil { // it may be all that is left of the log
-		if err := deleteLog(t, f, nil); err != nil {
-			m.emit(event.PartitionFailed{Topic: f.Topic(), Partition: f.Partition(), Err: err})
-		}
-	}
-	return nil
-}
-
-// dropFuture deletes the partition's loaded future log, if there is one.
-func (m *Manager) dropFuture(t *task.T, k Key) {
-	if m.moves.Load() == 0 {
-		return
-	}
-	if f := m.takeFuture(k); f != nil {
-		m.deleteDuplicate(t, f)
-	}
-}
-
-func (m *Manager) deleteDuplicate(t *task.T, f *storage.Log) {
-	if err := deleteLog(t, f, destroy.UnfinishedCopy{Unfinished: f.Future()}); err != nil {
-		m.emit(event.PartitionFailed{Topic: f.Topic(), Partition: f.Partition(), Err: err})
-	}
-}
-
-// dropFutures deletes the loaded copies that belong to no replica here.
-func (m *Manager) dropFutures(t *task.T) {
-	if m.moves.Load() == 0 {
-		return
-	}
-	for _, d := range m.dirs {
-		for _, l := range d.Dir.Logs() {
-			k := keyOf(l)
-			m.mu.Lock()
-			unused := m.futures[k] == l && m.failed[k] == nil
-			m.mu.Unlock()
-			if unused {
-				m.dropFuture(t, k)
-			}
-		}
-	}
+	m.wake()
 }

@@ -122,7 +122,9 @@ func TestAMoveIsTakenBack(t *testing.T) {
 		}
 		h.assign(7, meta.UUID{1})
 		h.until("no copy", func() bool { return h.m.FutureOf(p) == nil })
-		if !h.in(p, paths[0]) || strings.Contains(dirNames(t, paths[1]), "future") {
+		// The mover forgets the future log first, and then deletes its folder.
+		h.until("no future folder", func() bool { return !strings.Contains(dirNames(t, paths[1]), "future") })
+		if !h.in(p, paths[0]) {
 			t.Errorf("in %s, beside %q", p.Log().Dir().Path(), dirNames(t, paths[1]))
 		}
 		// A move that is requested during a cancellation begins once the controller has confirmed the cancellation.

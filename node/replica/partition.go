@@ -6,12 +6,10 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
-	"time"
 
 	"seedlog/clock"
 	"seedlog/clock/task"
 	"seedlog/node/config"
-	"seedlog/node/event"
 	"seedlog/node/internal/logs/dirmove"
 	"seedlog/node/internal/remote/tiering"
 	"seedlog/node/partition"
@@ -47,7 +45,8 @@ func (k Key) hash() uint32 { return binary.BigEndian.Uint32(k.Topic[12:]) + uint
 type Partition struct {
 	key   Key
 	topic string
-	env   *Manager
+	env   *brokerEnv
+	isr   *isrKeeper
 	log   *storage.Log
 	// remote is nil on a broker without tiered storage.
 	remote *tiering.Partition
@@ -93,18 +92,14 @@ type Partition struct {
 	recovery remoteRecovery
 }
 
-func newPartition(m *Manager, key Key, log *storage.Log, settings *config.Topic) *Partition {
-	p := &Partition{key: key, topic: log.Topic(), env: m, log: log}
+func newPartition(env *brokerEnv, isr *isrKeeper, key Key, log *storage.Log, settings *config.Topic) *Partition {
+	p := &Partition{key: key, topic: log.Topic(), env: env, isr: isr, log: log}
 	p.reg = partition.Registration{Leader: -1, LeaderEpoch: -1, PartitionEpoch: -1}
-	p.role.Init(m.rt, "replica.Partition.role")
-	p.moves.Init(m.mover, movable{p}, log, &p.mu)
-	p.mu.Init(m.rt, "replica.Partition")
-	p.Appended.Init(m.rt)
-	p.Committed.Init(m.rt)
-	p.settings.Init(m.rt, settings)
-	if m.tiers != nil {
-		p.remote = m.tiers.NewPartition(tierable{p})
-	}
+	p.role.Init(env.rt, "replica.Partition.role")
+	p.mu.Init(env.rt, "replica.Partition")
+	p.Appended.Init(env.rt)
+	p.Committed.Init(env.rt)
+	p.settings.Init(env.rt, settings)
 	return p
 }
 
@@ -268,17 +263,6 @@ func (p *Partition) ownEnd() int64 {
 	return p.log.LogEndOffset()
 }
 
-// syncTail syncs a leader's unsynced records if flush.messages=1. They were fetched as a follower or appended
-// under other settings, and no later append may come to trigger their sync.
-func (p *Partition) syncTail(t *task.T) {
-	p.mu.Lock()
-	leads := p.leader != nil
-	p.mu.Unlock()
-	if o := p.log.Offsets(); leads && p.syncsEveryAppend() && o.SyncedEnd < o.LogEnd {
-		p.syncSoon(t, o.LogEnd)
-	}
-}
-
 // advanceHighWatermark raises a leader's high watermark if possible, and then notifies the waiters. It reports
 // whether the high watermark moved.
 func (p *Partition) advanceHighWatermark() bool {
@@ -312,7 +296,7 @@ func (p *Partition) standings() *standings {
 // surroundings returns the inputs, other than the log, of the leader's decisions. It reads the clock only if a
 // replica is outside the ISR.
 func (p *Partition) surroundings() partition.Surroundings {
-	w := partition.Surroundings{Brokers: p.standings(), LagMax: p.env.isr.lagMax()}
+	w := partition.Surroundings{Brokers: p.standings(), LagMax: p.isr.lagMax()}
 	if !p.leader.Complete() {
 		w.Now = p.env.rt.Now()
 	}
@@ -322,118 +306,6 @@ func (p *Partition) surroundings() partition.Surroundings {
 func (p *Partition) notifyWaiters() {
 	p.env.purgatory.Check(&p.Committed)
 	p.env.purgatory.Check(&p.Appended)
-}
-
-// syncSoon requests a background sync of all records below offset. Concurrent requests share one sync. To wait
-// for it, watch Committed.
-func (p *Partition) syncSoon(t *task.T, offset int64) {
-	now := t.Now()
-	p.mu.Lock()
-	p.wantSync = max(p.wantSync, offset)
-	p.syncRequests++
-	p.lastSyncRequest = now
-	begin := !p.syncing && !p.closed
-	p.syncing = p.syncing || begin
-	var wake *task.T
-	if p.gatherTarget > 0 && p.syncRequests >= p.gatherTarget {
-		wake, p.gatherTarget = p.syncer, 0
-	}
-	p.mu.Unlock()
-	if begin {
-		p.env.group.Go("sync "+p.String(), p.sync)
-	}
-	if wake != nil {
-		wake.Wake()
-	}
-}
-
-// sync is the task that syncs the log until no request remains. A failed sync takes the log offline, which
-// fails the waiting operations.
-func (p *Partition) sync(t *task.T) {
-	for {
-		p.mu.Lock()
-		// A truncation may have removed records whose sync was requested.
-		p.wantSync = min(p.wantSync, p.log.NextOffset())
-		want, served := p.wantSync, p.syncRequests
-		p.syncRequests = 0
-		if want <= p.log.SyncedEnd() || p.closed {
-			p.syncing = false
-			p.mu.Unlock()
-			p.synced() // a segment roll or a flush may have synced without notifying the waiters
-			return
-		}
-		p.mu.Unlock()
-		began := t.Now()
-		if err := p.syncTo(t, want); err != nil {
-			p.mu.Lock()
-			p.syncing = false
-			p.mu.Unlock()
-			p.notifyWaiters()
-			return
-		}
-		took := t.Now().Sub(began)
-		p.mu.Lock()
-		waiting, back := p.syncRequests, p.lastSyncRequest.Sub(began)
-		p.mu.Unlock()
-		p.synced()
-		// Let runnable producers append first. An append is cheaper than a sync, and one sync covers them all.
-		t.Yield()
-		producers, patience := planGather(served, waiting, took, back)
-		p.gather(t, producers, min(patience, gatherMax))
-	}
-}
-
-// syncTo syncs the log for writes that wait for it.
-func (p *Partition) syncTo(t *task.T, offset int64) error {
-	defer p.env.diskCalls.Begin(t).End()
-	return p.log.SyncTo(t, offset)
-}
-
-// synced notifies the waiters that the synced end has advanced.
-func (p *Partition) synced() {
-	if !p.advanceHighWatermark() {
-		p.notifyWaiters() // followers read up to the synced end
-	}
-}
-
-// gatherMax bounds how long a sync waits for more appends.
-const gatherMax = 5 * time.Millisecond
-
-// planGather returns how many producers the next sync waits for, and for how long at most. The arguments
-// describe the previous sync: served is the number of requests that it covered, took its duration, waiting the
-// number of requests that arrived during it, and back the time from its start to the last arrival.
-//
-// If all producers can send again within the duration of a sync, one sync for all is fastest. On a faster disk
-// it is better to alternate between two halves, serving one while syncing the other. The wait then shrinks as
-// more producers are already waiting, so that the disk and the CPUs do not idle for a few latecomers.
-func planGather(served, waiting int, took, back time.Duration) (producers int, patience time.Duration) {
-	if waiting == 0 || served == 0 { // served is 0 after a truncation of synced records
-		return served, took
-	}
-	if all := served + waiting; back*time.Duration(all) < took*time.Duration(waiting) {
-		return all, took
-	}
-	return served, took * time.Duration(max(served-waiting, 0)) / time.Duration(served)
-}
-
-// gather waits, for at most patience, until the given number of producers have requested a sync. A single
-// producer never waits.
-func (p *Partition) gather(t *task.T, producers int, patience time.Duration) {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	if producers < 2 || p.syncRequests >= producers || p.closed {
-		return
-	}
-	p.gatherTarget, p.syncer = producers, t
-	for until := t.Now().Add(patience); p.gatherTarget > 0; {
-		p.mu.Unlock()
-		r := t.Park(until)
-		p.mu.Lock()
-		if r != task.Woken {
-			break
-		}
-	}
-	p.gatherTarget = 0
 }
 
 // Synced reports whether everything below offset is durable.
@@ -453,99 +325,6 @@ func (p *Partition) CommittedTo(required int64, epoch int32) (done bool, err err
 		return true, fmt.Errorf("%s: %w: appended in epoch %d, now leading in %d", p, ErrNotLeader, epoch, now)
 	}
 	return p.leader.CommittedAndEnough(required, p.minInSync())
-}
-
-// lead makes the replica the leader, or updates its replicas and ISR if it already leads in that epoch. A
-// fetcher's append in progress finishes before the epoch begins, and later ones are dropped.
-func (p *Partition) lead(t *task.T, reg partition.Registration) error {
-	p.role.Enter(t)
-	defer p.role.Leave(t)
-	p.mu.Lock()
-	if p.leader != nil && p.leader.LeaderEpoch() == reg.LeaderEpoch {
-		before := p.leader.Registration()
-		updated := p.leader.Update(reg, t.Now())
-		if updated {
-			p.reg = reg
-		}
-		p.mu.Unlock()
-		if updated {
-			p.emitISRChange(before, reg)
-			p.advanceHighWatermark()
-			p.notifyWaiters()
-		}
-		return nil
-	}
-	old := p.reg
-	p.mu.Unlock()
-	if reg.LeaderEpoch < old.LeaderEpoch {
-		return nil
-	}
-	if err := p.repeatDeletion(t); err != nil {
-		return err
-	}
-	call := p.env.diskCalls.Begin(t)
-	start, err := p.log.BeginEpoch(t, reg.LeaderEpoch)
-	call.End()
-	if err != nil {
-		return err
-	}
-	p.env.emit(event.LeaderBegan{Topic: p.topic, Partition: p.key.Partition, LeaderEpoch: reg.LeaderEpoch, Offset: start})
-	p.mu.Lock()
-	p.leader = partition.NewLeader(p.env.self, reg, start, p.log.HighWatermark(), t.Now())
-	p.leader.RequireLogStart(p.log.LogStartOffset()) // an earlier leader may have acknowledged it
-	p.reg = reg
-	p.raiseHighWatermark() // before a consumer can see a stale one from the checkpoint
-	p.mu.Unlock()
-	p.syncTail(t)
-	p.advanceHighWatermark()
-	p.notifyWaiters()
-	if reg.Recovering {
-		p.env.isr.enqueue(p)
-	}
-	return nil
-}
-
-// follow makes the replica a follower of reg.Leader, which may be no broker. Delayed operations fail at once,
-// and leader appends in progress finish before anything is fetched. A closed replica enters no new epoch: its
-// log has not been fenced, and still writes its staged batches when it closes.
-func (p *Partition) follow(t *task.T, reg partition.Registration) {
-	p.role.Enter(t)
-	defer p.role.Leave(t)
-	p.mu.Lock()
-	if p.closed || reg.LeaderEpoch < p.reg.LeaderEpoch {
-		p.mu.Unlock()
-		return
-	}
-	began := reg.LeaderEpoch > p.reg.LeaderEpoch
-	led := p.leader != nil
-	p.leader, p.reg = nil, reg
-	p.mu.Unlock()
-	p.notifyWaiters()
-	if led {
-		p.log.Fence(t, reg.LeaderEpoch)
-	}
-	if began && !p.log.Unloaded() || p.reloading.Load() > 0 { // an unloaded log has no end yet
-		o := p.log.Offsets()
-		p.env.emit(FollowerBegan{Topic: p.topic, Partition: p.key.Partition, Leader: reg.Leader, LeaderEpoch: reg.LeaderEpoch,
-			Offset: o.LogEnd, Epoch: int64(o.LatestEpoch)})
-	}
-}
-
-// close takes the replica out of service and fails its delayed operations. cancelMove is nil unless a move is
-// in progress.
-func (p *Partition) close() (cancelMove func(*task.T)) {
-	p.mu.Lock()
-	p.closed, p.leader = true, nil
-	cancelMove = p.moves.CloseLocked()
-	p.mu.Unlock()
-	p.notifyWaiters()
-	return cancelMove
-}
-
-func (p *Partition) isClosed() bool {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	return p.closed
 }
 
 // ByName orders partitions by topic name and index.

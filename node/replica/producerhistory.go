@@ -101,7 +101,7 @@ func (p *Partition) searchHistory(t *task.T, reg partition.Registration, batch [
 		}
 	}
 	_, missing := p.historyQuery(reg.LeaderEpoch)
-	now, patience := t.Now(), p.env.isr.lagMax()
+	now, patience := t.Now(), p.isr.lagMax()
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if p.history.giveUp = cmp.Or(p.history.giveUp, now.Add(patience)); missing && failure != nil && now < p.history.giveUp {

@@ -26,9 +26,9 @@ func TestAFetcherDropsItsConnectionToARestartedLeader(t *testing.T) {
 	inCluster(t, 2, nil, func(c *cluster) {
 		follower, dead := c.brokers[2].m, new(deadRemote)
 		dead.closed.Init(c.tk.Runtime(), "dead wire")
-		dial := follower.dial
-		follower.dial = func(string) Remote {
-			follower.dial = dial
+		dial := follower.env.dial
+		follower.env.dial = func(string) Remote {
+			follower.env.dial = dial
 			return dead
 		}
 		k := c.create(7, 1, 2)

@@ -1,6 +1,7 @@
 package replica
 
 import (
+	"iter"
 	"slices"
 
 	"seedlog/clock/task"
@@ -13,43 +14,48 @@ import (
 )
 
 // startRepairs starts the tasks that find and repair damage.
-func (m *Manager) startRepairs() {
+func (m *maintenance) startRepairs(a activator) {
 	env := repairer.Env{
-		Self: m.self, BrokerEpoch: m.brokerEpoch, Replicas: m.repairables,
-		Address: func(broker int32) (string, bool) { return brokerAddr(m.image.Load(), broker, m.listener) },
+		Self: m.env.self, BrokerEpoch: m.env.brokerEpoch, Replicas: m.repairables(a),
+		Address: func(broker int32) (string, bool) { return brokerAddr(m.env.image.Load(), broker, m.env.listener) },
 	}
-	if m.dial != nil {
-		env.Dial = func() repairer.Remote { return m.dial("repair") }
+	if m.env.dial != nil {
+		env.Dial = func() repairer.Remote { return m.env.dial("repair") }
 	}
 	if m.tiers != nil {
 		env.Store = func(r repairer.Replica) storage.Peer { return r.(repairable).remote.RepairPeer() }
 	}
-	r := repairer.New(m.rt, env)
-	for _, d := range m.dirs {
+	r := repairer.New(m.env.rt, env)
+	for _, d := range m.env.dirs {
 		d.Dir.OnSuspect(r.Wake)
 	}
-	m.group.Go("scrubber", m.scrub)
-	m.group.Go("repair", r.Run)
+	m.env.group.Go("scrubber", m.scrub)
+	m.env.group.Go("repair", r.Run)
 }
 
 // repairable implements repairer.Replica.
-type repairable struct{ *Partition }
+type repairable struct {
+	*Partition
+	activator activator
+}
 
 // repairables yields the replicas that may be damaged.
-func (m *Manager) repairables(yield func(repairer.Replica) bool) {
-	if !slices.ContainsFunc(m.dirs, func(d Dir) bool { return d.Dir.EverSuspected() }) {
-		return
-	}
-	for _, p := range m.Partitions() {
-		if !yield(repairable{p}) {
+func (m *maintenance) repairables(a activator) iter.Seq[repairer.Replica] {
+	return func(yield func(repairer.Replica) bool) {
+		if !slices.ContainsFunc(m.env.dirs, func(d Dir) bool { return d.Dir.EverSuspected() }) {
 			return
+		}
+		for _, p := range m.partitions() {
+			if !yield(repairable{p, a}) {
+				return
+			}
 		}
 	}
 }
 
 func (p repairable) Registration() partition.Registration { return p.registration() }
 func (p repairable) HandOver(t *task.T)                   { p.handOver(t, storage.ErrCorrupt) }
-func (p repairable) Reload(t *task.T) error               { return p.env.reload(t, p.Partition) }
+func (p repairable) Reload(t *task.T) error               { return p.activator.reload(t, p.Partition) }
 
 func (p repairable) Repaired() {
 	stuck.Resolve(p.env.events, RepairFailed{Topic: p.topic, Partition: p.key.Partition})
@@ -80,22 +86,6 @@ func (p *Partition) registration() partition.Registration {
 		return registration(state)
 	}
 	return partition.Registration{Leader: meta.NoLeader}
-}
-
-// reload puts a repaired log into service.
-func (m *Manager) reload(t *task.T, p *Partition) error {
-	m.assigning.Enter(t)
-	defer m.assigning.Leave(t)
-	p.reloading.Store(1)
-	defer p.reloading.Store(0)
-	if err := p.log.Reload(t); err != nil || p.isClosed() {
-		return err
-	}
-	m.refetch(p, partition.Registration{Leader: meta.NoLeader}) // its fetcher has given up
-	image := m.image.Load()
-	m.assign(t, image, assignment{topic: image.TopicByID(p.key.Topic), index: p.key.Partition})
-	m.wakeMovers()
-	return nil
 }
 
 // RepairFailed reports that a damaged log could not be repaired. The broker keeps trying.

@@ -8,14 +8,14 @@ import (
 )
 
 // scrub runs the scrubber over the hosted logs.
-func (m *Manager) scrub(t *task.T) {
-	scrubber.Run(t, scrubber.Env{Config: m.config, Logs: m.logs, Scrubbed: func(l *storage.Log, bytes int64) {
-		m.emit(LogScrubbed{Topic: l.Topic(), Partition: l.Partition(), Bytes: bytes})
+func (m *maintenance) scrub(t *task.T) {
+	scrubber.Run(t, scrubber.Env{Config: m.env.config, Logs: m.logs, Scrubbed: func(l *storage.Log, bytes int64) {
+		m.env.emit(LogScrubbed{Topic: l.Topic(), Partition: l.Partition(), Bytes: bytes})
 	}})
 }
 
-func (m *Manager) logs(yield func(*storage.Log) bool) {
-	for _, p := range m.Partitions() {
+func (m *maintenance) logs(yield func(*storage.Log) bool) {
+	for _, p := range m.partitions() {
 		if !yield(p.log) {
 			return
 		}

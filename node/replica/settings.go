@@ -1,10 +1,13 @@
 package replica
 
 import (
+	"cmp"
 	"slices"
 
+	"seedlog/clock/task"
 	"seedlog/node/config"
 	"seedlog/node/meta"
+	"seedlog/storage"
 )
 
 // derivedSettings holds a topic's settings and the inputs from which they were computed.
@@ -15,11 +18,80 @@ type derivedSettings struct {
 }
 
 // topicSettings returns the settings of a topic. Consecutive calls with the same result share it.
-func (m *Manager) topicSettings(broker *config.Config, image *meta.Image, topic string) *config.Topic {
-	overrides, last := image.Config(meta.TopicResource, topic), m.lastSettings.Load()
+func (r *reconciler) topicSettings(broker *config.Config, image *meta.Image, topic string) *config.Topic {
+	overrides, last := image.Config(meta.TopicResource, topic), r.lastSettings.Load()
 	if last.broker != broker || !slices.Equal(last.overrides, overrides) {
 		last = &derivedSettings{broker, overrides, broker.Topic(overrides.Map())}
-		m.lastSettings.Store(last)
+		r.lastSettings.Store(last)
 	}
 	return &last.topic
+}
+
+// raiseMinISR applies an increase of min.insync.replicas before the delta's partition changes. The controller
+// may have relied on the higher value to keep a replica that left the ISR eligible to lead. A decrease is
+// applied after the partition changes, by configsChanged.
+func (r *reconciler) raiseMinISR(d *meta.Delta) {
+	r.eachReconfigured(d, func(p *Partition, next *config.Topic) {
+		if now := *p.Settings(); now.MinInsyncReplicas < next.MinInsyncReplicas {
+			now.MinInsyncReplicas = next.MinInsyncReplicas
+			p.settings.Store(&now)
+		}
+	})
+}
+
+// configsChanged applies changed broker and topic settings.
+func (r *reconciler) configsChanged(t *task.T, d *meta.Delta) {
+	if len(d.Configs) == 0 {
+		return
+	}
+	cfg := r.env.config()
+	r.fetchers.resize(cfg.NumReplicaFetchers, r.catalog.all)
+	var newlyTiered []*storage.Dir
+	r.eachReconfigured(d, func(p *Partition, settings *config.Topic) {
+		configure := func(l *storage.Log) {
+			if settings.Tiering.Enabled && !l.Config().Tiered && l.LogStartOffset() > 0 && !slices.Contains(newlyTiered, l.Dir()) {
+				newlyTiered = append(newlyTiered, l.Dir())
+			}
+			l.SetConfig(logConfig(cfg, settings))
+		}
+		p.settings.Store(settings)
+		configure(p.log)
+		if f := r.moves.futureOf(p); f != nil {
+			configure(f)
+		}
+		p.syncTail(t)
+		p.advanceHighWatermark()
+		p.notifyWaiters()
+		if p.remote != nil {
+			_ = p.log.FinishDisabling(t) // a failure takes the log offline
+			r.resumeElection(t, p)
+		}
+	})
+	// The first segment's name no longer gives the log start of these logs.
+	for _, dir := range newlyTiered {
+		_ = dir.CheckpointLogStarts(t) // a failure takes the directory offline
+	}
+}
+
+// eachReconfigured calls fn for each partition whose settings may have changed. A change of the broker's
+// settings affects all partitions, because topics inherit them.
+func (r *reconciler) eachReconfigured(d *meta.Delta, fn func(*Partition, *config.Topic)) {
+	if len(d.Configs) == 0 {
+		return
+	}
+	cfg := r.env.config()
+	broker := slices.ContainsFunc(d.Configs, func(r meta.ConfigResource) bool { return r.Type == meta.BrokerResource })
+	changed := func(topic string) bool {
+		_, found := slices.BinarySearchFunc(d.Configs, meta.ConfigResource{Type: meta.TopicResource, Name: topic}, compareResource)
+		return found
+	}
+	for _, p := range r.catalog.all() {
+		if broker || changed(p.topic) {
+			fn(p, r.topicSettings(cfg, d.To, p.topic))
+		}
+	}
+}
+
+func compareResource(a, b meta.ConfigResource) int {
+	return cmp.Or(cmp.Compare(a.Type, b.Type), cmp.Compare(a.Name, b.Name))
 }

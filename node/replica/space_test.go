@@ -60,7 +60,7 @@ func TestAMoveWaitsForSpaceAndGivesItBack(t *testing.T) {
 		moves.Init(dirmove.New(c.tk.Runtime(), dirmove.Env{
 			Group: group, Config: func() *config.Config { return &cfg }, Image: meta.Empty,
 			Throttled: func(clock.Instant) bool { return throttled }, Copied: func(int64, clock.Instant) { throttled = true },
-		}), movable{p}, p.log, &p.mu)
+		}), movable{p, c.brokers[1].m.catalog}, p.log, &p.mu)
 		step := func() int64 {
 			throttled = false
 			c.sleep(time.Second)

@@ -35,13 +35,12 @@ type FollowerRead struct {
 	call   watchdog.DiskCall
 }
 
-// BeginFollowerRead notes that a follower's fetch waits for this broker's disks until End is called.
-func (m *Manager) BeginFollowerRead(t *task.T, follower int32) FollowerRead {
-	s, read := &m.isr.stalls, leaderStall{follower: follower, from: t.Now()}
+func (k *isrKeeper) beginFollowerRead(t *task.T, follower int32) FollowerRead {
+	s, read := &k.stalls, leaderStall{follower: follower, from: t.Now()}
 	s.mu.Lock()
 	s.reading = append(s.reading, read)
 	s.mu.Unlock()
-	return FollowerRead{&m.isr, read, m.diskCalls.Begin(t)}
+	return FollowerRead{k, read, k.env.diskCalls.Begin(t)}
 }
 
 // End notes that the read is over.
@@ -59,7 +58,7 @@ func (r FollowerRead) End(t *task.T) {
 // delays leave it half of its time.
 func stallMin(lagMax time.Duration) time.Duration { return lagMax / 4 }
 
-// note records a delay that has lasted until now, if it is a stall. Under mu.
+// note records a delay that has lasted until now, if it is a stall. The caller holds mu.
 func (s *leaderStalls) note(x leaderStall, now clock.Instant, lagMax time.Duration) {
 	if now.Sub(x.from) < stallMin(lagMax) {
 		return
@@ -99,7 +98,7 @@ func (s *leaderStalls) recent(now clock.Instant, lagMax time.Duration) (stalls [
 
 // excuseStalls keeps this broker's stalls from counting as lag of the partition's followers.
 func (p *Partition) excuseStalls(now clock.Instant, lagMax time.Duration) {
-	stalls := p.env.isr.stalls.recent(now, lagMax)
+	stalls := p.isr.stalls.recent(now, lagMax)
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if p.leader == nil {

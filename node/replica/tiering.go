@@ -11,7 +11,6 @@ import (
 	"seedlog/clock/task"
 	"seedlog/disk"
 	"seedlog/disk/objstore"
-	"seedlog/node/config"
 	"seedlog/node/internal/remote/tiering"
 	"seedlog/node/meta"
 	"seedlog/node/partition"
@@ -60,33 +59,39 @@ func (p *Partition) Tiering() TieringStats {
 	return TieringStats(p.remote.Stats())
 }
 
-// TieringTotals returns the broker's counters.
-func (m *Manager) TieringTotals() TieringTotals {
+func (m *maintenance) tieringTotals() TieringTotals {
 	if m.tiers == nil {
 		return TieringTotals{}
 	}
 	return TieringTotals(m.tiers.Totals())
 }
 
-func (m *Manager) newTiers(env TieringEnv) *tiering.Manager {
+func (m *maintenance) newTiers(env TieringEnv) *tiering.Manager {
 	if env.Objects == nil {
 		return nil
 	}
-	dirs := make([]*storage.Dir, len(m.dirs))
-	for i, d := range m.dirs {
+	dirs := make([]*storage.Dir, len(m.env.dirs))
+	for i, d := range m.env.dirs {
 		dirs[i] = d.Dir
 	}
-	return tiering.New(m.group, tiering.Env{
-		Self: m.self, ClusterID: env.ClusterID, Objects: env.Objects, Disk: env.Disk, Dirs: dirs, Rand: env.Rand,
-		Config: m.config, Image: m.image.Load, Emit: m.emit, Failures: m.events, Partitions: m.tieredPartitions,
+	return tiering.New(m.env.group, tiering.Env{
+		Self: m.env.self, ClusterID: env.ClusterID, Objects: env.Objects, Disk: env.Disk, Dirs: dirs, Rand: env.Rand,
+		Config: m.env.config, Image: m.env.image.Load, Emit: m.env.emit, Failures: m.env.events, Partitions: m.tieredPartitions,
 	})
 }
 
-func (m *Manager) tieredPartitions(yield func(*tiering.Partition) bool) {
+// attachTiering initializes the tiering state of a new partition, if the broker has tiered storage.
+func (m *maintenance) attachTiering(p *Partition, a activator) {
+	if m.tiers != nil {
+		p.remote = m.tiers.NewPartition(tierable{p, a})
+	}
+}
+
+func (m *maintenance) tieredPartitions(yield func(*tiering.Partition) bool) {
 	if m.settingsCurrent.Load() == 0 {
 		return
 	}
-	for _, p := range m.Partitions() {
+	for _, p := range m.partitions() {
 		if p.tiered() && !yield(p.remote) {
 			return
 		}
@@ -95,20 +100,17 @@ func (m *Manager) tieredPartitions(yield func(*tiering.Partition) bool) {
 
 func (p *Partition) tiered() bool { return p.remote != nil && p.Settings().Tiering.Enabled }
 
-// firstLogConfig returns the configuration with which a log is created. A fresh replica's log starts untiered.
-// Otherwise it would be taken for the replacement of a lost log, whose records may be in the object store.
-func firstLogConfig(c *config.Config, t *config.Topic, fresh bool) storage.Config {
-	lc := logConfig(c, t)
-	lc.Tiered = lc.Tiered && !fresh
-	return lc
-}
-
 // tierable implements tiering.Replica.
-type tierable struct{ *Partition }
+type tierable struct {
+	*Partition
+	activator activator
+}
 
 func (p tierable) Changed() { p.notifyWaiters() }
 
-func (p tierable) Role() tiering.Role {
+func (p tierable) Role() tiering.Role { return p.tieringRole() }
+
+func (p *Partition) tieringRole() tiering.Role {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	return tiering.Role{LeaderEpoch: p.reg.LeaderEpoch, Leads: p.leader != nil, Recovers: p.recovery.waiting, Gone: p.closed}
@@ -125,12 +127,13 @@ func (p tierable) WhileNotLeading(t *task.T, leaderEpoch int32, change func() er
 }
 
 func (p tierable) Recovered(t *task.T, leaderEpoch int32, generation int64) {
-	p.env.assigning.Enter(t)
-	defer p.env.assigning.Leave(t)
+	p.activator.remoteRecovered(t, p.Partition, leaderEpoch, generation)
+}
+
+func (p *Partition) markRecovered(leaderEpoch int32, generation int64) {
 	p.mu.Lock()
 	p.recovery.done, p.recovery.leaderEpoch, p.recovery.generation = true, leaderEpoch, generation
 	p.mu.Unlock()
-	p.resumeElection(t)
 }
 
 // remoteRecovery tracks an elected replica that must read the object store before it leads.
@@ -185,15 +188,6 @@ func (p *Partition) mayLackTiered(reg partition.Registration) bool {
 	// The partition's own settings may not have caught up with this metadata yet.
 	topic := p.env.config().Topic(p.env.image.Load().Config(meta.TopicResource, p.topic).Map()).Tiering
 	return topic.Enabled && !(r.done && r.leaderEpoch == reg.LeaderEpoch && r.generation == topic.Generation)
-}
-
-// resumeElection lets a replica that waits for the store look at the metadata again. The caller holds
-// Manager.assigning.
-func (p *Partition) resumeElection(t *task.T) {
-	if role := (tierable{p}).Role(); role.Recovers && !role.Gone {
-		image := p.env.image.Load()
-		p.env.assign(t, image, assignment{topic: image.TopicByID(p.key.Topic), index: p.key.Partition})
-	}
 }
 
 // ReadRemote continues a consumer's read that the log has refused with storage.ErrNotLocal. It does not

@@ -38,20 +38,37 @@ func sourceOf(leader int32, k Key, fetchers int32) source {
 	return source{leader, int32(h % uint32(max(fetchers, 1)))}
 }
 
+// fetcherPool owns the fetchers and assigns each follower to one of them, Partition.fetchedBy. A fetcher
+// starts when it is first needed, and runs until the broker stops.
+type fetcherPool struct {
+	env       *brokerEnv
+	perBroker int32 // num.replica.fetchers; under reconciler.gate
+
+	mu       task.Mutex // also guards Partition.fetchedBy; never held together with a fetcher's mu
+	bySource map[source]*fetcher
+	ordered  []*fetcher // the values of bySource, in the order of creation
+}
+
+func newFetcherPool(env *brokerEnv) *fetcherPool {
+	fp := &fetcherPool{env: env, perBroker: env.config().NumReplicaFetchers, bySource: map[source]*fetcher{}}
+	fp.mu.Init(env.rt, "replica.Manager")
+	return fp
+}
+
 // assign moves p to a fetcher for reg.Leader, or stops fetching if no other broker leads. Call it after the
 // role change, so that late responses of the previous fetcher fail the epoch check.
-func (m *Manager) refetch(p *Partition, reg partition.Registration) {
-	if m.dial == nil {
+func (fp *fetcherPool) assign(p *Partition, reg partition.Registration) {
+	if fp.env.dial == nil {
 		return
 	}
 	var next *fetcher
-	if reg.Leader != meta.NoLeader && reg.Leader != m.self {
-		next = m.fetcher(sourceOf(reg.Leader, p.key, m.fetchersPerBroker))
+	if reg.Leader != meta.NoLeader && reg.Leader != fp.env.self {
+		next = fp.fetcher(sourceOf(reg.Leader, p.key, fp.perBroker))
 	}
-	m.mu.Lock()
+	fp.mu.Lock()
 	before := p.fetchedBy
 	p.fetchedBy = next
-	m.mu.Unlock()
+	fp.mu.Unlock()
 	if before != nil && before != next {
 		before.drop(p)
 	}
@@ -62,60 +79,47 @@ func (m *Manager) refetch(p *Partition, reg partition.Registration) {
 
 // resize sets the number of fetchers per broker and redistributes the partitions. A fetcher that is left
 // without partitions disconnects and idles.
-func (m *Manager) spread(fetchers int32) {
-	if fetchers == m.fetchersPerBroker {
+func (fp *fetcherPool) resize(fetchers int32, partitions func() []*Partition) {
+	if fetchers == fp.perBroker {
 		return
 	}
-	m.fetchersPerBroker = fetchers
-	for _, p := range m.Partitions() {
+	fp.perBroker = fetchers
+	for _, p := range partitions() {
 		leader, epoch := p.Leader()
-		m.refetch(p, partition.Registration{Leader: leader, LeaderEpoch: epoch})
+		fp.assign(p, partition.Registration{Leader: leader, LeaderEpoch: epoch})
 	}
 }
 
 // fetcher returns the fetcher for s, starting it if necessary.
-func (m *Manager) fetcher(s source) *fetcher {
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	f := m.fetchers[s]
+func (fp *fetcherPool) fetcher(s source) *fetcher {
+	fp.mu.Lock()
+	defer fp.mu.Unlock()
+	f := fp.bySource[s]
 	if f == nil {
-		f = newFetcher(m, s)
-		m.fetchers[s] = f
-		m.sources = append(m.sources, f)
-		m.group.Go(s.String(), f.run)
+		f = newFetcher(fp.env, s)
+		fp.bySource[s] = f
+		fp.ordered = append(fp.ordered, f)
+		fp.env.group.Go(s.String(), f.run)
 	}
 	return f
 }
 
 // wakeAll makes every fetcher read the metadata again.
-func (m *Manager) wakeFetchers() {
-	for _, f := range m.allFetchers() {
+func (fp *fetcherPool) wakeAll() {
+	for _, f := range fp.all() {
 		f.wake()
 	}
 }
 
-func (m *Manager) allFetchers() []*fetcher {
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	return slices.Clone(m.sources)
+// close aborts all requests in progress. The caller has stopped the fetchers' task group.
+func (fp *fetcherPool) close() {
+	for _, f := range fp.all() {
+		f.close()
+	}
 }
 
-// throttle is a partition.Throttle that is safe for concurrent use.
-type throttle struct {
-	mu   task.Mutex
-	rate partition.Throttle
-}
-
-func (q *throttle) init(rt task.Runtime) { q.mu.Init(rt, "replica.throttle") }
-
-func (q *throttle) add(bytes int64, now clock.Instant) {
-	q.mu.Lock()
-	q.rate.Add(bytes, now)
-	q.mu.Unlock()
-}
-
-func (q *throttle) exceeded(limit int64, now clock.Instant) bool {
-	q.mu.Lock()
-	defer q.mu.Unlock()
-	return q.rate.Exceeded(limit, now)
+func (fp *fetcherPool) all() []*fetcher {
+	fp.mu.Lock()
+	defer fp.mu.Unlock()
+	return slices.Clone(fp.ordered)
 }

@@ -1,0 +1,90 @@
+package replica
+
+import (
+	"errors"
+	"maps"
+	"slices"
+	"time"
+
+	"seedlog/clock"
+	"seedlog/clock/task"
+	"seedlog/storage"
+)
+
+// The reconciler creates a log in the background if the first attempt failed for a temporary reason, or if
+// the replica is in the backlog.
+
+// createRetryInterval is how often the creation of a deferred log is tried again.
+const createRetryInterval = time.Second
+
+// isDeferred reports whether a log's creation failed for a reason that may be temporary: the disk is full, or
+// another folder has the log's name.
+func isDeferred(err error) bool {
+	return errors.Is(err, storage.ErrFull) || errors.Is(err, storage.ErrExists)
+}
+
+// createDeferred creates deferred logs as soon as that is possible.
+func (r *reconciler) createDeferred(t *task.T) {
+	for t.Sleep(t.Now().Add(createRetryInterval)) {
+		keys := slices.SortedFunc(maps.Keys(r.catalog.failures()), Key.Compare)
+		for _, k := range keys {
+			r.retryCreate(t, k)
+		}
+	}
+}
+
+func (r *reconciler) retryCreate(t *task.T, k Key) {
+	r.gate.Enter(t)
+	defer r.gate.Leave(t)
+	if !isDeferred(r.catalog.failure(k)) || t.Stopping() {
+		return
+	}
+	image := r.env.image.Load()
+	r.assign(t, image, assignment{topic: image.TopicByID(k.Topic), index: k.Partition, fresh: true})
+	if _, err := r.catalog.lookup(k); err == nil {
+		r.env.reportDir(k)
+		if r.created != nil {
+			r.created(t, k)
+		}
+	}
+}
+
+// createBacklog creates the logs of the backlog until t's group stops.
+func (r *reconciler) createBacklog(t *task.T) {
+	for !t.Stopping() {
+		if seen := r.backlog.changed.Generation(); !r.createBatch(t) {
+			r.backlog.changed.Wait(t, seen, clock.Never)
+		}
+	}
+}
+
+// finishBacklog creates the remaining logs before shutdown. Otherwise the next start would treat them as lost.
+func (r *reconciler) finishBacklog(t *task.T) {
+	r.backlog.close()
+	for r.createBatch(t) {
+	}
+}
+
+// createBatch creates the next batch of logs of one topic. It returns false if the backlog is empty.
+func (r *reconciler) createBatch(t *task.T) bool {
+	if r.backlog.empty() {
+		return false
+	}
+	r.gate.Enter(t)
+	defer r.gate.Leave(t)
+	image := r.env.image.Load()
+	work, n := r.backlog.takeBatch(image)
+	if n == 0 {
+		return false
+	}
+	r.assignAll(t, image, work)
+	for _, a := range work {
+		k := a.key()
+		assigned, known := a.state().Dir(r.env.self)
+		if dir, ok := r.moves.dirToReport(k); ok && known && dir != assigned {
+			r.env.reportDir(k)
+		}
+	}
+	r.backlog.finishBatch(n)
+	return true
+}

@@ -1,0 +1,70 @@
+package replica
+
+import (
+	"fmt"
+
+	"seedlog/node/config"
+	"seedlog/storage"
+)
+
+// preferredDirsMax bounds the number of preferred directories that clients can make the broker remember.
+const preferredDirsMax = 10_000
+
+// dirChooser chooses the log directories of new replicas. catalog.mu guards it.
+type dirChooser struct {
+	counts    map[*storage.Dir]int           // partitions per directory, including those being created
+	preferred map[partitionName]*storage.Dir // requested by MoveTo before the replica existed
+}
+
+func newDirChooser() dirChooser {
+	return dirChooser{counts: map[*storage.Dir]int{}, preferred: map[partitionName]*storage.Dir{}}
+}
+
+// prefer sets a replica's preferred directory. It returns false if too many are set already.
+func (c *dirChooser) prefer(n partitionName, d *storage.Dir) bool {
+	if _, known := c.preferred[n]; !known && len(c.preferred) >= preferredDirsMax {
+		return false
+	}
+	c.preferred[n] = d
+	return true
+}
+
+// choose returns the preferred directory, or else the assigned one, or else the one with the fewest
+// partitions. It counts the new log at once, because logs are created concurrently. at is this broker's
+// index in the partition's replicas.
+func (c *dirChooser) choose(dirs []Dir, cfg *config.Config, a assignment, at int) (*storage.Dir, error) {
+	var best *storage.Dir
+	fewest := 0
+	var failure error
+	assigned := a.state().Directories
+	preferred := c.preferred[a.name()] // overrides the metadata, as in Kafka
+	delete(c.preferred, a.name())
+	if preferred != nil && cfg.Cordoned(preferred.Path()) {
+		preferred = nil
+	}
+	for _, d := range dirs {
+		if err := d.Dir.Err(); err != nil {
+			failure = err
+			continue
+		}
+		if d.Dir == preferred || preferred == nil && at < len(assigned) && assigned[at] == d.ID {
+			best = d.Dir
+			break
+		}
+		n := c.counts[d.Dir]
+		if d.Dir.Full() {
+			n += 1 << 29
+		}
+		if cfg.Cordoned(d.Dir.Path()) {
+			n += 1 << 30 // still a last resort, because the replica is already assigned to this broker
+		}
+		if best == nil || n < fewest {
+			best, fewest = d.Dir, n
+		}
+	}
+	if best == nil {
+		return nil, fmt.Errorf("no log directory is online: %w", failure)
+	}
+	c.counts[best]++
+	return best, nil
+}

@@ -1,0 +1,104 @@
+package replica
+
+import (
+	"math"
+
+	"seedlog/clock/task"
+	"seedlog/node/event"
+	"seedlog/node/meta"
+	"seedlog/storage"
+	"seedlog/storage/destroy"
+)
+
+// discardUnclaimed discards every loaded log that the first metadata did not claim. Its topic was deleted
+// or recreated, or its replica reassigned, while the broker was down.
+func (o *logOpener) discardUnclaimed(t *task.T) {
+	for _, d := range o.env.dirs {
+		for _, l := range d.Dir.Logs() {
+			if o.catalog.claimLog(l) {
+				if err := o.discard(t, l); err != nil {
+					o.env.emit(event.PartitionFailed{Topic: l.Topic(), Partition: l.Partition(), Err: err})
+				}
+			}
+		}
+	}
+	o.catalog.forgetUnclaimed()
+}
+
+// discard disposes of a loaded log that belongs to no replica of this broker. It deletes the log if the
+// metadata shows that the topic was deleted or the replica moved, or if the log's creation never finished (no
+// topic ID and no records). Any other log may hold the last copy of its records, so it is kept as a stray for
+// an operator.
+func (o *logOpener) discard(t *task.T, l *storage.Log) error {
+	deleted := o.catalog.topicDeleted(l.TopicID())
+	if deleted || l.TopicID() == (meta.UUID{}) && l.LogEndOffset() == 0 && l.Err() == nil {
+		return deleteLog(t, l, destroy.TopicDeleted{Recorded: deleted})
+	}
+	if image := o.env.image.Load(); l.Err() == nil && movedAway(image, keyOf(l), o.env.self, l.LatestEpoch()) {
+		return deleteLog(t, l, removalReason(image, keyOf(l), o.env.self))
+	}
+	o.env.emit(event.LogStray{Dir: l.Dir().Path(), Log: l.Name(), TopicID: meta.UUIDString(l.TopicID())})
+	return l.Dir().Stray(t, l)
+}
+
+// dropWithheld deletes the partition's withheld log, if there is one.
+func (o *logOpener) dropWithheld(t *task.T, k Key, why destroy.Reason) {
+	log := o.catalog.takeWithheld(k)
+	if log == nil {
+		return
+	}
+	if err := deleteLog(t, log, why); err != nil {
+		o.env.emit(event.PartitionFailed{Topic: log.Topic(), Partition: k.Partition, Err: err})
+	}
+}
+
+// dropFuture deletes the partition's loaded future log, if there is one.
+func (o *logOpener) dropFuture(t *task.T, k Key) {
+	if !o.catalog.everMoved() {
+		return
+	}
+	if f := o.catalog.takeFuture(k); f != nil {
+		o.env.deleteDuplicate(t, f)
+	}
+}
+
+// dropFutures deletes the loaded future logs that belong to no replica here.
+func (o *logOpener) dropFutures(t *task.T) {
+	if !o.catalog.everMoved() {
+		return
+	}
+	for _, d := range o.env.dirs {
+		for _, l := range d.Dir.Logs() {
+			if o.catalog.isUnusedFuture(l) {
+				o.dropFuture(t, keyOf(l))
+			}
+		}
+	}
+}
+
+// deleteDuplicate deletes a future log, or an empty second log of a replica.
+func (e *brokerEnv) deleteDuplicate(t *task.T, f *storage.Log) {
+	if err := deleteLog(t, f, destroy.UnfinishedCopy{Unfinished: f.Future()}); err != nil {
+		e.emit(event.PartitionFailed{Topic: f.Topic(), Partition: f.Partition(), Err: err})
+	}
+}
+
+// removalReason returns why a broker no longer has a replica that it had in an earlier image.
+func removalReason(image *meta.Image, k Key, broker int32) destroy.Reason {
+	if state := image.Partition(k.Topic, k.Partition); state != nil {
+		return destroy.Moved{Broker: broker, Replicas: state.Replicas}
+	}
+	return destroy.TopicDeleted{Recorded: image.TopicByID(k.Topic) == nil}
+}
+
+// deleteLog deletes a log if the reason covers its records, and otherwise renames it to -stray.
+func deleteLog(t *task.T, l *storage.Log, why destroy.Reason) error {
+	o := l.Offsets()
+	if l.Unloaded() {
+		o.LogEnd = math.MaxInt64
+	}
+	if destroy.Check(o.LogStart, o.LogEnd, why) != nil {
+		return l.Dir().Stray(t, l)
+	}
+	return l.Dir().Delete(t, l)
+}

@@ -1,0 +1,64 @@
+package replica
+
+import (
+	"seedlog/clock/task"
+	"seedlog/node/config"
+	"seedlog/node/event"
+	"seedlog/node/internal/failure/watchdog"
+	"seedlog/node/meta"
+)
+
+// brokerEnv holds the broker-wide services that partitions and the parts of a Manager share. It has no
+// lock: each field is either constant or safe for concurrent use. Env documents most of them.
+type brokerEnv struct {
+	rt          task.Runtime
+	self        int32
+	brokerEpoch func() int64
+	config      func() *config.Config
+	dirs        []Dir
+	events      event.Sink
+	dial        func(name string) Remote
+	listener    string // the inter-broker listener
+	controller  Controller
+	placed      func(Key)
+	watchdog    *watchdog.Watchdog
+	diskCalls   *watchdog.DiskCalls
+
+	group     *task.Group // runs all background tasks
+	purgatory *Purgatory
+	image     task.Published[meta.Image] // the newest metadata; only the reconciler stores it
+
+	sent, received             throttle // Kafka's leader and follower throttles
+	copiesSent, copiesReceived throttle // the throttles of replicas that reassignments add
+}
+
+func newBrokerEnv(env Env) *brokerEnv {
+	e := &brokerEnv{
+		rt: env.RT, self: env.Self, brokerEpoch: env.BrokerEpoch, config: env.Config, dirs: env.Dirs, events: env.Events,
+		dial: env.Dial, listener: env.InterBrokerListener, controller: env.Controller, placed: env.Placed,
+		watchdog: env.Watchdog, diskCalls: env.DiskCalls,
+		purgatory: NewPurgatory(env.RT), group: task.NewGroup(env.RT, "replica"),
+	}
+	if e.brokerEpoch == nil {
+		e.brokerEpoch = func() int64 { return -1 }
+	}
+	e.image.Init(e.rt, meta.Empty())
+	e.sent.init(e.rt)
+	e.received.init(e.rt)
+	e.copiesSent.init(e.rt)
+	e.copiesReceived.init(e.rt)
+	return e
+}
+
+func (e *brokerEnv) emit(ev event.Event) {
+	if e.events != nil {
+		e.events.Emit(ev)
+	}
+}
+
+// reportDir schedules a report of the replica's directory to the controller.
+func (e *brokerEnv) reportDir(k Key) {
+	if e.placed != nil {
+		e.placed(k)
+	}
+}

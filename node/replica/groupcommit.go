@@ -1,0 +1,130 @@
+package replica
+
+import (
+	"time"
+
+	"seedlog/clock/task"
+)
+
+// syncTail syncs a leader's unsynced records if flush.messages=1. They were fetched as a follower or appended
+// under other settings, and no later append may come to trigger their sync.
+func (p *Partition) syncTail(t *task.T) {
+	p.mu.Lock()
+	leads := p.leader != nil
+	p.mu.Unlock()
+	if o := p.log.Offsets(); leads && p.syncsEveryAppend() && o.SyncedEnd < o.LogEnd {
+		p.syncSoon(t, o.LogEnd)
+	}
+}
+
+// syncSoon requests a background sync of all records below offset. Concurrent requests share one sync. To wait
+// for it, watch Committed.
+func (p *Partition) syncSoon(t *task.T, offset int64) {
+	now := t.Now()
+	p.mu.Lock()
+	p.wantSync = max(p.wantSync, offset)
+	p.syncRequests++
+	p.lastSyncRequest = now
+	begin := !p.syncing && !p.closed
+	p.syncing = p.syncing || begin
+	var wake *task.T
+	if p.gatherTarget > 0 && p.syncRequests >= p.gatherTarget {
+		wake, p.gatherTarget = p.syncer, 0
+	}
+	p.mu.Unlock()
+	if begin {
+		p.env.group.Go("sync "+p.String(), p.sync)
+	}
+	if wake != nil {
+		wake.Wake()
+	}
+}
+
+// sync is the task that syncs the log until no request remains. A failed sync takes the log offline, which
+// fails the waiting operations.
+func (p *Partition) sync(t *task.T) {
+	for {
+		p.mu.Lock()
+		// A truncation may have removed records whose sync was requested.
+		p.wantSync = min(p.wantSync, p.log.NextOffset())
+		want, served := p.wantSync, p.syncRequests
+		p.syncRequests = 0
+		if want <= p.log.SyncedEnd() || p.closed {
+			p.syncing = false
+			p.mu.Unlock()
+			p.synced() // a segment roll or a flush may have synced without notifying the waiters
+			return
+		}
+		p.mu.Unlock()
+		began := t.Now()
+		if err := p.syncTo(t, want); err != nil {
+			p.mu.Lock()
+			p.syncing = false
+			p.mu.Unlock()
+			p.notifyWaiters()
+			return
+		}
+		took := t.Now().Sub(began)
+		p.mu.Lock()
+		waiting, back := p.syncRequests, p.lastSyncRequest.Sub(began)
+		p.mu.Unlock()
+		p.synced()
+		// Let runnable producers append first. An append is cheaper than a sync, and one sync covers them all.
+		t.Yield()
+		producers, patience := planGather(served, waiting, took, back)
+		p.gather(t, producers, min(patience, gatherMax))
+	}
+}
+
+// syncTo syncs the log for writes that wait for it.
+func (p *Partition) syncTo(t *task.T, offset int64) error {
+	defer p.env.diskCalls.Begin(t).End()
+	return p.log.SyncTo(t, offset)
+}
+
+// synced notifies the waiters that the synced end has advanced.
+func (p *Partition) synced() {
+	if !p.advanceHighWatermark() {
+		p.notifyWaiters() // followers read up to the synced end
+	}
+}
+
+// gatherMax bounds how long a sync waits for more appends.
+const gatherMax = 5 * time.Millisecond
+
+// planGather returns how many producers the next sync waits for, and for how long at most. The arguments
+// describe the previous sync: served is the number of requests that it covered, took its duration, waiting the
+// number of requests that arrived during it, and back the time from its start to the last arrival.
+//
+// If all producers can send again within the duration of a sync, one sync for all is fastest. On a faster disk
+// it is better to alternate between two halves, serving one while syncing the other. The wait then shrinks as
+// more producers are already waiting, so that the disk and the CPUs do not idle for a few latecomers.
+func planGather(served, waiting int, took, back time.Duration) (producers int, patience time.Duration) {
+	if waiting == 0 || served == 0 { // served is 0 after a truncation of synced records
+		return served, took
+	}
+	if all := served + waiting; back*time.Duration(all) < took*time.Duration(waiting) {
+		return all, took
+	}
+	return served, took * time.Duration(max(served-waiting, 0)) / time.Duration(served)
+}
+
+// gather waits, for at most patience, until the given number of producers have requested a sync. A single
+// producer never waits.
+func (p *Partition) gather(t *task.T, producers int, patience time.Duration) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if producers < 2 || p.syncRequests >= producers || p.closed {
+		return
+	}
+	p.gatherTarget, p.syncer = producers, t
+	for until := t.Now().Add(patience); p.gatherTarget > 0; {
+		p.mu.Unlock()
+		r := t.Park(until)
+		p.mu.Lock()
+		if r != task.Woken {
+			break
+		}
+	}
+	p.gatherTarget = 0
+}

@@ -1,0 +1,92 @@
+package replica
+
+import (
+	"seedlog/clock/task"
+	"seedlog/node/config"
+	"seedlog/node/event"
+	"seedlog/node/internal/logs/cleaner"
+	"seedlog/node/internal/remote/tiering"
+	"seedlog/node/meta"
+	"seedlog/storage"
+)
+
+// maintenance runs the background work on hosted logs: checkpoints, producer expiry, cleanup, scrubbing,
+// repair and tiering. It has no lock, and each job has its own tasks.
+type maintenance struct {
+	env        *brokerEnv
+	partitions func() []*Partition
+	cleaner    *cleaner.Cleaner
+	tiers      *tiering.Manager // nil without tiered storage
+
+	// settingsCurrent becomes 1 once the metadata shows this run of the broker. Cleanup and tiering do
+	// nothing until then, because older settings could delete records that the current ones keep.
+	settingsCurrent task.Int64
+}
+
+// activator puts a replica into service after background work has restored its log. The reconciler
+// implements it.
+type activator interface {
+	reload(t *task.T, p *Partition) error
+	remoteRecovered(t *task.T, p *Partition, leaderEpoch int32, generation int64)
+}
+
+func newMaintenance(env *brokerEnv, partitions func() []*Partition, tiers TieringEnv) *maintenance {
+	m := &maintenance{env: env, partitions: partitions}
+	m.cleaner = cleaner.New(env.rt, cleaner.Env{Config: env.config, Replicas: m.cleanables, Emit: env.emit, Failures: env.events})
+	m.tiers = m.newTiers(tiers)
+	return m
+}
+
+// startPeriodic starts all jobs except those of startRepairs.
+func (m *maintenance) startPeriodic(cfg *config.Config) {
+	m.cleaner.Start(m.env.group)
+	if m.tiers != nil {
+		m.tiers.Start()
+	}
+	m.checkpointEvery("high watermark checkpoint", cfg.HighWatermarkCheckpointMs, (*storage.Dir).RefreshHighWatermarks)
+	m.checkpointEvery("recovery point checkpoint", cfg.RecoveryPointCheckpointMs, (*storage.Dir).CheckpointRecoveryPoints)
+	m.checkpointEvery("log start checkpoint", cfg.LogStartCheckpointMs, (*storage.Dir).CheckpointLogStarts)
+	m.env.group.Go("idle producers", m.expireProducers)
+}
+
+// metadataChanged is called after the partitions have applied d. registered is true if d.To shows this run
+// of the broker.
+func (m *maintenance) metadataChanged(d *meta.Delta, registered bool) {
+	if len(d.Configs) > 0 {
+		m.cleaner.Reconfigured()
+	}
+	if registered {
+		m.settingsCurrent.Store(1)
+	}
+	if m.tiers != nil {
+		m.tiers.MetadataChanged(d)
+	}
+}
+
+// checkpointEvery starts a task that checkpoints each online directory every ms milliseconds. A failed write
+// takes the directory offline. Full directories are skipped: these checkpoints only shorten recovery, and
+// would use up the directory's ballast.
+func (m *maintenance) checkpointEvery(name string, ms int64, write func(*storage.Dir, *task.T) error) {
+	m.env.group.Go(name, func(t *task.T) {
+		for t.Sleep(t.Now().Add(millis(ms))) {
+			for _, d := range m.env.dirs {
+				if d.Dir.Err() != nil || d.Dir.Full() {
+					continue
+				}
+				if err := write(d.Dir, t); err != nil {
+					m.env.emit(event.CheckpointFailed{Dir: d.Dir.Path(), What: name, Err: err})
+				}
+			}
+		}
+	})
+}
+
+// expireProducers periodically removes, on leaders and followers, the state of producers that have been idle
+// for producer.id.expiration.ms.
+func (m *maintenance) expireProducers(t *task.T) {
+	for t.Sleep(t.Now().Add(millis(m.env.config().ProducerIDExpirationCheckMs))) {
+		for _, p := range m.partitions() {
+			p.log.ExpireProducers(t.UnixMilli())
+		}
+	}
+}

@@ -1,0 +1,88 @@
+package replica
+
+import (
+	"errors"
+	"slices"
+
+	"seedlog/clock/task"
+	"seedlog/node/event"
+	"seedlog/node/meta"
+	"seedlog/storage"
+)
+
+// errMissing marks a replica whose folder or last segments are gone, but which the controller could still
+// elect. The replica gets a log once the metadata records the loss.
+var errMissing = errors.New("the partition's folder or its last segments are missing")
+
+// checkMissing returns errMissing if an empty log could be mistaken for the replica that this broker had
+// before it started. That includes an out-of-sync replica with an assigned directory, which an unclean
+// election could choose. For a sole replica it only emits a warning.
+func (o *logOpener) checkMissing(a assignment, state *meta.Partition) error {
+	if a.atStart && len(state.Replicas) == 1 {
+		o.env.emit(replicaMissing{a.topic.Name, a.index})
+	}
+	missing := errors.Is(o.catalog.failure(a.key()), errMissing) || a.atStart
+	dir, known := state.Dir(o.env.self)
+	mayHaveExisted := o.env.expectsRecords(state) || known && !meta.ReservedUUID(dir)
+	if missing && mayHaveExisted && o.env.placed != nil && len(state.Replicas) > 1 && !o.env.assignedDirLost(state) {
+		return errMissing
+	}
+	return nil
+}
+
+// checkShortened is checkMissing for a log that has lost durable records. After a clean stop it would
+// still be eligible, and the other replicas would truncate to it.
+func (o *logOpener) checkShortened(t *task.T, a assignment, state *meta.Partition, log *storage.Log) error {
+	if !log.LostTail() {
+		return nil
+	}
+	if err := o.checkMissing(a, state); err != nil {
+		return err
+	}
+	_ = log.AcceptLostTail(t) // a failure takes the directory offline, or the next checkpoint makes up for it
+	return nil
+}
+
+// expectsRecords reports whether the controller expects this broker's replica to have committed records.
+func (e *brokerEnv) expectsRecords(state *meta.Partition) bool {
+	return slices.Contains(state.ISR, e.self) || slices.Contains(state.ELR, e.self) || slices.Contains(state.LastKnownELR, e.self)
+}
+
+// assignedDirLost reports whether the metadata places this broker's replica in a directory that it lacks.
+func (e *brokerEnv) assignedDirLost(state *meta.Partition) bool {
+	dir, known := state.Dir(e.self)
+	return known && (dir == meta.DirLost || !meta.ReservedUUID(dir) && !slices.ContainsFunc(e.dirs, func(d Dir) bool { return d.ID == dir }))
+}
+
+// replacesLost reports whether the log is an empty replacement for a lost one. The controller is
+// not told its directory until it has fetched from a leader. The lost directory in the metadata
+// keeps it from being elected meanwhile, across restarts of brokers and controllers.
+func (p *Partition) replacesLost(state *meta.Partition) bool {
+	if len(state.Replicas) < 2 || !p.env.assignedDirLost(state) || p.log.Unloaded() {
+		return false
+	}
+	o := p.log.Offsets()
+	return o.LogEnd == o.LogStart
+}
+
+// fetchedFromLeader reports the directory of a replacement log after its first fetch; see replacesLost.
+func (p *Partition) fetchedFromLeader() {
+	if p.replaced.Load() == 1 {
+		p.replaced.Store(0)
+		p.env.reportDir(p.key)
+	}
+}
+
+// replicaMissing reports that a partition's folder or last segments are missing. They are copied from
+// the other replicas, if there are any.
+type replicaMissing struct {
+	topic     string
+	partition int32
+}
+
+func (replicaMissing) Name() string       { return "replica-missing" }
+func (replicaMissing) Level() event.Level { return event.Warn }
+func (e replicaMissing) Fields(f *event.Fields) {
+	f.Str("topic", e.topic)
+	f.Int("partition", int64(e.partition))
+}

@@ -1,0 +1,147 @@
+package replica
+
+import (
+	"fmt"
+	"slices"
+
+	"seedlog/clock/task"
+	"seedlog/node/event"
+	"seedlog/node/internal/logs/dirmove"
+	"seedlog/node/meta"
+	"seedlog/storage"
+)
+
+// logOpener does the disk work of adding and removing replicas. It never lets an empty or outdated log
+// stand in for one that may have more records, and it deletes logs only through deleteLog.
+//
+// It runs under reconciler.gate, possibly in several tasks that work on different partitions.
+type logOpener struct {
+	env     *brokerEnv
+	catalog *catalog
+
+	mu      task.Mutex
+	strayed []*storage.Dir // see forgetStrayStarts
+}
+
+func newLogOpener(env *brokerEnv, c *catalog) *logOpener {
+	o := &logOpener{env: env, catalog: c}
+	o.mu.Init(env.rt, "replica.Manager")
+	return o
+}
+
+// reuse prepares a loaded log for service. If the log may lack records, it is withheld instead.
+func (o *logOpener) reuse(t *task.T, a assignment, log *storage.Log, cfg storage.Config) error {
+	state := a.state()
+	log.SetConfig(cfg)
+	err := o.checkSuperseded(state, log)
+	if err == nil {
+		err = o.checkShortened(t, a, state, log)
+	}
+	if err != nil {
+		o.catalog.withhold(a.key(), log)
+		return err
+	}
+	o.reportRelocated(state, log)
+	o.catalog.countInDir(log.Dir(), 1)
+	return nil
+}
+
+// openNew creates the log of a replica that has no loaded log, unless an earlier log may still matter.
+// future is the replica's loaded future log, or nil.
+func (o *logOpener) openNew(t *task.T, a assignment, future *storage.Log, cfg storage.Config) (*storage.Log, error) {
+	state := a.state()
+	at := slices.Index(state.Replicas, o.env.self)
+	if !a.fresh {
+		if err := o.mayBeOffline(state, at); err != nil {
+			return nil, err
+		}
+		if err := o.checkLoneFuture(t, future, state); err != nil {
+			return nil, err
+		}
+		if err := o.checkMissing(a, state); err != nil {
+			return nil, err
+		}
+	}
+	if err := o.clearName(t, a.name()); err != nil {
+		return nil, err
+	}
+	// A fresh replica's log starts untiered. Otherwise it would be taken for the replacement of a lost
+	// log, whose records may be in the object store.
+	first := cfg
+	first.Tiered = cfg.Tiered && !a.fresh
+	log, err := o.create(t, a, at, first)
+	if err == nil && cfg.Tiered {
+		log.SetConfig(cfg)
+	}
+	return log, err
+}
+
+// create creates a log. If the chosen directory fails meanwhile, it tries another. The replica has no
+// directory in the metadata yet, so the controller would not know that the failure affects it.
+func (o *logOpener) create(t *task.T, a assignment, at int, cfg storage.Config) (*storage.Log, error) {
+	for {
+		dir, err := o.catalog.chooseDir(o.env.dirs, o.env.config(), a, at)
+		if err != nil {
+			return nil, err
+		}
+		log, err := dir.Create(t, a.topic.Name, a.topic.ID, a.index, cfg)
+		if err == nil {
+			return log, nil
+		}
+		o.catalog.countInDir(dir, -1)
+		if dir.Err() == nil {
+			return nil, err
+		}
+	}
+}
+
+// clearName discards the logs of older topics that have the same folder name. It ignores a failure that
+// takes the directory offline, because the new log is then created in another directory.
+func (o *logOpener) clearName(t *task.T, n partitionName) error {
+	for _, l := range o.catalog.claimByName(n) {
+		if err := o.discard(t, l); err != nil && l.Dir().Err() == nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// mayBeOffline returns an error if a log that was not loaded may be in an offline directory. An empty
+// replacement would be mistaken for the complete log. A replica that is assigned to an online directory may be
+// recreated and fetched, unless it is the sole replica: an operator may have moved its folder.
+func (o *logOpener) mayBeOffline(state *meta.Partition, at int) error {
+	var offline error
+	for _, d := range o.env.dirs {
+		err := d.Dir.Err()
+		if err == nil && len(state.Replicas) > 1 && at < len(state.Directories) && state.Directories[at] == d.ID {
+			return nil
+		}
+		if err != nil && offline == nil {
+			offline = err
+		}
+	}
+	if offline != nil {
+		return fmt.Errorf("the log may be in a directory that is offline: %w", offline)
+	}
+	return nil
+}
+
+// checkLoneFuture handles a future log f whose source log is missing. If the metadata may assign the replica
+// to f's directory, it returns an error: the move was about to finish, and f or an empty log would be mistaken
+// for the complete log. Otherwise it sets f aside.
+func (o *logOpener) checkLoneFuture(t *task.T, f *storage.Log, state *meta.Partition) error {
+	if f == nil {
+		return nil
+	}
+	for _, d := range o.env.dirs {
+		if is, known := dirmove.AssignedTo(state, o.env.self, d.ID); d.Dir == f.Dir() && (is || !known) {
+			return fmt.Errorf("%w: %s: %w", storage.ErrOffline, f.Path(), errCopyOnly)
+		}
+	}
+	if f := o.catalog.takeFuture(keyOf(f)); f != nil { // it may be all that is left of the log
+		if err := deleteLog(t, f, nil); err != nil {
+			o.env.emit(event.PartitionFailed{Topic: f.Topic(), Partition: f.Partition(), Err: err})
+		}
+	}
+	return nil
+}

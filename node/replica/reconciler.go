@@ -1,0 +1,280 @@
+package replica
+
+import (
+	"errors"
+	"slices"
+
+	"seedlog/clock/task"
+	"seedlog/node/event"
+	"seedlog/node/meta"
+	"seedlog/node/partition"
+	"seedlog/storage"
+)
+
+// reconciler makes the hosted replicas match the metadata. No other part adds or removes a replica, or
+// changes its role, fetcher or settings.
+//
+// gate serializes metadata changes, background log creation, reloads after a repair, and elections that
+// waited for the object store. It is entered before any partition's gates. While it is free, every online
+// partition agrees with env.image; the auditor asserts this.
+type reconciler struct {
+	env         *brokerEnv
+	catalog     *catalog
+	logs        *logOpener
+	backlog     *backlog
+	fetchers    *fetcherPool
+	isr         *isrKeeper
+	moves       *dirMoves
+	maintenance *maintenance
+	incarnation meta.UUID          // see Env.Incarnation
+	created     func(*task.T, Key) // see Env.Created
+
+	gate         task.Gate
+	lastSettings task.Published[derivedSettings] // the cache of topicSettings
+}
+
+func (r *reconciler) init() {
+	r.gate.Init(r.env.rt, "replica.Manager.assigning")
+	r.lastSettings.Init(r.env.rt, new(derivedSettings))
+}
+
+// start starts the tasks that create logs in the background, and the simulator's audit.
+func (r *reconciler) start() {
+	r.env.group.Go("deferred logs", r.createDeferred)
+	r.env.group.Go("new logs", r.createBacklog)
+	startAudit(r.env, r.catalog.all, &r.gate)
+}
+
+// apply brings the replicas in line with a metadata change.
+func (r *reconciler) apply(t *task.T, d *meta.Delta) {
+	r.gate.Enter(t)
+	defer r.gate.Leave(t)
+	r.env.image.Store(d.To)
+	if d.From.Offset < 0 {
+		r.catalog.setDeletedTopics(d.Deleted)
+	}
+	var work []assignment
+	for i := range d.Topics {
+		topic := &d.Topics[i]
+		if topic.New == nil {
+			r.deleteTopic(t, topic.Old)
+			continue
+		}
+		for _, index := range topic.Changed() {
+			// A replica in the first image is never fresh: its log may be in an offline directory.
+			before := topic.Old.Partition(index)
+			fresh := d.From.Offset >= 0 && (before == nil || !slices.Contains(before.Replicas, r.env.self))
+			work = append(work, assignment{topic: topic.New, index: index, fresh: fresh, atStart: d.From.Offset < 0})
+		}
+	}
+	r.raiseMinISR(d)
+	r.assignAll(t, d.To, append(r.backlog.postpone(work), r.postponedLeaders(d)...))
+	if d.From.Offset < 0 {
+		r.logs.discardUnclaimed(t)
+		r.logs.dropFutures(t)
+	}
+	r.moves.wake()
+	r.configsChanged(t, d)
+	if len(d.Brokers) > 0 {
+		r.brokersChanged()
+	}
+	r.maintenance.metadataChanged(d, r.registered(d.To))
+}
+
+// brokersChanged wakes the fetchers and delayed operations that wait for another broker to become reachable or
+// to be fenced.
+func (r *reconciler) brokersChanged() {
+	r.fetchers.wakeAll()
+	for _, p := range r.catalog.all() {
+		if !p.advanceHighWatermark() { // fenced brokers no longer hold the watermarks back
+			r.env.purgatory.Check(&p.Committed)
+		}
+	}
+}
+
+// registered reports whether the metadata shows this run of the broker.
+func (r *reconciler) registered(image *meta.Image) bool {
+	b := image.Broker(r.env.self)
+	return r.incarnation == meta.UUID{} || b != nil && b.IncarnationID == r.incarnation
+}
+
+// postponedLeaders returns the partitions that waited for this broker's registration before leading, if d
+// contains that registration. It omits partitions that d changes, which are assigned anyway.
+func (r *reconciler) postponedLeaders(d *meta.Delta) (work []assignment) {
+	if r.registered(d.From) || !r.registered(d.To) {
+		return nil
+	}
+	for topic := range d.To.Topics() {
+		for i, p := range topic.Partitions {
+			if p.Leader == r.env.self && d.From.Partition(topic.ID, int32(i)) == p {
+				work = append(work, assignment{topic: topic, index: int32(i)})
+			}
+		}
+	}
+	return work
+}
+
+// assignment is a partition whose metadata changed.
+type assignment struct {
+	topic *meta.Topic
+	index int32
+	fresh bool // the change added the replica, so any log in an offline directory is obsolete
+	// atStart is set for the first metadata image after the broker starts.
+	atStart bool
+}
+
+func (a assignment) key() Key               { return Key{a.topic.ID, a.index} }
+func (a assignment) name() partitionName    { return partitionName{a.topic.Name, a.index} }
+func (a assignment) state() *meta.Partition { return a.topic.Partitions[a.index] }
+
+// Assigning a partition waits for the disk, so large changes are spread over several tasks.
+const (
+	assignTasks = 8
+	assignAlone = 4 // up to this many are assigned by the calling task
+)
+
+func (r *reconciler) assignAll(t *task.T, image *meta.Image, work []assignment) {
+	defer r.logs.forgetStrayStarts(t)
+	defer r.catalog.unlistRemoved()
+	if len(work) <= task.Knob(r.env.rt, "assign-alone", 1, assignAlone) {
+		for _, a := range work {
+			r.assign(t, image, a)
+		}
+		return
+	}
+	group := task.NewGroup(r.env.rt, "assign")
+	var taken task.Int64
+	for range min(assignTasks, len(work)) {
+		group.Go("assign", func(t *task.T) {
+			for i := taken.Add(1) - 1; i < int64(len(work)); i = taken.Add(1) - 1 {
+				r.assign(t, image, work[i])
+			}
+		})
+	}
+	group.Wait(t)
+}
+
+// assign creates or removes one replica, or changes its role, to match the metadata.
+func (r *reconciler) assign(t *task.T, image *meta.Image, a assignment) {
+	k, state := a.key(), a.state()
+	if !slices.Contains(state.Replicas, r.env.self) {
+		r.remove(t, k)
+		return
+	}
+	p, err := r.host(t, image, a)
+	if err == nil {
+		err = p.applyRole(t, state, r.registered(image))
+	}
+	if err == nil {
+		r.fetchers.assign(p, registration(state))
+		r.catalog.noteLeader(k, state)
+	}
+	if err != nil && !errors.Is(err, storage.ErrClosed) {
+		r.assignFailed(a, err)
+	}
+}
+
+// assignFailed records a replica's failure and emits an event for it.
+func (r *reconciler) assignFailed(a assignment, err error) {
+	switch previous := r.catalog.setFailure(a.key(), err); {
+	case isDeferred(err) && isDeferred(previous), errors.Is(err, errMissing) && errors.Is(previous, errMissing):
+	// An earlier attempt emitted the event.
+	case errors.Is(err, errMissing):
+		if r.env.expectsRecords(a.state()) { // otherwise it may have been assigned while this broker was down
+			r.env.emit(replicaMissing{a.topic.Name, a.index})
+		}
+	default:
+		r.env.emit(event.PartitionFailed{Topic: a.topic.Name, Partition: a.index, Err: err})
+	}
+}
+
+// host returns the assigned partition. If it is not hosted yet, host adds it with a loaded or a new log.
+func (r *reconciler) host(t *task.T, image *meta.Image, a assignment) (*Partition, error) {
+	p, loaded, future := r.catalog.claim(a)
+	if p != nil {
+		return p, nil
+	}
+	log := r.logs.chooseNewest(t, loaded, a.state())
+	cfg := r.env.config()
+	settings := r.topicSettings(cfg, image, a.topic.Name)
+	var err error
+	if log == nil {
+		log, err = r.logs.openNew(t, a, future, logConfig(cfg, settings))
+	} else {
+		err = r.logs.reuse(t, a, log, logConfig(cfg, settings))
+	}
+	if err != nil {
+		return nil, err
+	}
+	p = newPartition(r.env, r.isr, a.key(), log, settings)
+	r.moves.attach(p)
+	r.maintenance.attachTiering(p, r)
+	if p.replacesLost(a.state()) {
+		p.replaced.Store(1)
+	}
+	r.catalog.add(p)
+	if future != nil {
+		r.catalog.takeFuture(p.key)
+		p.moves.Resume(t, future, a.state())
+	}
+	return p, nil
+}
+
+func (r *reconciler) deleteTopic(t *task.T, topic *meta.Topic) {
+	for i := range topic.Partitions {
+		k := Key{topic.ID, int32(i)}
+		r.backlog.cancel(k)
+		r.remove(t, k)
+	}
+	r.catalog.forgetPreferredDirs(topic)
+}
+
+// remove closes a replica and deletes its log. It stays listed until unlistRemoved.
+func (r *reconciler) remove(t *task.T, k Key) {
+	why := removalReason(r.env.image.Load(), k, r.env.self)
+	p := r.catalog.remove(k)
+	if p == nil {
+		r.logs.dropWithheld(t, k, why)
+		r.logs.dropFuture(t, k)
+		return
+	}
+	r.fetchers.assign(p, partition.Registration{Leader: meta.NoLeader})
+	if cancelMove := p.close(); cancelMove != nil {
+		cancelMove(t)
+	}
+	if err := deleteLog(t, p.log, why); err != nil {
+		r.env.emit(event.PartitionFailed{Topic: p.topic, Partition: k.Partition, Err: err})
+	}
+}
+
+// reload puts a repaired log into service.
+func (r *reconciler) reload(t *task.T, p *Partition) error {
+	r.gate.Enter(t)
+	defer r.gate.Leave(t)
+	p.reloading.Store(1)
+	defer p.reloading.Store(0)
+	if err := p.log.Reload(t); err != nil || p.isClosed() {
+		return err
+	}
+	r.fetchers.assign(p, partition.Registration{Leader: meta.NoLeader}) // its fetcher has given up
+	image := r.env.image.Load()
+	r.assign(t, image, assignment{topic: image.TopicByID(p.key.Topic), index: p.key.Partition})
+	r.moves.wake()
+	return nil
+}
+
+// remoteRecovered lets an elected replica lead after it has recovered from the object store.
+func (r *reconciler) remoteRecovered(t *task.T, p *Partition, leaderEpoch int32, generation int64) {
+	r.gate.Enter(t)
+	defer r.gate.Leave(t)
+	p.markRecovered(leaderEpoch, generation)
+	r.resumeElection(t, p)
+}
+
+// resumeElection assigns a replica again if it waits for the object store. The caller holds gate.
+func (r *reconciler) resumeElection(t *task.T, p *Partition) {
+	if role := p.tieringRole(); role.Recovers && !role.Gone {
+		image := r.env.image.Load()
+		r.assign(t, image, assignment{topic: image.TopicByID(p.key.Topic), index: p.key.Partition})
+	}
+}

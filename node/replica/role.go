@@ -1,0 +1,131 @@
+package replica
+
+import (
+	"seedlog/clock/task"
+	"seedlog/node/event"
+	"seedlog/node/meta"
+	"seedlog/node/partition"
+)
+
+// applyRole makes the replica a leader or a follower. An unregistered broker never leads.
+func (p *Partition) applyRole(t *task.T, state *meta.Partition, registered bool) error {
+	p.mu.Lock()
+	p.brokers.state = state
+	p.mu.Unlock()
+	if p.replaced.Load() == 1 && !p.replacesLost(state) {
+		p.replaced.Store(0)
+	}
+	if p.remote != nil && p.awaitsRemote(t, registration(state), state.Leader == p.env.self && registered) {
+		return nil
+	}
+	reg := registration(state)
+	if state.Leader != p.env.self || !registered {
+		p.follow(t, reg)
+		return nil
+	}
+	return p.lead(t, reg)
+}
+
+func registration(state *meta.Partition) partition.Registration {
+	reg := partition.Registration{
+		Leader: state.Leader, LeaderEpoch: state.LeaderEpoch, PartitionEpoch: state.PartitionEpoch,
+		Replicas: state.Replicas, ISR: state.ISR, Recovering: state.LeaderRecoveryState == 1,
+	}
+	if len(state.ELR) == 0 {
+		reg.Adding = len(state.AddingReplicas)
+	}
+	return reg
+}
+
+// lead makes the replica the leader, or updates its replicas and ISR if it already leads in that epoch. A
+// fetcher's append in progress finishes before the epoch begins, and later ones are dropped.
+func (p *Partition) lead(t *task.T, reg partition.Registration) error {
+	p.role.Enter(t)
+	defer p.role.Leave(t)
+	p.mu.Lock()
+	if p.leader != nil && p.leader.LeaderEpoch() == reg.LeaderEpoch {
+		before := p.leader.Registration()
+		updated := p.leader.Update(reg, t.Now())
+		if updated {
+			p.reg = reg
+		}
+		p.mu.Unlock()
+		if updated {
+			p.emitISRChange(before, reg)
+			p.advanceHighWatermark()
+			p.notifyWaiters()
+		}
+		return nil
+	}
+	old := p.reg
+	p.mu.Unlock()
+	if reg.LeaderEpoch < old.LeaderEpoch {
+		return nil
+	}
+	if err := p.repeatDeletion(t); err != nil {
+		return err
+	}
+	call := p.env.diskCalls.Begin(t)
+	start, err := p.log.BeginEpoch(t, reg.LeaderEpoch)
+	call.End()
+	if err != nil {
+		return err
+	}
+	p.env.emit(event.LeaderBegan{Topic: p.topic, Partition: p.key.Partition, LeaderEpoch: reg.LeaderEpoch, Offset: start})
+	p.mu.Lock()
+	p.leader = partition.NewLeader(p.env.self, reg, start, p.log.HighWatermark(), t.Now())
+	p.leader.RequireLogStart(p.log.LogStartOffset()) // an earlier leader may have acknowledged it
+	p.reg = reg
+	p.raiseHighWatermark() // before a consumer can see a stale one from the checkpoint
+	p.mu.Unlock()
+	p.syncTail(t)
+	p.advanceHighWatermark()
+	p.notifyWaiters()
+	if reg.Recovering {
+		p.isr.enqueue(p)
+	}
+	return nil
+}
+
+// follow makes the replica a follower of reg.Leader, which may be no broker. Delayed operations fail at once,
+// and leader appends in progress finish before anything is fetched. A closed replica enters no new epoch: its
+// log has not been fenced, and still writes its staged batches when it closes.
+func (p *Partition) follow(t *task.T, reg partition.Registration) {
+	p.role.Enter(t)
+	defer p.role.Leave(t)
+	p.mu.Lock()
+	if p.closed || reg.LeaderEpoch < p.reg.LeaderEpoch {
+		p.mu.Unlock()
+		return
+	}
+	began := reg.LeaderEpoch > p.reg.LeaderEpoch
+	led := p.leader != nil
+	p.leader, p.reg = nil, reg
+	p.mu.Unlock()
+	p.notifyWaiters()
+	if led {
+		p.log.Fence(t, reg.LeaderEpoch)
+	}
+	if began && !p.log.Unloaded() || p.reloading.Load() > 0 { // an unloaded log has no end yet
+		o := p.log.Offsets()
+		p.env.emit(FollowerBegan{Topic: p.topic, Partition: p.key.Partition, Leader: reg.Leader, LeaderEpoch: reg.LeaderEpoch,
+			Offset: o.LogEnd, Epoch: int64(o.LatestEpoch)})
+	}
+}
+
+// close takes the replica out of service and fails its delayed operations. cancelMove is nil unless a move is
+// in progress.
+func (p *Partition) close() (cancelMove func(*task.T)) {
+	p.mu.Lock()
+	p.closed, p.leader = true, nil
+	cancelMove = p.moves.CloseLocked()
+	p.mu.Unlock()
+	p.notifyWaiters()
+	return cancelMove
+}
+
+func (p *Partition) isClosed() bool {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return p.closed
+}

@@ -1,0 +1,75 @@
+package replica
+
+import (
+	"seedlog/clock"
+	"seedlog/clock/task"
+	"seedlog/node/config"
+	"seedlog/node/partition"
+)
+
+// throttle is a partition.Throttle that is safe for concurrent use.
+type throttle struct {
+	mu   task.Mutex
+	rate partition.Throttle
+}
+
+func (q *throttle) init(rt task.Runtime) { q.mu.Init(rt, "replica.throttle") }
+
+func (q *throttle) add(bytes int64, now clock.Instant) {
+	q.mu.Lock()
+	q.rate.Add(bytes, now)
+	q.mu.Unlock()
+}
+
+func (q *throttle) exceeded(limit int64, now clock.Instant) bool {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	return q.rate.Exceeded(limit, now)
+}
+
+// Throttled reports whether a replication throttle forbids sending records to the follower now. ISR members
+// are never throttled.
+func (p *Partition) Throttled(t *task.T, follower int32) bool {
+	if p.copyThrottled(t, &p.env.copiesSent, follower) {
+		return true
+	}
+	if !p.Settings().LeaderThrottled.Has(p.key.Partition, p.env.self) {
+		return false
+	}
+	return !p.InSync(follower) && p.env.sent.exceeded(p.env.config().LeaderThrottledRate, t.Now())
+}
+
+// SentToFollower counts bytes sent to a follower against the leader throttle.
+func (p *Partition) SentToFollower(t *task.T, bytes int64) {
+	if bytes > 0 && p.Settings().LeaderThrottled.Has(p.key.Partition, p.env.self) {
+		p.env.sent.add(bytes, t.Now())
+	}
+}
+
+// SentToReplica counts bytes sent to a follower against the leader and reassignment throttles.
+func (p *Partition) SentToReplica(t *task.T, follower int32, bytes int64) {
+	p.SentToFollower(t, bytes)
+	p.countCopied(t, &p.env.copiesSent, follower, bytes)
+}
+
+// copyRate returns reassignment.throttled.rate and whether it applies to a broker's replica. It applies while
+// a reassignment adds the replica, until that joins the ISR.
+func (p *Partition) copyRate(broker int32) (bytesPerSecond int64, limited bool) {
+	rate := p.env.config().Rebalance.ThrottledRate
+	return rate, rate != config.Unthrottled && p.beingAdded(broker)
+}
+
+// copyThrottled reports whether copying to a broker's replica must pause.
+func (p *Partition) copyThrottled(t *task.T, meter *throttle, broker int32) bool {
+	rate, limited := p.copyRate(broker)
+	return limited && meter.exceeded(rate, t.Now())
+}
+
+func (p *Partition) countCopied(t *task.T, meter *throttle, broker int32, bytes int64) {
+	if bytes == 0 {
+		return
+	}
+	if _, limited := p.copyRate(broker); limited {
+		meter.add(bytes, t.Now())
+	}
+}
