@@ -9,12 +9,12 @@ import (
 )
 
 const (
-	// Bounds on one DeleteAcls request, whose filters may overlap: heartbeats wait meanwhile.
+	// These bound the work of one DeleteAcls request, whose filters may overlap. Heartbeats wait while it runs.
 	aclsExaminedMax = 100_000_000
 	aclsMatchedMax  = 10 * maxRecordsPerRequest
 )
 
-// checkACLRequest returns the error for one ACL or filter, given what is invalid about it.
+// checkACLRequest returns the API error for one ACL or filter, given its validation error or nil.
 func (s *State) checkACLRequest(invalid error) *apiError {
 	switch {
 	case !s.static.Authorizer.Enabled:

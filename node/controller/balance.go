@@ -7,18 +7,18 @@ import (
 	"seedlog/node/meta"
 )
 
-// electionsAtOnce bounds how many leaders one look moves; the next follows at once.
+// electionsAtOnce bounds the elections of one pass. If a pass reaches it, the next runs immediately.
 const electionsAtOnce = 1000
 
-// timers are what the active controller looks after by time, beside sessions.
+// timers holds the deadlines of the active controller's periodic checks.
 type timers struct {
-	balanceAt clock.Instant // leaders that are not the preferred ones
-	rescueAt  clock.Instant // partitions without a leader that may have an unclean one
-	bypassAt  clock.Instant // partitions that partial failures hold up
+	balanceAt clock.Instant // the next check for preferred leader elections
+	uncleanAt clock.Instant // the next check for unclean elections
+	bypassAt  clock.Instant // the next check for partitions that partial failures block
 }
 
 func (s *State) startTimers(now clock.Instant) {
-	s.timers = timers{balanceAt: now.Add(s.balanceInterval()), rescueAt: now.Add(s.rescueInterval()), bypassAt: clock.Never}
+	s.timers = timers{balanceAt: now.Add(s.balanceInterval()), uncleanAt: now.Add(s.uncleanElectionInterval()), bypassAt: clock.Never}
 	if !s.brokerConfig().AutoLeaderRebalance {
 		s.timers.balanceAt = clock.Never
 	}
@@ -28,17 +28,17 @@ func (s *State) balanceInterval() time.Duration {
 	return time.Duration(s.brokerConfig().LeaderImbalanceCheckMs) * time.Millisecond
 }
 
-func (s *State) rescueInterval() time.Duration {
+func (s *State) uncleanElectionInterval() time.Duration {
 	return time.Duration(s.brokerConfig().UncleanElectionIntervalMs) * time.Millisecond
 }
 
-// elections are those that are due. next is when to look again.
+// elections returns the records of the elections that are due, and when to call it again.
 func (s *State) elections(now clock.Instant) (records []meta.Record, next clock.Instant) {
 	x := &s.timers
-	if now >= x.rescueAt {
-		records, x.rescueAt = s.rescue(), now.Add(s.rescueInterval())
+	if now >= x.uncleanAt {
+		records, x.uncleanAt = s.electLeaderless(), now.Add(s.uncleanElectionInterval())
 		if len(records) >= electionsAtOnce {
-			x.rescueAt = now
+			x.uncleanAt = now
 		}
 	}
 	if len(records) == 0 && now >= x.bypassAt {
@@ -50,18 +50,19 @@ func (s *State) elections(now clock.Instant) (records []meta.Record, next clock.
 			x.balanceAt = now
 		}
 	}
-	return records, min(x.balanceAt, x.rescueAt, x.bypassAt)
+	return records, min(x.balanceAt, x.uncleanAt, x.bypassAt)
 }
 
-// rescue looks for a leader where there is none and an unclean election is allowed. What
-// happens to brokers is looked at when it happens; this is for settings of this process.
-func (s *State) rescue() (records []meta.Record) {
+// electLeaderless holds unclean elections for the leaderless partitions that allow them. Broker changes
+// trigger their own elections. This pass covers a controller whose static settings allow more than its
+// predecessor's.
+func (s *State) electLeaderless() (records []meta.Record) {
 	for t := range s.image.Topics() {
 		for id, p := range t.Partitions {
 			if p.Leader >= 0 || len(records) >= electionsAtOnce {
 				continue
 			}
-			if c := s.begin(t, int32(id)); c.election == electUnclean {
+			if c := s.newChange(t, int32(id)); c.election == electUnclean {
 				records = s.appendChange(records, c)
 			}
 		}
@@ -69,8 +70,8 @@ func (s *State) rescue() (records []meta.Record) {
 	return records
 }
 
-// balance gives partitions back to their preferred leaders, where more of a broker's than
-// leader.imbalance.per.broker.percentage are led by others.
+// balance returns leadership to the preferred leaders whose imbalance exceeds
+// leader.imbalance.per.broker.percentage.
 func (s *State) balance() (records []meta.Record) {
 	moved := s.imbalanced(int64(s.brokerConfig().LeaderImbalancePercentage))
 	for t := range s.image.Topics() {
@@ -79,7 +80,7 @@ func (s *State) balance() (records []meta.Record) {
 			if p.Leader == preferred || !moved[preferred] || len(records) >= electionsAtOnce {
 				continue
 			}
-			if c := s.begin(t, int32(id)); c.mayBeElected(preferred) && !s.impairedLeader(p, preferred) {
+			if c := s.newChange(t, int32(id)); c.mayBeElected(preferred) && !s.impairedLeader(p, preferred) {
 				c.election = electPreferred
 				records = s.appendChange(records, c)
 			}
@@ -88,7 +89,8 @@ func (s *State) balance() (records []meta.Record) {
 	return records
 }
 
-// imbalanced are the brokers that too many of their partitions are led without.
+// imbalanced returns the brokers for which more than percentage of their preferred partitions are led
+// elsewhere.
 func (s *State) imbalanced(percentage int64) map[int32]bool {
 	preferred, elsewhere := make(map[int32]int64), make(map[int32]int64)
 	for t := range s.image.Topics() {

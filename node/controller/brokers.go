@@ -19,26 +19,25 @@ type session struct {
 	epoch int64
 	// until is when a silent broker is fenced.
 	until clock.Instant
-	// heard: this controller has heard from this incarnation of the broker.
+	// heard is set once this incarnation of the broker has contacted this controller.
 	heard bool
-	// offset is how far the broker has read the metadata log, as it said.
+	// offset is the metadata offset in the broker's last heartbeat.
 	offset int64
-	// shutdownOffset: the broker may stop once every active one has read this far; -1 while
-	// it does not want to.
+	// shutdownOffset is the offset that every active broker must reach before this one may stop. It is -1 outside
+	// controlled shutdown.
 	shutdownOffset int64
-	// registered is the offset of its registration, as far as this controller wrote it: that of
-	// an amended one is above the epoch.
+	// registered is the offset of the broker's latest registration record, if this controller wrote it. It is
+	// above the broker epoch after an amended registration.
 	registered int64
-	// trustedUntil is until when a refused connection does not end the session.
+	// Until trustedUntil, a refused connection does not end the session.
 	trustedUntil clock.Instant
-	// logs are the broker's reports of partitions without a leader. noReports says that its version
-	// sends none.
+	// logs holds the broker's reports on leaderless partitions. noReports is set if its version sends none.
 	logs      map[logKey]reportedLog
 	noReports bool
 	// impairment is the partial failures in its last heartbeat, which came at heartbeatAt.
 	impairment                       partition.Impairment
 	heartbeatAt, impairmentChangedAt clock.Instant
-	// resumedAt is when it ended a silence during which others reported it as unreachable.
+	// resumedAt is when the broker resumed heartbeats after a gap in which others reported it as unreachable.
 	resumedAt clock.Instant
 }
 
@@ -46,7 +45,7 @@ func newSession(epoch int64) *session {
 	return &session{epoch: epoch, offset: -1, shutdownOffset: -1, registered: epoch}
 }
 
-// caughtUp: the broker has read its own registration.
+// caughtUp reports whether a broker at this metadata offset has read its own registration.
 func (x *session) caughtUp(b *meta.Broker, offset int64) bool {
 	return offset >= max(b.Epoch, x.registered)
 }
@@ -55,15 +54,15 @@ func (s *State) sessionTimeout() time.Duration {
 	return time.Duration(s.static.BrokerSessionTimeoutMs) * time.Millisecond
 }
 
-// Activate begins a term as the active controller: every broker gets a fresh session, and
-// the records are those that the log needs first: an abandoned metadata transaction is
-// aborted, and an empty log gets the bootstrap records.
+// Activate begins a term as the active controller, with a fresh session for every broker. It returns the
+// term's first records: the abort of an abandoned metadata transaction, and the bootstrap records if the log
+// is empty.
 func (s *State) Activate(now clock.Instant, bootstrap []meta.Record) []meta.Record {
 	s.sessions = make(map[int32]*session)
 	for b := range s.image.Brokers() {
 		x := newSession(b.Epoch)
 		x.until = now.Add(s.sessionTimeout())
-		if b.InControlledShutdown { // what its leadership moved by is at or below this
+		if b.InControlledShutdown { // the records that moved its leaderships are at or below this offset
 			x.shutdownOffset = s.image.Offset
 		}
 		s.sessions[b.ID] = x
@@ -96,8 +95,8 @@ func finalizesELR(records []meta.Record) bool {
 	})
 }
 
-// Expire is what time brings: it fences the brokers whose session ended, and holds the
-// elections and starts the moves that are due. next is when to look again.
+// Expire does the work that is due by now: it fences brokers whose sessions have expired, holds elections and
+// starts replica moves. next is when to call it again.
 func (s *State) Expire(now clock.Instant) (records []meta.Record, next clock.Instant) {
 	next = clock.Never
 	for b := range s.image.Brokers() {
@@ -110,7 +109,7 @@ func (s *State) Expire(now clock.Instant) (records []meta.Record, next clock.Ins
 			continue
 		}
 		x.shutdownOffset = -1
-		return s.fence(b), now // one at a time: the next decision sees the first
+		return s.fence(b), now // one broker per call, so that the next decision sees these records
 	}
 	records, at := s.elections(now)
 	if next = min(next, at); len(records) == 0 {
@@ -129,7 +128,7 @@ func (s *State) registerBroker(r *kmsg.BrokerRegistrationRequest, in Input) Deci
 		return Decision{Response: resp}
 	}
 	old := s.image.Broker(r.BrokerID)
-	if old != nil && old.IncarnationID != r.IncarnationID && !succeeds(r, old) {
+	if old != nil && old.IncarnationID != r.IncarnationID && !isSuccessor(r, old) {
 		resp.ErrorCode, resp.BrokerEpoch = kerr.DuplicateBrokerRegistration.Code, old.Epoch
 		return Decision{Response: resp}
 	}
@@ -167,9 +166,9 @@ func (s *State) registerBroker(r *kmsg.BrokerRegistrationRequest, in Input) Deci
 	return Decision{Records: records, Response: resp}
 }
 
-// stopped is what the end of an incarnation means for its partitions. One that stopped
-// uncleanly may have lost what it acknowledged: it is not eligible any more. The same goes
-// for a replica whose directory does not come back.
+// stopped returns the partition changes for the end of a broker's previous incarnation. After an unclean stop
+// its replicas may have lost acknowledged records, so they are no longer eligible to lead. The same applies to
+// replicas in a directory that the new registration lacks.
 func (s *State) stopped(r *kmsg.BrokerRegistrationRequest, cleanly bool) []meta.Record {
 	id := r.BrokerID
 	intact := func(p *meta.Partition) bool {
@@ -177,7 +176,7 @@ func (s *State) stopped(r *kmsg.BrokerRegistrationRequest, cleanly bool) []meta.
 		return cleanly && meta.HasDir(r.LogDirs, dir)
 	}
 	if !s.elrEnabled() {
-		return append(s.doubtLastMember(id, intact), s.partitionUpdates(brokerEvent{removed: id, added: -1, unclean: -1}, inISR(id))...)
+		return append(s.markLastMemberRecovering(id, intact), s.partitionUpdates(brokerEvent{removed: id, added: -1, unclean: -1}, inISR(id))...)
 	}
 	records := s.partitionUpdates(brokerEvent{removed: id, added: -1, unclean: -1}, func(p *meta.Partition) bool {
 		return intact(p) && slices.Contains(p.ISR, id)
@@ -201,15 +200,15 @@ func (s *State) checkRegistration(r *kmsg.BrokerRegistrationRequest, now clock.I
 	return cmp.Or(s.checkDirectories(r), s.checkFeatures(r))
 }
 
-// alive reports whether the registered incarnation may still run. A session counts, unless
-// this controller never heard of that incarnation and the new one holds one of its log
-// directories, at the same address: a directory is locked by its process, so the old one is gone. That is how a
-// lone node comes back without waiting for the session of its former self. One that was on its way
-// to stop does not hold the place either.
+// alive reports whether the registered incarnation may still be running, which blocks a new registration. An
+// unexpired session implies that, with two exceptions. A broker in controlled shutdown may be replaced. So may
+// one that never contacted this controller, if the new incarnation has its address and one of its log
+// directories: the directory lock proves that the old process is gone. A single node therefore restarts
+// without waiting for its old session.
 func (s *State) alive(old *meta.Broker, r *kmsg.BrokerRegistrationRequest, now clock.Instant) bool {
 	x := s.sessions[old.ID]
 	if x == nil || x.epoch != old.Epoch || old.Fenced || old.InControlledShutdown || now >= x.until {
-		return false // or the session is one that was just given to the new one
+		return false // a session with another epoch was just created for the new incarnation
 	}
 	holds := slices.ContainsFunc(r.LogDirs, func(d [16]byte) bool { return slices.Contains(old.LogDirs, d) })
 	sameAddress := slices.EqualFunc(r.Listeners, old.Endpoints, func(l kmsg.BrokerRegistrationRequestListener, e meta.Endpoint) bool {

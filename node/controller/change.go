@@ -6,52 +6,51 @@ import (
 	"seedlog/node/meta"
 )
 
-// change works out the record that moves a partition to a wanted state. Whoever wants
-// something sets the targets; record asks, in this order,
+// change computes a PartitionChangeRecord. The caller sets the target fields, and record then takes these
+// steps:
 //
-//	is a reassignment done?            reassignment.go
-//	who is eligible beside the ISR?    elr.go
-//	who leads?                         election.go, recovery.go
+//	complete a reassignment    reassignment.go
+//	compute the ELR            elr.go
+//	elect a leader             election.go, recovery.go
 //
-// and says only what differs from now. The leader epoch grows when the leader changes, when a
-// replica leaves (it must not be taken for one any more), and when an impaired one leaves the ISR.
+// The record holds only the fields that change. The leader epoch grows when the leader changes, when a replica
+// is removed (to fence it), and when an impaired replica leaves the ISR.
 type change struct {
 	partition *meta.Partition
 	topic     meta.UUID
 	id        int32
-	// minISR is min.insync.replicas, however many replicas there are.
+	// minISR is the configured min.insync.replicas, not capped at the number of replicas.
 	minISR   int
-	elr      bool // eligible leader replicas are kept
+	elr      bool // eligible leader replicas are enabled
 	tiered   bool
 	election election
 	// acceptable reports whether a broker may lead now.
 	acceptable func(broker int32) bool
 	// defaultDir is the directory of a new replica.
 	defaultDir func(broker int32) meta.UUID
-	// uncleanlyStopped is the broker that lost its tail, or -1.
+	// uncleanlyStopped is a broker that may have lost the tail of its log, or -1.
 	uncleanlyStopped int32
-	// replacedBroker is the broker whose replica returns from a lost directory in another one, or -1.
+	// replacedBroker is a broker whose replica was lost and now appears in another directory, or -1.
 	replacedBroker int32
-	// logs are the replicas' reports; nil if this change elects nobody by them.
+	// logs holds the replicas' log reports. It is nil unless this change may elect a leader by comparing them.
 	logs           *recovery
 	sendsNoReports func(broker int32) bool
-	// givesUp says that an unclean election gave up what the other replicas may hold.
+	// givesUp is set if an unclean election abandons records that other replicas may hold.
 	givesUp bool
 	// newEpoch starts a new leader epoch even if the leader stays.
 	newEpoch bool
 
-	// What is wanted; begin fills in the present state.
+	// The target state. newChange initializes it to the current state.
 	isr, targetELR             []int32
 	replicas, adding, removing []int32
 	recovery                   int8
-	// movedBroker's replica is in movedTo; -1 where none moved.
+	// movedTo is the new directory of movedBroker's replica. movedBroker is -1 if no replica moves.
 	movedBroker int32
 	movedTo     meta.UUID
 }
 
-// begin is a change of a partition with what the state says about its topic, and nothing
-// wanted yet.
-func (s *State) begin(t *meta.Topic, id int32) *change {
+// newChange returns a change whose targets are the partition's current state.
+func (s *State) newChange(t *meta.Topic, id int32) *change {
 	p := t.Partitions[id]
 	c := &change{
 		partition: p, topic: t.ID, id: id, minISR: s.minISR(t.Name), elr: s.elrEnabled(),
@@ -69,7 +68,7 @@ func (s *State) begin(t *meta.Topic, id int32) *change {
 	return c
 }
 
-// record is the change, or nil if there is none.
+// record returns the record for the change, or nil if nothing changes.
 func (c *change) record() *meta.PartitionChangeRecord {
 	c.completeReassignment()
 	c.populateELR()
@@ -98,7 +97,7 @@ func (c *change) record() *meta.PartitionChangeRecord {
 	return r
 }
 
-// changed is next for the record: nil where it is as it was, never nil where it is not.
+// changed returns the value of a record's list field: nil if next equals old, and otherwise a non-nil list.
 func changed(old, next []int32) []int32 {
 	switch {
 	case slices.Equal(old, next):
@@ -138,7 +137,7 @@ func (s *State) partitionUpdates(e brokerEvent, match func(*meta.Partition) bool
 
 func (s *State) appendUpdate(to []meta.Record, t *meta.Topic, id int32, e brokerEvent) []meta.Record {
 	p := t.Partitions[id]
-	c := s.begin(t, id)
+	c := s.newChange(t, id)
 	c.uncleanlyStopped = e.unclean
 	c.isr = without(p.ISR, e.removed, e.unclean)
 	c.acceptable = func(b int32) bool {
@@ -173,7 +172,7 @@ func without(list []int32, brokers ...int32) []int32 {
 	return out
 }
 
-// within is those of list that are in set, in the order of list.
+// within returns the elements of list that are in set, in order.
 func within(list, set []int32) []int32 {
 	out := make([]int32, 0, len(list))
 	for _, b := range list {

@@ -15,27 +15,27 @@ import (
 	"seedlog/node/meta"
 )
 
-// Settings that matter for who is in sync and who leads.
+// The settings that affect ISRs and elections.
 const (
 	minISRName          = "min.insync.replicas"
 	uncleanElectionName = "unclean.leader.election.enable"
 )
 
-// maxBytesPerRequest bounds the batch of a request, in which each record names the resource anew:
-// Kafka's metadata log takes no larger one, and who cannot fetch it cannot follow.
+// maxBytesPerRequest bounds the size of a request's batch, in which every record repeats the resource's name.
+// Kafka's metadata log accepts no larger batch, and a node that cannot fetch one stops replicating.
 const maxBytesPerRequest = 8 << 20
 
-// alteration is what a request wants of one resource.
+// alteration holds the changes that a request makes to one resource.
 type alteration struct {
 	resource meta.ConfigResource
-	changes  []meta.ConfigEntry // set, in the order of the request
+	changes  []meta.ConfigEntry // the values to set, in request order
 	removals []string
 	err      *apiError
 }
 
 func (a *alteration) count() int { return len(a.changes) + len(a.removals) }
 
-// bytes is what its records come to, about.
+// bytes estimates the size of the alteration's records.
 func (a *alteration) bytes() int {
 	n := a.count() * len(a.resource.Name)
 	for _, c := range a.changes {
@@ -60,7 +60,7 @@ func (s *State) incrementalAlterConfigs(r *kmsg.IncrementalAlterConfigsRequest, 
 		out.ErrorCode, out.ErrorMessage = a.err.errorCode(), a.err.message()
 		resp.Resources = append(resp.Resources, out)
 	}
-	return s.altered(records, r.ValidateOnly, resp, in)
+	return s.configDecision(records, r.ValidateOnly, resp, in)
 }
 
 func (s *State) alterConfigs(r *kmsg.AlterConfigsRequest, in Input) Decision {
@@ -76,12 +76,12 @@ func (s *State) alterConfigs(r *kmsg.AlterConfigsRequest, in Input) Decision {
 		out.ErrorCode, out.ErrorMessage = a.err.errorCode(), a.err.message()
 		resp.Resources = append(resp.Resources, out)
 	}
-	return s.altered(records, r.ValidateOnly, resp, in)
+	return s.configDecision(records, r.ValidateOnly, resp, in)
 }
 
-// alterAll decides each alteration of a request by itself, once work has filled it in. What is
-// wrong with one is in its err then. What is named twice, or comes after one too many, is not
-// even worked out.
+// alterAll validates each alteration separately, and returns the records of the valid ones. It calls work to
+// fill in an alteration, and stores any error in its err. It skips work for repeated resources, and once the
+// request exceeds its limits.
 func (s *State) alterAll(c *acl.Subject, all []alteration, work func(i int)) (records []meta.Record) {
 	seen := make(map[meta.ConfigResource]int, len(all))
 	for i := range all {
@@ -166,7 +166,7 @@ func listOp(t meta.ResourceType, current meta.Config, c kmsg.IncrementalAlterCon
 	return config.EditList(value, *c.Value, c.Op == kmsg.IncrementalAlterConfigOpSubtract), nil
 }
 
-// replacing is the old request: what it does not name is removed.
+// replacing fills in an alteration for the legacy AlterConfigs, which removes every key that it does not list.
 func (s *State) replacing(a *alteration, x *kmsg.AlterConfigsRequestResource) {
 	named := make(map[string]bool, len(x.Configs))
 	for _, c := range x.Configs {
@@ -188,7 +188,7 @@ func (s *State) replacing(a *alteration, x *kmsg.AlterConfigsRequestResource) {
 	}
 }
 
-// checkValueSize: no client of an older version could read a longer one.
+// checkValueSize rejects a value that is too long for the strings of older protocol versions.
 func checkValueSize(value string) *apiError {
 	if len(value) <= maxTextBytes {
 		return nil
@@ -196,8 +196,8 @@ func checkValueSize(value string) *apiError {
 	return failf(kerr.InvalidConfig, "The configuration value cannot be added because it exceeds the maximum value size of %d bytes.", maxTextBytes)
 }
 
-// alter checks an alteration and appends its records. Brokers are told again of a value
-// that they have: for some settings that means to load something anew.
+// alter validates an alteration and appends its records. Broker settings get a record even if they are
+// unchanged, because for some settings that triggers a reload.
 func (s *State) alter(records []meta.Record, a *alteration) []meta.Record {
 	current := s.image.Config(a.resource.Type, a.resource.Name)
 	next := current.Map()
@@ -330,7 +330,7 @@ func checkSecurityScope(broker, name string) *apiError {
 	return nil
 }
 
-// checkBrokerChange asks whether the setting can be changed in a running broker.
+// checkBrokerChange returns an error if the setting cannot be changed on a running broker.
 func (s *State) checkBrokerChange(a alteration, name string) *apiError {
 	if name == minISRName && a.resource.Name != "" && s.elrEnabled() {
 		return failf(kerr.InvalidConfig, "Broker-level %s cannot be altered while ELR is enabled.", minISRName)

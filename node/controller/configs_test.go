@@ -80,7 +80,7 @@ func TestIncrementalAlterConfigs(t *testing.T) {
 	}
 }
 
-func TestAValueDoesNotGrowBeyondWhatCanBeAnswered(t *testing.T) {
+func TestAConfigValueMustFitInAResponse(t *testing.T) {
 	w := newWorld(t, nil)
 	w.start(1)
 	w.create("t", 1)
@@ -101,7 +101,7 @@ func TestAValueDoesNotGrowBeyondWhatCanBeAnswered(t *testing.T) {
 	}
 }
 
-func TestSettingsThatAreRefusedAreNotWorkedOut(t *testing.T) {
+func TestRepeatedResourcesAreRejectedCheaply(t *testing.T) {
 	w := newWorld(t, nil)
 	w.start(1)
 	w.create("t", 1)

@@ -73,8 +73,8 @@ func (s *State) deleteTopics(r *kmsg.DeleteTopicsRequest, in Input) Decision {
 	return Decision{Records: records, Response: resp}
 }
 
-// authorizeDeletion checks an entry, whose topic t may be nil. Only a client that may describe a
-// name learns that no topic has it.
+// authorizeDeletion authorizes one entry, whose topic t may be nil. Only a client with Describe permission
+// learns that a topic does not exist.
 func authorizeDeletion(c *acl.Subject, name *string, t *meta.Topic) int16 {
 	if c.Can(acl.Delete, acl.Cluster()) {
 		return 0

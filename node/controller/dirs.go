@@ -9,13 +9,13 @@ import (
 	"seedlog/node/meta"
 )
 
-// dirOnline reports whether the directory of the broker's replica is one that it has.
+// dirOnline reports whether the broker's replica is in one of its online directories.
 func (s *State) dirOnline(p *meta.Partition, broker int32) bool {
 	b := s.image.Broker(broker)
 	return b == nil || !p.DirLost(b)
 }
 
-// defaultDir is the directory of a new replica on the broker, if it has but one.
+// defaultDir returns the directory of a new replica: the broker's only directory, or else a placeholder.
 func (s *State) defaultDir(broker int32) meta.UUID {
 	b := s.image.Broker(broker)
 	switch {
@@ -27,7 +27,7 @@ func (s *State) defaultDir(broker int32) meta.UUID {
 	return meta.DirUnassigned
 }
 
-// directories are those of the wanted replicas, in their order.
+// directories returns the directories of the target replicas, in order.
 func (c *change) directories() []meta.UUID {
 	p := c.partition
 	if c.movedBroker < 0 && len(p.Directories) == len(p.Replicas) && slices.Equal(p.Replicas, c.replicas) {
@@ -46,11 +46,11 @@ func (c *change) directories() []meta.UUID {
 	return out
 }
 
-// offlineDirs takes the replicas of directories that failed out of leadership.
+// offlineDirs unregisters a broker's failed directories, and removes their replicas from ISRs and leadership.
 func (s *State) offlineDirs(b *meta.Broker, offline [][16]byte) []meta.Record {
 	online := slices.DeleteFunc(slices.Clone(b.LogDirs), func(d meta.UUID) bool { return slices.Contains(offline, d) })
 	if len(online) == len(b.LogDirs) || len(online) == 0 {
-		return nil // none, or all: the latter fences the broker
+		return nil // if all directories have failed, the broker is fenced instead
 	}
 	records := s.partitionUpdates(brokerEvent{removed: b.ID, added: -1, unclean: -1}, func(p *meta.Partition) bool {
 		dir, known := p.Dir(b.ID)
@@ -64,7 +64,7 @@ func allOffline(b *meta.Broker, offline [][16]byte) bool {
 	return len(b.LogDirs) > 0 && !slices.ContainsFunc(b.LogDirs, func(d meta.UUID) bool { return !slices.Contains(offline, d) })
 }
 
-// assignReplicasToDirs takes a broker's word for which of its directories a replica is in.
+// assignReplicasToDirs records the directories that a broker reports for its replicas.
 func (s *State) assignReplicasToDirs(r *kmsg.AssignReplicasToDirsRequest) Decision {
 	resp := r.ResponseKind().(*kmsg.AssignReplicasToDirsResponse)
 	if err := s.checkEpoch(r.BrokerID, r.BrokerEpoch); err != nil {
@@ -72,7 +72,7 @@ func (s *State) assignReplicasToDirs(r *kmsg.AssignReplicasToDirsRequest) Decisi
 		return Decision{Response: resp}
 	}
 	var records []meta.Record
-	next := s // each is decided on what the ones before made of the image
+	next := s // each partition sees the records of the earlier ones
 	for _, d := range r.Directories {
 		out := kmsg.NewAssignReplicasToDirsResponseDirectory()
 		out.ID = d.ID
@@ -106,13 +106,13 @@ func (s *State) assignDir(broker int32, dir, topic meta.UUID, id int32) ([]meta.
 	if !slices.Contains(p.Replicas, broker) {
 		return nil, failf(kerr.NotLeaderForPartition, "")
 	}
-	c := s.begin(t, id)
+	c := s.newChange(t, id)
 	c.movedBroker, c.movedTo = broker, dir
 	online := meta.HasDir(s.image.Broker(broker).LogDirs, dir)
-	if !online { // it failed meanwhile
+	if !online { // the directory has failed since the broker sent the request
 		c.isr = without(p.ISR, broker)
 	}
-	// What is in the new directory need not be what was lost, such as an older backup.
+	// The log in the new directory may differ from the lost one. It may be an older backup, for example.
 	replaced := online && !s.dirOnline(p, broker) && len(p.Replicas) > 1 && c.elr
 	if replaced {
 		c.uncleanlyStopped, c.replacedBroker = broker, broker
@@ -130,5 +130,5 @@ func (s *State) assignDir(broker int32, dir, topic meta.UUID, id int32) ([]meta.
 	}
 	// The last known ELR may have changed. Brokers without log reports send nothing else that starts an election.
 	next := s.after(records)
-	return next.appendChange(records, next.begin(next.image.TopicByID(topic), id)), nil
+	return next.appendChange(records, next.newChange(next.image.TopicByID(topic), id)), nil
 }

@@ -6,21 +6,21 @@ import (
 	"seedlog/node/meta"
 )
 
-// election is how far a change may go to find a leader.
+// election is the policy by which a change chooses a leader.
 type election uint8
 
 const (
-	// electOnline keeps a leader that may lead, and else takes the first replica that may.
+	// electOnline keeps the leader if it is electable, and otherwise elects the first electable replica.
 	electOnline election = iota
-	// electPreferred takes the first replica wherever it may lead.
+	// electPreferred elects the first replica if it is electable.
 	electPreferred
-	// electUnclean takes a live replica that may lack records before none.
+	// electUnclean falls back to a live replica that may lack committed records.
 	electUnclean
-	// electForced is electUnclean at an operator's request: it waits for nothing.
+	// electForced is electUnclean at an operator's request. It does not wait for log reports.
 	electForced
 )
 
-// elect finds a leader, and adapts ISR, ELR and recovery to how it was found.
+// elect chooses a leader, and updates the target ISR, ELR and recovery state to match.
 func (c *change) elect() (leader int32) {
 	leader, unclean := c.leader()
 	switch {
@@ -37,7 +37,7 @@ func (c *change) elect() (leader int32) {
 	return leader
 }
 
-// leader is who should lead, or NoLeader, and whether it may have lost records.
+// leader returns the broker to elect, or NoLeader, and whether that broker may lack committed records.
 func (c *change) leader() (broker int32, unclean bool) {
 	if c.election == electPreferred && c.mayBeElected(c.replicas[0]) {
 		return c.replicas[0], false
@@ -78,7 +78,7 @@ func (c *change) mayBeElected(b int32) bool {
 	return b >= 0 && eligible && c.acceptable(b)
 }
 
-// lastKnownLeader is who led last, once nobody is left who surely has everything.
+// lastKnownLeader returns the last leader, if the ISR and the ELR are empty and that broker is available.
 func (c *change) lastKnownLeader() (int32, bool) {
 	last := c.partition.LastKnownELR
 	if !c.elr || len(c.isr) > 0 || len(c.targetELR) > 0 || len(last) == 0 {

@@ -7,8 +7,8 @@ import (
 	"seedlog/node/partition"
 )
 
-// Eligible leader replicas (KIP-966): who surely has everything below the high watermark,
-// although it is not in the ISR.
+// Eligible leader replicas (ELR, KIP-966) are outside the ISR, but are known to have all records below the
+// high watermark.
 //
 //	ISR member leaves, ISR stays ≥ min.insync.replicas    gone
 //	ISR member leaves, ISR below it                        joins the ELR
@@ -16,12 +16,12 @@ import (
 //	ISR ≥ min.insync.replicas again                        the ELR and the last known ELR are empty
 //	ISR and ELR empty                                      the logs are compared; see recovery.go
 //
-// It works because the high watermark stands still while the ISR is too small. A leader that
-// has not read a higher min.insync.replicas yet would move it nevertheless, once its proposal is
-// accepted. So no leader gets an ISR that is too small before it is known to have read the
-// setting; it asks again. Leaders that come by the log have read it.
+// This relies on the high watermark not advancing while the ISR is too small. A leader that has not yet read
+// an increase of min.insync.replicas would advance it anyway. The controller therefore rejects a proposal of a
+// too-small ISR until the leader is known to have read the setting, and the leader retries. A leader that
+// learns of such an ISR from the metadata log has already read the setting.
 
-// elrEnabled reports whether eligible leader replicas are kept.
+// elrEnabled reports whether the cluster tracks eligible leader replicas.
 func (s *State) elrEnabled() bool {
 	return s.image.Feature(meta.ELRVersionFeature) >= 1 && s.image.MetadataVersion() >= meta.MetadataVersion40IV1
 }
@@ -29,19 +29,19 @@ func (s *State) elrEnabled() bool {
 // isrSuffices reports whether the high watermark may move with this ISR.
 func (c *change) isrSuffices() bool { return len(c.isr) >= c.effectiveMinISR() }
 
-// effectiveMinISR is min.insync.replicas, to which the number of replicas is a limit.
+// effectiveMinISR returns min.insync.replicas, capped at the replication factor.
 func (c *change) effectiveMinISR() int {
 	return partition.MinInSync(c.minISR, len(c.replicas), len(c.adding))
 }
 
-// lags reports whether the broker, as far as it said, has not read all that was set of
-// min.insync.replicas. A new controller has heard nothing yet, and takes all for lagging.
-func (s *State) lags(broker int32) bool {
+// mayHaveStaleMinISR reports whether the broker may not have read the latest change of min.insync.replicas. A
+// new controller assumes so until the broker's first heartbeat.
+func (s *State) mayHaveStaleMinISR(broker int32) bool {
 	x := s.sessions[broker]
 	return x == nil || x.offset < s.minISRSetAt
 }
 
-// populateELR moves those who leave an ISR that is too small into the ELR.
+// populateELR adds the replicas that leave the ISR to the ELR, if the ISR becomes too small.
 func (c *change) populateELR() {
 	if !c.elr || c.isrSuffices() {
 		c.targetELR = nil
@@ -58,15 +58,15 @@ func (c *change) populateELR() {
 	c.targetELR = elr
 }
 
-// dropNeedlessELR empties the ELR where one in-sync replica is all that is asked for.
+// dropNeedlessELR empties the ELR if the ISR is large enough.
 func (c *change) dropNeedlessELR() {
 	if c.isrSuffices() {
 		c.targetELR = nil
 	}
 }
 
-// keepLastMember: without ELR the last member stays in the ISR, for nobody else would know
-// who it was.
+// keepLastMember keeps the ISR from becoming empty while the ELR is disabled. Nothing else would record which
+// replica has all committed records.
 func (c *change) keepLastMember() {
 	if !c.elr && len(c.isr) == 0 {
 		c.isr = within(c.partition.ISR, c.replicas)
@@ -101,8 +101,7 @@ func (c *change) lastKnown(leader int32) (list []int32) {
 	return list
 }
 
-// elrBegins is what the cluster needs when eligible leader replicas begin to be kept: one
-// value of min.insync.replicas for all, and no fenced member in an ISR.
+// elrBegins returns the records that make min.insync.replicas the same on all brokers, which the ELR requires.
 func (s *State) elrBegins() []meta.Record {
 	var out []meta.Record
 	if _, set := s.image.Config(meta.BrokerResource, "").Get(minISRName); !set {
@@ -121,12 +120,12 @@ func minISRRecord(broker string, value *string) meta.Record {
 	return meta.Record{Body: &meta.ConfigRecord{ResourceType: meta.BrokerResource, ResourceName: broker, Name: minISRName, Value: value}}
 }
 
-// fencedLeaveISR takes the last members that are away out of the ISR: they are eligible.
+// fencedLeaveISR moves inactive brokers that remained as an ISR's last member to the ELR.
 func (s *State) fencedLeaveISR() []meta.Record {
 	var out []meta.Record
 	for t := range s.image.Topics() {
 		for id, p := range t.Partitions {
-			c := s.begin(t, int32(id))
+			c := s.newChange(t, int32(id))
 			c.isr = slices.DeleteFunc(slices.Clone(p.ISR), func(b int32) bool { return !s.active(b) })
 			out = s.appendChange(out, c)
 		}
@@ -134,10 +133,10 @@ func (s *State) fencedLeaveISR() []meta.Record {
 	return out
 }
 
-// elrEnds is what becomes of the ELR when it is kept no more. Where it was all there was,
-// the best of those that may lead is the last member of the ISR again; the last known
-// leader, of whom nobody knows whether it has everything, recovers. If that is available, it is
-// waiting for the other replicas' logs, and the ISR stays empty until they are compared.
+// elrEnds returns the records that clear all ELRs when the feature is disabled. An empty ISR gets the first
+// eligible replica as its last member. Failing that, it gets the last known leader, marked as recovering
+// because it may lack records. If that broker is available, the election is waiting for other replicas' log
+// reports, and the ISR stays empty.
 func (s *State) elrEnds() []meta.Record {
 	var out []meta.Record
 	for t := range s.image.Topics() {

@@ -9,31 +9,31 @@ import (
 	"seedlog/node/meta"
 )
 
-// How a partition came by its leader.
+// Values of LeaderChanged.How.
 const (
-	HowOnline    = "online"     // the first of the ISR that may lead
-	HowPreferred = "preferred"  // back to the first replica, from one that may lead, too
+	HowOnline    = "online"     // the first electable ISR member
+	HowPreferred = "preferred"  // the preferred replica replaced a healthy leader
 	HowELR       = "elr"        // an eligible leader replica (KIP-966)
 	HowLastKnown = "last-known" // a last known ELR member, after ISR and ELR were empty; may have lost records
 	HowUnclean   = "unclean"    // any other replica; has likely lost records
-	HowNone      = "none"       // nobody may lead
+	HowNone      = "none"       // no replica is electable
 )
 
-// LeaderChanged: the controller elected a leader, or found none.
+// LeaderChanged reports that the controller elected a leader, or found none.
 type LeaderChanged struct {
 	Topic       string
 	Partition   int32
 	Leader      int32 // meta.NoLeader for none
-	Previous    int32 // who led last
+	Previous    int32 // the previous leader
 	LeaderEpoch int32
 	How         string
-	// Planned says that the previous leader is in controlled shutdown.
+	// Planned is set if the previous leader is in controlled shutdown.
 	Planned bool
 }
 
 func (LeaderChanged) Name() string { return "leader-elected" }
 
-// Level is Warn for what may lose records, or stops a partition unexpectedly.
+// Level is Warn if the change may lose records, or takes a partition offline unexpectedly.
 func (e LeaderChanged) Level() event.Level {
 	if e.How == HowUnclean || e.How == HowLastKnown || e.How == HowNone && !e.Planned {
 		return event.Warn
@@ -50,13 +50,13 @@ func (e LeaderChanged) Fields(f *event.Fields) {
 	f.Str("how", e.How)
 }
 
-// ISRAltered: the controller wrote another ISR or other eligible leader replicas.
+// ISRAltered reports that the controller changed a partition's ISR or ELR.
 type ISRAltered struct {
 	Topic        string
 	Partition    int32
-	Epoch        int32 // of the partition
+	Epoch        int32 // the partition epoch
 	ISR, ELR     []int32
-	Left, Joined int // members of the ISR
+	Left, Joined int // numbers of ISR members
 }
 
 func (ISRAltered) Name() string       { return "partition-isr" }
@@ -71,7 +71,7 @@ func (e ISRAltered) Fields(f *event.Fields) {
 	f.Int("joined", int64(e.Joined))
 }
 
-// What becomes of a reassignment.
+// Values of Reassignment.What.
 const (
 	ReassignmentBegun     = "reassignment-begun"
 	ReassignmentReplaced  = "reassignment-replaced"
@@ -79,7 +79,7 @@ const (
 	ReassignmentCancelled = "reassignment-cancelled"
 )
 
-// Reassignment: a partition is being moved, or is not any more.
+// Reassignment reports that a partition's reassignment began, changed or ended.
 type Reassignment struct {
 	What      string
 	Topic     string
@@ -98,21 +98,21 @@ func (e Reassignment) Fields(f *event.Fields) {
 	f.Str("removing", ids(e.Removing))
 }
 
-// What becomes of a broker.
+// Values of BrokerState.What.
 const (
 	BrokerRegistered   = "broker-registered"
 	BrokerFenced       = "broker-fenced"
 	BrokerUnfenced     = "broker-unfenced"
-	BrokerStopping     = "broker-stopping" // it is in controlled shutdown
+	BrokerStopping     = "broker-stopping" // in controlled shutdown
 	BrokerUnregistered = "broker-unregistered"
 )
 
-// BrokerState: a broker came, went, or may lead or not.
+// BrokerState reports a change of a broker's registration.
 type BrokerState struct {
 	What  string
 	ID    int32
 	Epoch int64
-	// DirsLost: directories that it had and reports no more.
+	// DirsLost is the number of log directories that the change removed.
 	DirsLost int
 }
 
@@ -125,7 +125,7 @@ func (e BrokerState) Fields(f *event.Fields) {
 	}
 }
 
-// FeatureLevel: a feature was finalized at another level.
+// FeatureLevel reports a change of a finalized feature level.
 type FeatureLevel struct {
 	Feature  string
 	From, To int16
@@ -149,8 +149,8 @@ func ids(list []int32) string {
 	return b.String()
 }
 
-// Events tells what a delta means, in the order of brokers, topics and partitions. It is the
-// one place where decisions become events: they are read off what was written.
+// Events emits the events of a delta: features first, then brokers, then partitions. All controller events are
+// derived here from the written records.
 func Events(d *meta.Delta, emit func(event.Event)) {
 	if d.Features {
 		featureEvents(d, emit)
@@ -161,7 +161,7 @@ func Events(d *meta.Delta, emit func(event.Event)) {
 	for i := range d.Topics {
 		t := &d.Topics[i]
 		if t.Old == nil || t.New == nil {
-			continue // created or deleted: nothing was decided about its partitions
+			continue // created and deleted topics have no partition events
 		}
 		for _, id := range t.Changed() {
 			if old := t.Old.Partition(id); old != nil {
@@ -186,30 +186,30 @@ func featureEvents(d *meta.Delta, emit func(event.Event)) {
 }
 
 func brokerEvents(old, now *meta.Broker, emit func(event.Event)) {
-	tell := func(what string, b *meta.Broker, lost int) { emit(BrokerState{what, b.ID, b.Epoch, lost}) }
+	report := func(what string, b *meta.Broker, lost int) { emit(BrokerState{what, b.ID, b.Epoch, lost}) }
 	switch {
 	case now == nil:
 		if old != nil {
-			tell(BrokerUnregistered, old, 0)
+			report(BrokerUnregistered, old, 0)
 		}
 		return
 	case old == nil || old.Epoch != now.Epoch:
-		tell(BrokerRegistered, now, 0)
+		report(BrokerRegistered, now, 0)
 		if !now.Fenced {
-			tell(BrokerUnfenced, now, 0)
+			report(BrokerUnfenced, now, 0)
 		}
 		return
 	}
 	lost := len(old.LogDirs) - len(slices.DeleteFunc(slices.Clone(old.LogDirs), func(d meta.UUID) bool { return !slices.Contains(now.LogDirs, d) }))
 	switch {
 	case !old.Fenced && now.Fenced:
-		tell(BrokerFenced, now, lost)
+		report(BrokerFenced, now, lost)
 	case old.Fenced && !now.Fenced:
-		tell(BrokerUnfenced, now, lost)
+		report(BrokerUnfenced, now, lost)
 	case !old.InControlledShutdown && now.InControlledShutdown:
-		tell(BrokerStopping, now, lost)
+		report(BrokerStopping, now, lost)
 	case lost > 0:
-		tell(BrokerRegistered, now, lost)
+		report(BrokerRegistered, now, lost)
 	}
 }
 
@@ -225,12 +225,12 @@ func partitionEvents(topic string, id int32, old, now *meta.Partition, planned b
 		if previous < 0 && len(old.LastKnownELR) > 0 {
 			previous = old.LastKnownELR[0]
 		}
-		emit(LeaderChanged{topic, id, now.Leader, previous, now.LeaderEpoch, how(old, now), planned})
+		emit(LeaderChanged{topic, id, now.Leader, previous, now.LeaderEpoch, electionKind(old, now), planned})
 	}
 }
 
-// how reads off a change by what right the new leader leads.
-func how(old, now *meta.Partition) string {
+// electionKind infers LeaderChanged.How from a partition's old and new state.
+func electionKind(old, now *meta.Partition) string {
 	leader := now.Leader
 	lossy := now.LeaderRecoveryState == 1
 	switch {

@@ -6,8 +6,8 @@ import (
 	"seedlog/clock"
 )
 
-// earlyFencingPause is the least time between two early ends of one incarnation's session. A second
-// one means that the first was a mistake, so a bad link moves leadership at most this often.
+// earlyFencingPause is the minimum time between two early fencings of one incarnation. A broker that can be
+// fenced again was not dead the first time. The pause limits how often a bad link moves leadership.
 const earlyFencingPause = 5 * time.Minute
 
 // Refusal says that an incarnation of a broker closed its connection at Since, and that its port

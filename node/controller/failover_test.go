@@ -12,7 +12,7 @@ func TestRefusedConnectionFencesABrokerEarly(t *testing.T) {
 	for _, step := range []struct {
 		name       string
 		wait       time.Duration // before the last heartbeat
-		lostAfter  time.Duration // that heartbeat
+		lostAfter  time.Duration // from that heartbeat to the loss of the connection
 		epoch      int64
 		wantFenced bool
 	}{

@@ -18,8 +18,8 @@ const (
 	unsafeDowngrade = 3
 )
 
-// updateFeatures changes finalized levels, all of them or none. Version 0 says only whether
-// a downgrade is allowed; 1 knows its kind, and can only check; 2 has no result per feature.
+// updateFeatures changes finalized levels atomically. Version 0 has only an AllowDowngrade flag. Version 1
+// adds the upgrade type and ValidateOnly. Version 2 drops the per-feature results.
 func (s *State) updateFeatures(r *kmsg.UpdateFeaturesRequest, in Input) Decision {
 	records, err := s.featureRecords(r, in)
 	if err != nil {
@@ -43,8 +43,8 @@ func (s *State) updateFeatures(r *kmsg.UpdateFeaturesRequest, in Input) Decision
 	return Decision{Records: records, Response: resp, KRaftVersion: level}
 }
 
-// quorumLevel is the level of kraft.version that is asked for, or 0. It stands in control
-// records, which are the quorum's to write: it alone knows what its voters are.
+// quorumLevel returns the requested level of kraft.version, or 0. The quorum writes that level in a control
+// record, because only the quorum knows its voters.
 func quorumLevel(r *kmsg.UpdateFeaturesRequest) int16 {
 	for _, u := range r.FeatureUpdates {
 		if u.Feature == meta.KRaftVersionFeature {
@@ -54,7 +54,7 @@ func quorumLevel(r *kmsg.UpdateFeaturesRequest) int16 {
 	return 0
 }
 
-// Refused is the response to a request whose level of kraft.version the quorum does not take.
+// Refused returns the response to a request whose kraft.version the quorum has rejected.
 func Refused(r *kmsg.UpdateFeaturesRequest, code int16, why string) kmsg.Response {
 	if code == kerr.InvalidUpdateVersion.Code {
 		u := kmsg.UpdateFeaturesRequestFeatureUpdate{Feature: meta.KRaftVersionFeature, MaxVersionLevel: quorumLevel(r)}
@@ -94,7 +94,8 @@ func (s *State) featureRecords(r *kmsg.UpdateFeaturesRequest, in Input) ([]meta.
 	return append(s.beforeLevels(proposed), append(records, s.afterLevels(records)...)...), nil
 }
 
-// beforeLevels are records that only the levels of now can carry.
+// beforeLevels returns the records that must precede a feature change, because only the current levels can
+// encode them.
 func (s *State) beforeLevels(proposed map[string]int16) []meta.Record {
 	if s.elrEnabled() && proposed[meta.ELRVersionFeature] == 0 {
 		return s.elrEnds()
@@ -102,7 +103,7 @@ func (s *State) beforeLevels(proposed map[string]int16) []meta.Record {
 	return nil
 }
 
-// afterLevels are records that come with new levels.
+// afterLevels returns the records that must follow a feature change.
 func (s *State) afterLevels(levels []meta.Record) []meta.Record {
 	next := s.after(levels)
 	if s.elrEnabled() || !next.elrEnabled() {
@@ -119,7 +120,7 @@ func (s *State) level(feature string, in Input) int16 {
 	return s.image.Feature(feature)
 }
 
-// proposedLevels are those that would be finalized.
+// proposedLevels returns all feature levels as they would be after the updates.
 func (s *State) proposedLevels(updates []kmsg.UpdateFeaturesRequestFeatureUpdate, in Input) map[string]int16 {
 	proposed := map[string]int16{meta.KRaftVersionFeature: in.KRaftVersion}
 	for name, level := range s.image.Features() {
@@ -159,8 +160,8 @@ func (s *State) checkLevel(u kmsg.UpdateFeaturesRequestFeatureUpdate, kind int8,
 	return s.checkDependencies(u, proposed)
 }
 
-// checkDependencies: features build on others. A level that is left alone must not lose what
-// it builds on, either.
+// checkDependencies rejects an update that leaves a dependency unmet, including that of a feature that the
+// request does not change.
 func (s *State) checkDependencies(u kmsg.UpdateFeaturesRequestFeatureUpdate, proposed map[string]int16) *apiError {
 	for _, d := range meta.Dependencies() {
 		if proposed[d.Feature] < d.Level || proposed[d.On] >= d.OnLevel {
@@ -173,18 +174,19 @@ func (s *State) checkDependencies(u kmsg.UpdateFeaturesRequestFeatureUpdate, pro
 	return nil
 }
 
-// notSupported is who does not support a level, this node first, or "".
+// notSupported describes the first node that does not support a level, or returns "". It checks this node
+// first.
 func (s *State) notSupported(feature string, level int16, in Input) string {
-	if why := outside("Local controller", s.static.Features, feature, level); why != "" {
+	if why := unsupportedReason("Local controller", s.static.Features, feature, level); why != "" {
 		return why
 	}
 	for b := range s.image.Brokers() {
-		if why := outside("Broker "+decimal(b.ID), b.Features, feature, level); why != "" {
+		if why := unsupportedReason("Broker "+decimal(b.ID), b.Features, feature, level); why != "" {
 			return why
 		}
 	}
 	for c := range s.image.Controllers() {
-		if why := outside("Controller "+decimal(c.ControllerID), c.Features, feature, level); why != "" {
+		if why := unsupportedReason("Controller "+decimal(c.ControllerID), c.Features, feature, level); why != "" {
 			return why
 		}
 	}
@@ -196,9 +198,9 @@ func (s *State) notSupported(feature string, level int16, in Input) string {
 	return ""
 }
 
-// outside says why a node does not support the level. A feature that it does not name it
-// does not know: to it that is level 0.
-func outside(who string, supported []meta.FeatureRange, feature string, level int16) string {
+// unsupportedReason returns why a node does not support the level, or "". A feature that the node does not
+// list is supported only at level 0.
+func unsupportedReason(who string, supported []meta.FeatureRange, feature string, level int16) string {
 	for _, f := range supported {
 		if f.Name != feature {
 			continue

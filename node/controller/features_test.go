@@ -83,9 +83,9 @@ func TestFeatureLevels(t *testing.T) {
 	}
 }
 
-// The level of kraft.version is no record of the controller's: the quorum takes it, or refuses
-// for all. It never goes down.
-func TestTheLevelOfTheQuorum(t *testing.T) {
+// The controller writes no record for kraft.version. The quorum adopts the level, or the whole request fails.
+// The level cannot be lowered.
+func TestKRaftVersionUpdates(t *testing.T) {
 	w := newWorld(t, nil)
 	w.start(1)
 	req := kmsg.NewPtrUpdateFeaturesRequest()
@@ -120,8 +120,8 @@ func TestTheLevelOfTheQuorum(t *testing.T) {
 	}
 }
 
-// Of an update that the quorum refuses nothing is in the log: no leader is waited for to read it.
-func TestARefusedUpdateIsNotToBeRead(t *testing.T) {
+// An update that the quorum rejects writes no records, so ISR changes must not wait for leaders to read them.
+func TestARejectedFeatureUpdateDoesNotBlockISRChanges(t *testing.T) {
 	w := newWorld(t, nil)
 	w.start(2)
 	w.create("t", 1, 2)
@@ -175,26 +175,26 @@ func TestELRIsSwitchedOffAndOn(t *testing.T) {
 	w := newWorld(t, map[string]string{"min.insync.replicas": "2"})
 	w.start(3)
 	w.create("t", 1, 2, 3)
-	w.silence(3)
-	w.silence(1)
-	w.silence(2)
+	w.fence(3)
+	w.fence(1)
+	w.fence(2)
 	w.want("t", "leader=-1 isr=[] elr=[1 2] last=[2] recovering=0")
 	const elr = meta.ELRVersionFeature
 	if why := w.finalize(safeDowngrade, false, elr, 0); why != "" {
 		t.Fatal(why)
 	}
-	// One who surely has everything is the last member.
+	// An ELR member becomes the ISR's last member.
 	w.want("t", "leader=-1 isr=[1] elr=[] last=[] recovering=0")
 	w.heartbeat(3, nil)
 	w.heartbeat(1, nil)
 	w.want("t", "leader=1 isr=[1] elr=[] last=[] recovering=0")
-	w.silence(1)
+	w.fence(1)
 	w.want("t", "leader=-1 isr=[1] elr=[] last=[] recovering=0")
 	if why := w.finalize(upgrade, false, elr, 1); why != "" {
 		t.Fatal(why)
 	}
 	w.want("t", "leader=-1 isr=[] elr=[1] last=[1] recovering=0")
-	// Of the last known leader nobody knows what it has: it recovers, with ELR or without.
+	// The last known leader may lack records, so it is marked as recovering even with the ELR disabled.
 	w.register(1, 2, -1, "")
 	w.want("t", "leader=-1 isr=[] elr=[] last=[1] recovering=0")
 	w.finalize(safeDowngrade, false, elr, 0)
@@ -203,7 +203,7 @@ func TestELRIsSwitchedOffAndOn(t *testing.T) {
 	w.want("t", "leader=1 isr=[1] elr=[] last=[] recovering=1")
 }
 
-// One value of min.insync.replicas counts while ELR is kept.
+// The ELR requires the same min.insync.replicas on all brokers.
 func TestELRTakesTheSettingsOfSingleBrokersAway(t *testing.T) {
 	w := newWorld(t, map[string]string{"min.insync.replicas": "2"})
 	w.start(1)

@@ -2,8 +2,8 @@ package controller
 
 import "seedlog/node/meta"
 
-// keepGroupHash completes a decision that replaces or removes a registration, which may be the
-// last evidence that the cluster uses the legacy group hash.
+// keepGroupHash records the use of the legacy group hash when a decision replaces or removes a registration,
+// which may have been the last evidence of it.
 func (s *State) keepGroupHash(d Decision) Decision {
 	if len(d.Records) > 0 {
 		d.Records = append(d.Records, s.image.GroupHashRecords()...)

@@ -22,7 +22,7 @@ func (s *State) lacksGroupTypes(features meta.Levels) bool {
 	return !features.ServesGroupTypes() && (shares || s.image.StreamsGroupsEnabled() && s.image.StreamsGroupsUsed())
 }
 
-// withStreamsUse completes the decision about a heartbeat that first reports a streams group.
+// withStreamsUse adds StreamsUsedRecord to the decision for the first heartbeat that reports a streams group.
 func (s *State) withStreamsUse(d Decision, r *kmsg.BrokerHeartbeatRequest) Decision {
 	r.UnknownTags.Each(func(tag uint32, _ []byte) {
 		if tag == meta.StreamsUsedTag && !s.image.StreamsGroupsUsed() {

@@ -11,21 +11,20 @@ import (
 	"seedlog/node/meta"
 )
 
-// The states of a broker, and what moves it between them:
+// A broker has these state transitions:
 //
-//	fenced --caught up with its registration--> unfenced --wants to stop, leads something--> in controlled shutdown
-//	   ^                                           |                                              |
-//	   +--- silent, or wants it, or stops and -----+    leads nothing, and every active broker ---+
-//	        leads nothing                               has read so: it may stop
+//	fenced              -> unfenced             it has read its own registration
+//	unfenced            -> fenced               its session expires, it requests fencing, or it stops and leads nothing
+//	unfenced            -> controlled shutdown  it wants to stop and leads a partition
+//	controlled shutdown -> fenced, may stop     it leads nothing, and every active broker has read that
 //
-// A broker in controlled shutdown leads nothing new and is in no ISR. It stays so until it
-// registers anew.
+// A broker in controlled shutdown is not elected and joins no ISR until it registers again.
 
-// verdict is what a heartbeat comes to.
-type verdict uint8
+// transition is the effect of a heartbeat on a broker's state.
+type transition uint8
 
 const (
-	staysFenced verdict = iota
+	staysFenced transition = iota
 	staysUnfenced
 	staysInShutdown
 	becomesFenced
@@ -43,11 +42,11 @@ func (s *State) heartbeat(r *kmsg.BrokerHeartbeatRequest, in Input) Decision {
 		return Decision{Response: resp}
 	}
 	b := s.image.Broker(r.BrokerID)
-	x := s.touch(b, r, in.Now)
+	x := s.renewSession(b, r, in.Now)
 	s.noteImpairment(x, r, in.Now)
 	reports, supported := logreport.Read(r)
 	if !supported && !x.noReports { // unclean elections may have waited for its reports
-		s.timers.rescueAt = in.Now
+		s.timers.uncleanAt = in.Now
 	}
 	x.noReports = !supported
 	resp.IsCaughtUp = x.caughtUp(b, r.CurrentMetadataOffset)
@@ -55,8 +54,8 @@ func (s *State) heartbeat(r *kmsg.BrokerHeartbeatRequest, in Input) Decision {
 	records = append(records, s.cordonDirs(b, r.CordonedLogDirs)...)
 	next := s.after(records)
 	b = next.image.Broker(r.BrokerID)
-	v := next.judge(b, x, r)
-	moved := next.move(b, v)
+	v := next.nextTransition(b, x, r)
+	moved := next.transitionRecords(b, v)
 	if len(reports) > 0 {
 		next = next.after(moved)
 	}
@@ -72,8 +71,8 @@ func (s *State) heartbeat(r *kmsg.BrokerHeartbeatRequest, in Input) Decision {
 	return Decision{Records: records, Response: resp}
 }
 
-// touch renews the session of a broker that reports.
-func (s *State) touch(b *meta.Broker, r *kmsg.BrokerHeartbeatRequest, now clock.Instant) *session {
+// renewSession extends a broker's session after a heartbeat.
+func (s *State) renewSession(b *meta.Broker, r *kmsg.BrokerHeartbeatRequest, now clock.Instant) *session {
 	x := s.sessions[b.ID]
 	if x == nil || x.epoch != b.Epoch {
 		x = newSession(b.Epoch)
@@ -83,8 +82,8 @@ func (s *State) touch(b *meta.Broker, r *kmsg.BrokerHeartbeatRequest, now clock.
 	return x
 }
 
-// judge decides what a report comes to.
-func (s *State) judge(b *meta.Broker, x *session, r *kmsg.BrokerHeartbeatRequest) verdict {
+// nextTransition returns the transition that a heartbeat causes.
+func (s *State) nextTransition(b *meta.Broker, x *session, r *kmsg.BrokerHeartbeatRequest) transition {
 	wantsFence := r.WantFence || allOffline(b, r.OfflineLogDirs)
 	switch {
 	case b.Fenced && r.WantShutdown:
@@ -98,7 +97,7 @@ func (s *State) judge(b *meta.Broker, x *session, r *kmsg.BrokerHeartbeatRequest
 	case wantsFence:
 		return becomesFenced
 	case b.InControlledShutdown:
-		return s.judgeShutdown(b, x)
+		return s.shutdownTransition(b, x)
 	case !r.WantShutdown:
 		return staysUnfenced
 	case s.leads(b.ID):
@@ -107,16 +106,16 @@ func (s *State) judge(b *meta.Broker, x *session, r *kmsg.BrokerHeartbeatRequest
 	return mayStop
 }
 
-// judgeShutdown lets a broker go once it leads nothing and every active one knows.
-func (s *State) judgeShutdown(b *meta.Broker, x *session) verdict {
+// shutdownTransition lets a broker stop once it leads nothing and every active broker has read that.
+func (s *State) shutdownTransition(b *meta.Broker, x *session) transition {
 	if s.leads(b.ID) || x.shutdownOffset > s.lowestActiveOffset() {
 		return staysInShutdown
 	}
 	return mayStop
 }
 
-// move is what a verdict appends.
-func (s *State) move(b *meta.Broker, v verdict) []meta.Record {
+// transitionRecords returns the records that carry out a transition.
+func (s *State) transitionRecords(b *meta.Broker, v transition) []meta.Record {
 	switch v {
 	case becomesUnfenced:
 		return s.unfence(b)
@@ -138,10 +137,10 @@ func (s *State) fence(b *meta.Broker) []meta.Record {
 	return append(records, s.registrationChange(b, 1, 0))
 }
 
-// unfence lets the broker lead what nobody leads.
+// unfence unfences a broker and holds elections for its leaderless partitions.
 func (s *State) unfence(b *meta.Broker) []meta.Record {
 	records := []meta.Record{s.registrationChange(b, -1, 0)}
-	if b.InControlledShutdown { // it is on its way out and may not lead
+	if b.InControlledShutdown { // a stopping broker must not be elected
 		return records
 	}
 	leaderless := func(p *meta.Partition) bool { return p.Leader < 0 && slices.Contains(p.Replicas, b.ID) }
@@ -174,7 +173,7 @@ func (s *State) leads(broker int32) bool {
 	return false
 }
 
-// lowestActiveOffset is how far every active broker has read, as far as they said.
+// lowestActiveOffset returns the lowest metadata offset that an active broker has reported.
 func (s *State) lowestActiveOffset() int64 {
 	lowest := int64(math.MaxInt64)
 	for b := range s.image.Brokers() {

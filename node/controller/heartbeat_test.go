@@ -16,7 +16,7 @@ func (w *world) stopping(id int32) *kmsg.BrokerHeartbeatResponse {
 	return w.heartbeat(id, func(r *kmsg.BrokerHeartbeatRequest) { r.WantShutdown = true })
 }
 
-// A follower has nothing to hand over: it leaves the ISR in the decision that lets it go.
+// A broker that only follows leaves its ISRs and may stop after a single heartbeat.
 func TestABrokerThatLeadsNothingStopsAtOnce(t *testing.T) {
 	w := newWorld(t, nil)
 	w.start(2)
@@ -51,8 +51,8 @@ func TestTheLastBrokerStops(t *testing.T) {
 	w.want("t", "leader=1 isr=[1] elr=[] last=[] recovering=0")
 }
 
-// Another controller does not know what the last one waited for: it waits until everybody
-// has read what it began with.
+// A new controller does not know the shutdown offset. It waits until all active brokers have reached the
+// offset at which its term began.
 func TestAShutdownOutlivesTheController(t *testing.T) {
 	w := newWorld(t, nil)
 	w.start(2)
@@ -81,10 +81,10 @@ func TestABrokerThatFallsSilentWhileItStopsIsFenced(t *testing.T) {
 	if r := w.stopping(1); !r.ShouldShutdown || !r.IsFenced {
 		t.Errorf("%+v", r)
 	}
-	// Unfenced without a new registration, it is still on its way out.
+	// A broker that is unfenced without a new registration stays in controlled shutdown.
 	w.create("u", 2, 1)
 	w.heartbeat(1, nil)
-	w.silence(2)
+	w.fence(2)
 	w.want("t", "leader=-1 isr=[] elr=[2] last=[2] recovering=0")
 	if w.state.active(1) {
 		t.Error("active")
@@ -102,9 +102,9 @@ func TestABrokerWithoutDirectoriesIsFenced(t *testing.T) {
 	w.want("t", "leader=2 isr=[2] elr=[] last=[] recovering=0")
 }
 
-// A replica whose directory failed does not come back into the ISR, though its broker is well
-// and its last request for the partition comes late.
-func TestWhoLostTheDirectoryDoesNotJoin(t *testing.T) {
+// A replica in a failed directory cannot rejoin the ISR, even if its broker is active and a delayed fetch
+// makes it appear caught up.
+func TestAReplicaInAFailedDirectoryDoesNotJoin(t *testing.T) {
 	w := newWorld(t, nil)
 	w.start(2)
 	lost := meta.UUID{9, 99}
@@ -117,14 +117,14 @@ func TestWhoLostTheDirectoryDoesNotJoin(t *testing.T) {
 	if r := w.alterPartition(1, both); r.ErrorCode != kerr.IneligibleReplica.Code {
 		t.Errorf("it joined: %+v", r)
 	}
-	// In another directory it may.
+	// The replica may join once it is in another directory.
 	w.append([]meta.Record{{Version: 2, Body: &meta.PartitionChangeRecord{TopicID: topic.ID, Leader: meta.LeaderUnchanged, Directories: []meta.UUID{dirOf(1), dirOf(2)}}}})
 	if r := w.alterPartition(1, both); r.ErrorCode != 0 {
 		t.Errorf("%+v", r)
 	}
 }
 
-// A replica whose directory does not come back has nothing, however cleanly it stopped.
+// A replica whose directory is missing after a restart is not eligible, even after a clean shutdown.
 func TestACleanStopWithoutTheDirectoryIsUnclean(t *testing.T) {
 	w := newWorld(t, nil)
 	w.start(1)
@@ -139,7 +139,7 @@ func TestACleanStopWithoutTheDirectoryIsUnclean(t *testing.T) {
 	w.want("t", "leader=-1 isr=[] elr=[] last=[1] recovering=0")
 }
 
-// assign says where replicas of t-0 are, one after the other in one request.
+// assign sends one request that assigns the broker's replica of t-0 to each of dirs in turn.
 func (w *world) assign(id int32, dirs ...meta.UUID) {
 	w.t.Helper()
 	req := kmsg.NewPtrAssignReplicasToDirsRequest()
@@ -169,7 +169,7 @@ func TestAnUnregisteredBrokerIsNotEligible(t *testing.T) {
 	w := newWorld(t, map[string]string{"min.insync.replicas": "2"})
 	w.start(2)
 	w.create("t", 1, 2)
-	w.silence(1)
+	w.fence(1)
 	w.want("t", "leader=2 isr=[2] elr=[1] last=[] recovering=0")
 	req := kmsg.NewPtrUnregisterBrokerRequest()
 	req.BrokerID = 1
@@ -182,8 +182,8 @@ func TestAnUnregisteredBrokerIsNotEligible(t *testing.T) {
 	}
 }
 
-// The quorum may write its voters between a decision and its append: the command is decided
-// anew, as if for the first time.
+// The quorum may append a voter record between a decision and its append. Deciding the registration again must
+// then succeed.
 func TestARegistrationIsDecidedAnewAtAnotherOffset(t *testing.T) {
 	w := newWorld(t, nil)
 	w.start(1)

@@ -31,7 +31,7 @@ func (s *State) allocateProducerIDs(r *kmsg.AllocateProducerIDsRequest) Decision
 	return Decision{Records: []meta.Record{{Body: record}}, Response: resp}
 }
 
-// registerController keeps where a controller listens and what it supports (KIP-919).
+// registerController records a controller's listeners and supported features (KIP-919).
 func (s *State) registerController(r *kmsg.ControllerRegistrationRequest) Decision {
 	resp := r.ResponseKind().(*kmsg.ControllerRegistrationResponse)
 	record := &meta.RegisterControllerRecord{ControllerID: r.ControllerID, IncarnationID: r.IncarnationID, ZkMigrationReady: r.ZkMigrationReady}

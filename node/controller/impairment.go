@@ -20,7 +20,7 @@ func (s *State) partialFailureTimeout() time.Duration {
 	return time.Duration(s.static.PartialFailureTimeoutMs) * time.Millisecond
 }
 
-// noteImpairment takes over what a heartbeat reports.
+// noteImpairment records the partial failures that a heartbeat reports.
 func (s *State) noteImpairment(x *session, r *kmsg.BrokerHeartbeatRequest, now clock.Instant) {
 	if s.partialFailureTimeout() == 0 {
 		return
@@ -80,7 +80,8 @@ func (s *State) checkRejoin(t *meta.Topic, p *meta.Partition, isr []int32) *apiE
 	return nil
 }
 
-// bypassImpaired changes the partitions that partial failures hold up. next is when to look again.
+// bypassImpaired changes the leaders or ISRs of partitions that partial failures block. next is when to call
+// it again.
 func (s *State) bypassImpaired(now clock.Instant) (records []meta.Record, next clock.Instant) {
 	var reporters []int32
 	for b := range s.image.Brokers() {
@@ -97,7 +98,7 @@ func (s *State) bypassImpaired(now clock.Instant) (records []meta.Record, next c
 				return records, now
 			}
 			if s.heldUp(p, reporters) && s.reportsSettled(p.ISR, now) {
-				records = s.appendBypass(records, s.begin(t, int32(id)))
+				records = s.appendBypass(records, s.newChange(t, int32(id)))
 			}
 		}
 	}

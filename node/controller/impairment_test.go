@@ -17,8 +17,8 @@ type failures struct {
 	stalled, dead []int32
 }
 
-// live lets so many seconds pass, with a heartbeat of each living broker in every second.
-func (w *world) live(f failures, seconds int) {
+// runImpaired advances time by the given seconds. Each live broker reports f once per second.
+func (w *world) runImpaired(f failures, seconds int) {
 	w.t.Helper()
 	for range seconds {
 		for _, id := range without([]int32{1, 2, 3, 4, 5}, f.dead...) {
@@ -73,7 +73,7 @@ func TestPartialFailuresAreBypassed(t *testing.T) {
 		t.Run(c.name, func(t *testing.T) {
 			w := impairedWorld(t, c.minISR, c.replicas...)
 			w.now = w.now.Add(time.Millisecond)
-			w.live(c.failures, 8) // less than a session, and four checks of the preferred leader
+			w.runImpaired(c.failures, 8) // less than a session, and four checks of the preferred leader
 			if p := w.partition("t"); p.Leader != c.leader || !slices.Equal(p.ISR, c.isr) || p.LeaderEpoch != c.epoch {
 				t.Errorf("leader %d in epoch %d with the ISR %v, want %d in %d with %v", p.Leader, p.LeaderEpoch, p.ISR, c.leader, c.epoch, c.isr)
 			}
@@ -89,15 +89,15 @@ func TestAPausedLeaderGetsTimeToBeReachedAgain(t *testing.T) {
 	}{{failures{}, 1}, {cut, 2}} {
 		w := impairedWorld(t, "2", 1, 2, 3)
 		w.now = w.now.Add(time.Millisecond)
-		w.live(failures{}, 1)
-		w.live(failures{dead: []int32{1}}, 4)
-		w.live(failures{dead: []int32{1}, unreachable: cut.unreachable}, 2)
+		w.runImpaired(failures{}, 1)
+		w.runImpaired(failures{dead: []int32{1}}, 4)
+		w.runImpaired(failures{dead: []int32{1}, unreachable: cut.unreachable}, 2)
 		w.heartbeat(1, func(*kmsg.BrokerHeartbeatRequest) {})
 		w.now = w.now.Add(500 * time.Millisecond) // the followers' next tick
 		records, _ := w.state.Expire(w.now)
 		w.append(records)
 		w.want("t", "leader=1 isr=[1 2 3] elr=[] last=[] recovering=0")
-		if w.live(c.after, 2); w.partition("t").Leader != c.leader {
+		if w.runImpaired(c.after, 2); w.partition("t").Leader != c.leader {
 			t.Errorf("after %+v the leader is %d, want %d", c.after, w.partition("t").Leader, c.leader)
 		}
 	}
@@ -105,9 +105,9 @@ func TestAPausedLeaderGetsTimeToBeReachedAgain(t *testing.T) {
 
 func TestLinksThatFailOneAfterTheOther(t *testing.T) {
 	w := impairedWorld(t, "2", 1, 2, 3)
-	w.live(failures{unreachable: map[int32][]int32{3: {1}}}, 3)
+	w.runImpaired(failures{unreachable: map[int32][]int32{3: {1}}}, 3)
 	w.want("t", "leader=1 isr=[1 2] elr=[] last=[] recovering=0")
-	w.live(failures{unreachable: map[int32][]int32{2: {1}, 3: {1}}}, 3)
+	w.runImpaired(failures{unreachable: map[int32][]int32{2: {1}, 3: {1}}}, 3)
 	w.want("t", "leader=2 isr=[2] elr=[1] last=[] recovering=0")
 	w.propose(2, 3)
 	w.want("t", "leader=2 isr=[2 3] elr=[] last=[] recovering=0")
@@ -116,11 +116,11 @@ func TestLinksThatFailOneAfterTheOther(t *testing.T) {
 func TestAnUnreachableBrokerLeadsAgainOnlyOnceItIsReached(t *testing.T) {
 	w := impairedWorld(t, "2", 1, 2, 3)
 	f := failures{unreachable: map[int32][]int32{2: {1}, 3: {1}}}
-	w.live(f, 3)
-	w.propose(1, 2, 3) // it can still fetch
-	w.live(f, 10)
+	w.runImpaired(f, 3)
+	w.propose(1, 2, 3) // broker 1 can still fetch
+	w.runImpaired(f, 10)
 	w.want("t", "leader=2 isr=[1 2 3] elr=[] last=[] recovering=0")
-	w.live(failures{}, 3)
+	w.runImpaired(failures{}, 3)
 	if p := w.partition("t"); p.Leader != 1 || p.LeaderEpoch != 2 {
 		t.Errorf("leader %d in epoch %d, want 1 in 2", p.Leader, p.LeaderEpoch)
 	}
@@ -129,15 +129,15 @@ func TestAnUnreachableBrokerLeadsAgainOnlyOnceItIsReached(t *testing.T) {
 func TestAStalledBrokerNeitherRejoinsNorIsUnfenced(t *testing.T) {
 	w := impairedWorld(t, "2", 1, 2, 3)
 	stalled := failures{stalled: []int32{3}}
-	w.live(stalled, 3)
+	w.runImpaired(stalled, 3)
 	if code := w.propose(1, 2, 3).ErrorCode; code != kerr.IneligibleReplica.Code {
 		t.Errorf("rejoining: %v", kerr.ErrorForCode(code))
 	}
-	w.live(failures{dead: []int32{3}}, 10)
-	if w.live(stalled, 2); !w.state.image.Broker(3).Fenced {
+	w.runImpaired(failures{dead: []int32{3}}, 10)
+	if w.runImpaired(stalled, 2); !w.state.image.Broker(3).Fenced {
 		t.Error("it is unfenced while its disk hangs")
 	}
-	if w.live(failures{}, 1); w.propose(1, 2, 3).ErrorCode != 0 {
+	if w.runImpaired(failures{}, 1); w.propose(1, 2, 3).ErrorCode != 0 {
 		t.Error("it cannot rejoin after the stall")
 	}
 }

@@ -11,8 +11,8 @@ import (
 	"seedlog/node/meta"
 )
 
-// alterPartition decides what the leaders of partitions propose: a new ISR, or that they
-// recovered. It is fenced by the broker's, the leader's and the partition's epoch.
+// alterPartition handles leaders' proposals of a new ISR or recovery state. It checks the broker, leader and
+// partition epochs.
 func (s *State) alterPartition(r *kmsg.AlterPartitionRequest) Decision {
 	resp := r.ResponseKind().(*kmsg.AlterPartitionResponse)
 	if err := s.checkEpoch(r.BrokerID, r.BrokerEpoch); err != nil {
@@ -23,7 +23,7 @@ func (s *State) alterPartition(r *kmsg.AlterPartitionRequest) Decision {
 		return s.recordRemovals(r)
 	}
 	var records []meta.Record
-	next := s // each is decided on what the ones before made of the image
+	next := s // each partition sees the records of the earlier ones
 	for _, x := range r.Topics {
 		out := kmsg.NewAlterPartitionResponseTopic()
 		out.Topic, out.TopidID = x.Topic, x.TopicID
@@ -56,19 +56,19 @@ func (s *State) alterOne(r *kmsg.AlterPartitionRequest, topic meta.UUID, x *kmsg
 		out.ErrorCode = err.code
 		return out, nil, s
 	}
-	c := s.begin(t, x.Partition)
+	c := s.newChange(t, x.Partition)
 	c.isr, c.recovery = isr, x.LeaderRecoveryState
 	if wantsHandOver(x) {
 		c.handOver()
 	}
 	records = s.appendChange(nil, c)
-	if c.elr && !c.isrSuffices() && s.lags(r.BrokerID) {
-		out.ErrorCode = kerr.OperationNotAttempted.Code // elr.go says why; it looks again
+	if c.elr && !c.isrSuffices() && s.mayHaveStaleMinISR(r.BrokerID) {
+		out.ErrorCode = kerr.OperationNotAttempted.Code // the leader retries; see elr.go
 		return out, nil, s
 	}
 	after = s.after(records)
 	next := after.image.Partition(topic, x.Partition)
-	if next.Leader != r.BrokerID { // it handed over, or a completed reassignment removed it
+	if next.Leader != r.BrokerID { // the leader handed over, or a completed reassignment removed it
 		out.ErrorCode = kerr.NewLeaderElected.Code
 		return out, records, after
 	}
@@ -88,7 +88,8 @@ func wantedISR(x *kmsg.AlterPartitionRequestTopicPartition) (isr []int32, epochs
 	return isr, epochs
 }
 
-// checkEpochs: a leader that is ahead of this controller talks to one that was replaced.
+// checkEpochs checks a proposal's sender and epochs. An epoch newer than the image's means that this
+// controller has been replaced.
 func checkEpochs(broker int32, p *meta.Partition, x *kmsg.AlterPartitionRequestTopicPartition) *apiError {
 	switch {
 	case x.LeaderEpoch > p.LeaderEpoch || x.PartitionEpoch > p.PartitionEpoch:

@@ -61,7 +61,7 @@ func TestABrokerMustServeWhatIsFinalized(t *testing.T) {
 			t.Errorf("%s: %v and %d records, want %v", c.name, got, len(w.log)-before, c.want)
 		}
 	}
-	// It counts while it is fenced, too, until it is unregistered.
+	// A fenced broker still limits upgrades until it is unregistered.
 	if why := w.finalize(upgrade, false, meta.MetadataVersionFeature, 26); !strings.Contains(why, "Broker 2 only supports versions 21-25") {
 		t.Error(why)
 	}

@@ -25,8 +25,8 @@ func (s *State) outdatedDisk(r *kmsg.BrokerRegistrationRequest) bool {
 	}
 	end, known := logreport.MetadataEnd(r)
 	if old.Epoch == r.PreviousBrokerEpoch {
-		// A copy that is put over the directory may leave the marker, which is a hidden file. An empty metadata
-		// log was replaced, and says nothing about the other logs.
+		// Restoring a backup over the directory may keep the newer clean shutdown marker, which is a hidden file. An
+		// empty metadata log was replaced separately, and proves nothing about the other logs.
 		return known && end > 0 && end <= read
 	}
 	return r.PreviousBrokerEpoch >= 0 || known && end <= read

@@ -21,8 +21,8 @@ func TestAnOutOfSyncLogWinsByItsEpochIfItHasAllCommittedRecords(t *testing.T) {
 			o.register(1, 2, -1, "")
 			o.logs[1] = logreport.Report{LastEpoch: 6, LogEnd: 20, History: c.history}
 			o.report(1)
-			o.returns(2, 3, 5)
-			o.returns(3, 4, 9)
+			o.restart(2, 3, 5)
+			o.restart(3, 4, 9)
 			o.wantLeader(c.want)
 		})
 	}
@@ -49,10 +49,10 @@ func TestAnOutdatedDiskWaitsForEveryReplica(t *testing.T) {
 					o.wantLeader(3)
 					return
 				}
-				o.returns(1, 0, 7)
+				o.restart(1, 0, 7)
 				o.wait()
 				o.wantLeader(-1)
-				o.returns(2, 1, 9)
+				o.restart(2, 1, 9)
 				o.wantLeader(2)
 			})
 		}

@@ -43,8 +43,8 @@ func (s *State) createPartitions(r *kmsg.CreatePartitionsRequest, in Input) Deci
 	return Decision{Records: records, Response: resp}
 }
 
-// addPartitions adds them to one topic. Where there is no room for as many records they are not
-// even placed: the brokers' reports wait behind this.
+// addPartitions returns the records that add partitions to one topic. It rejects more than room partitions
+// before placing them, because heartbeats wait while placement runs.
 func (s *State) addPartitions(req kmsg.CreatePartitionsRequestTopic, twice bool, room int, in Input) ([]meta.Record, *apiError) {
 	if twice {
 		return nil, failf(kerr.InvalidRequest, "Duplicate topic name.")

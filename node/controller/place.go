@@ -33,16 +33,16 @@ func (s *State) place(first, count, factor int, rnd *rand.Rand) ([][]int32, *api
 	return Place(active, fenced, first, count, factor, rnd), nil
 }
 
-// Place draws the replicas of count partitions, beginning with the id first: no two of a
-// partition on one broker, spread over racks as evenly as they allow, and leaders in turn
-// over the active brokers. There must be at least one active broker, and factor of both.
+// Place assigns replicas to count partitions, whose IDs begin at first. Each partition's replicas are on
+// distinct brokers and spread evenly over racks. Leaders rotate over the active brokers. There must be at
+// least one active broker, and at least factor brokers in total.
 func Place(active, fenced []*meta.Broker, first, count, factor int, rnd *rand.Rand) [][]int32 {
 	leaders := interleave(active)
 	start, shift := rnd.IntN(len(leaders)), rnd.IntN(len(leaders))
 	out := make([][]int32, count)
 	for i := range out {
 		p := first + i
-		// Each time round, the followers begin one further from their leader.
+		// After each round of leaders, shift the followers by one more broker.
 		out[i] = choose(leaders, fenced, start+p, 1+shift+p/len(leaders), factor)
 	}
 	return out
@@ -79,8 +79,9 @@ func rackOf(b *meta.Broker) string {
 	return *b.Rack
 }
 
-// choose picks the leader by its turn, then, from begin further on, the brokers whose rack
-// has the fewest replicas so far; fenced brokers only where the active ones are all taken.
+// choose returns one partition's replicas, starting with the broker at index leader. Each follower comes from
+// the rack with the fewest replicas so far, searching from index leader+begin. Fenced brokers are used only
+// when no active one is left.
 func choose(active, fenced []*meta.Broker, leader, begin, factor int) []int32 {
 	used := make(map[string]int)
 	out := make([]int32, 0, factor)

@@ -6,7 +6,7 @@ import (
 	"seedlog/node/meta"
 )
 
-// newRecovered is an outage after a recovery of the quorum that gave some brokers up.
+// newRecovered returns an outage after a quorum recovery that declared some brokers lost.
 func newRecovered(t *testing.T, unclean string, lost ...int32) outage {
 	o := newOutage(t, map[string]string{"unclean.leader.election.enable": unclean}, nil)
 	image := o.state.image
@@ -19,10 +19,10 @@ func newRecovered(t *testing.T, unclean string, lost ...int32) outage {
 func TestAfterAQuorumRecoveryAllSurvivorsAreCompared(t *testing.T) {
 	for _, unclean := range []string{"false", "true"} {
 		o := newRecovered(t, unclean, 3)
-		o.returns(1, 4, 100)
+		o.restart(1, 4, 100)
 		o.wait()
 		o.wantLeader(meta.NoLeader)
-		o.returns(2, 4, 200)
+		o.restart(2, 4, 200)
 		o.wait()
 		o.wantLeader(2)
 	}
@@ -30,10 +30,10 @@ func TestAfterAQuorumRecoveryAllSurvivorsAreCompared(t *testing.T) {
 
 func TestAfterAQuorumRecoveryANewDiskWaitsForLostReplicas(t *testing.T) {
 	o := newRecovered(t, "false", 1, 2, 3)
-	o.returnsWithNewDisk(1)
+	o.restartWithNewDisk(1)
 	o.wait()
 	o.wantLeader(meta.NoLeader)
-	o.returns(2, 4, 200)
+	o.restart(2, 4, 200)
 	o.wait()
 	o.wantLeader(2)
 }

@@ -12,9 +12,8 @@ import (
 	"seedlog/node/meta"
 )
 
-// TestNoHistoryBreaksTheISR runs random lives of three brokers; world checks I8 after every
-// append. Here: epochs never go back (I10), and a partition whose replicas are all back is
-// led again.
+// Three brokers restart, stop and are fenced at random, and world checks invariant I8 after every append.
+// Epochs must never decrease (I10), and the partition must get a leader once all replicas are back.
 func TestNoHistoryBreaksTheISR(t *testing.T) {
 	rapid.Check(t, func(r *rapid.T) {
 		min := rapid.SampledFrom([]string{"1", "2", "3"}).Draw(r, "min.insync.replicas")
@@ -36,7 +35,7 @@ func TestNoHistoryBreaksTheISR(t *testing.T) {
 				w.now += clock.Instant(9 * time.Second)
 				previous := rapid.SampledFrom([]int64{-1, b.Epoch}).Draw(r, "previous")
 				w.tryRegister(id, incarnation, previous, "")
-			case 3: // the leader proposes those that are active
+			case 3: // the leader proposes a random set of active replicas
 				p := w.partition("t")
 				if p.Leader < 0 {
 					continue

@@ -52,7 +52,7 @@ func (s *State) alterReassignment(records []meta.Record, topic string, wanted km
 	if len(records) >= maxRecordsPerRequest {
 		return records, failf(kerr.PolicyViolation, "Unable to perform excessively large batch operation.")
 	}
-	c := s.begin(t, wanted.Partition)
+	c := s.newChange(t, wanted.Partition)
 	if wanted.Replicas == nil {
 		if !reassigning(p) {
 			return records, failf(kerr.NoReassignmentInProgress, "")
@@ -73,9 +73,9 @@ func (s *State) alterReassignment(records []meta.Record, topic string, wanted km
 	return s.appendChange(records, c), nil
 }
 
-// refusedLoss: no reassignment drops the only replicas that surely have everything, which an earlier
-// one added. Taking it back may where unclean elections are allowed, as in Kafka. A new target may
-// not: it could be reached without them being dropped first.
+// refusedLoss returns the error for a request that would drop the only replicas with all committed records,
+// which an earlier reassignment added. As in Kafka, a cancellation may drop them if unclean elections are
+// enabled. A new target never may, because it can be reached without that loss.
 func refusedLoss(topic string, partition int32, cancel bool) *apiError {
 	if cancel {
 		return failf(kerr.InvalidReplicaAssignment, "Unable to revert partition assignment for %s:%d because it would require an unclean leader election.", topic, partition)
@@ -83,7 +83,8 @@ func refusedLoss(topic string, partition int32, cancel bool) *apiError {
 	return failf(kerr.InvalidReplicaAssignment, "Unable to replace the reassignment of %s:%d: only replicas that it adds are in sync, and the new one drops them.", topic, partition)
 }
 
-// checkTarget: fenced brokers may be a target; they are waited for.
+// checkTarget validates a reassignment's target. It may include fenced brokers, for which the reassignment
+// then waits.
 func (s *State) checkTarget(p *meta.Partition, replicas []int32, fixedFactor bool) *apiError {
 	if len(replicas) == 0 {
 		return failf(kerr.InvalidReplicaAssignment, "The manual partition assignment includes an empty replica list.")
@@ -96,7 +97,8 @@ func (s *State) checkTarget(p *meta.Partition, replicas []int32, fixedFactor boo
 		if s.image.Broker(b) == nil {
 			return failf(kerr.InvalidReplicaAssignment, "The manual partition assignment includes broker %d, but no such broker is registered.", b)
 		}
-		// Unlike in Kafka, a cordoned broker may keep its replica. Otherwise no other one could move.
+		// Unlike in Kafka, a cordoned broker may keep its replica. Otherwise the partition's other replicas could not
+		// move.
 		if err := s.checkUncordoned(b); err != nil && !slices.Contains(p.Replicas, b) {
 			return err
 		}
@@ -110,8 +112,8 @@ func (s *State) checkTarget(p *meta.Partition, replicas []int32, fixedFactor boo
 	return nil
 }
 
-// listReassignments lists those that run, of all topics for null. What is not being moved,
-// or is not there, is not listed.
+// listReassignments lists the reassignments in progress, for all topics if the list is null. It omits unknown
+// partitions.
 func (s *State) listReassignments(r *kmsg.ListPartitionReassignmentsRequest) Decision {
 	resp := r.ResponseKind().(*kmsg.ListPartitionReassignmentsResponse)
 	r.UnknownTags.Each(func(tag uint32, _ []byte) {

@@ -11,7 +11,7 @@ import (
 	"seedlog/node/meta"
 )
 
-// move asks for replicas of t-0; nil cancels.
+// move reassigns t-0 to the replicas, or cancels its reassignment if they are nil.
 func (w *world) move(fixedFactor bool, replicas ...int32) *kerr.Error {
 	w.t.Helper()
 	req := kmsg.NewPtrAlterPartitionAssignmentsRequest()
@@ -37,7 +37,7 @@ func (w *world) propose(isr ...int32) kmsg.AlterPartitionResponseTopicPartition 
 	})
 }
 
-// layout is who has, gets and loses t-0.
+// layout formats the leader and replica sets of t-0.
 func (w *world) layout() string {
 	p := w.partition("t")
 	return fmt.Sprintf("leader=%d epoch=%d replicas=%v adding=%v removing=%v isr=%v elr=%v",
@@ -51,7 +51,7 @@ func (w *world) wantLayout(want string) {
 	}
 }
 
-func (w *world) silence(id int32) {
+func (w *world) fence(id int32) {
 	w.heartbeat(id, func(r *kmsg.BrokerHeartbeatRequest) { r.WantFence = true })
 }
 
@@ -66,11 +66,12 @@ func TestAReassignmentEndsWhenTheAddedReplicaIsInSync(t *testing.T) {
 	if dirs := w.partition("t").Directories; len(dirs) != 4 || dirs[0] != dirOf(4) || dirs[3] != dirOf(1) {
 		t.Errorf("directories %v", dirs)
 	}
-	// A follower drops out on the way: the target need not be whole while it keeps its size.
+	// A follower leaves the ISR. That does not block a reassignment that keeps the replication factor.
 	if r := w.propose(1, 3); r.ErrorCode != 0 {
 		t.Fatal(r)
 	}
-	// The change that brings the last one in takes the leader out, and says so.
+	// Adding the last new replica completes the reassignment and removes the leader, which gets
+	// NEW_LEADER_ELECTED.
 	if r := w.propose(1, 3, 4); r.ErrorCode != kerr.NewLeaderElected.Code {
 		t.Errorf("%+v", r)
 	}
@@ -95,20 +96,20 @@ func TestFewerCopiesOnlyOnceAllThatStayAreInSync(t *testing.T) {
 	w.wantLayout("leader=1 epoch=0 replicas=[4 2 1 3] adding=[4] removing=[1 3] isr=[1 3 4] elr=[]")
 	w.propose(1, 2, 3, 4)
 	w.wantLayout("leader=4 epoch=1 replicas=[4 2] adding=[] removing=[] isr=[2 4] elr=[]")
-	// What only leaves, or only changes its order, is done at once.
+	// A reassignment that only removes or reorders replicas completes at once.
 	w.move(false, 2, 4)
 	w.wantLayout("leader=4 epoch=1 replicas=[2 4] adding=[] removing=[] isr=[2 4] elr=[]")
 	w.move(false, 2)
 	w.wantLayout("leader=2 epoch=2 replicas=[2] adding=[] removing=[] isr=[2] elr=[]")
 }
 
-func TestNobodyWhoHasEverythingGoesBelowMinISR(t *testing.T) {
+func TestAReassignmentDoesNotCompleteBelowMinISR(t *testing.T) {
 	w := newWorld(t, map[string]string{"min.insync.replicas": "2"})
 	w.start(4)
 	w.create("t", 1, 2, 3)
 	w.move(false, 4, 2, 3)
-	w.silence(2)
-	w.silence(3)
+	w.fence(2)
+	w.fence(3)
 	w.propose(1, 4)
 	w.wantLayout("leader=1 epoch=0 replicas=[4 2 3 1] adding=[4] removing=[1] isr=[1 4] elr=[]")
 	w.heartbeat(3, nil)
@@ -123,10 +124,10 @@ func TestAReassignmentIsReplacedAndCancelled(t *testing.T) {
 	if err := w.move(false); err != kerr.NoReassignmentInProgress {
 		t.Errorf("nothing to cancel: %v", err)
 	}
-	w.silence(3) // one that is away is waited for
+	w.fence(3) // the reassignment waits for a fenced target
 	w.move(false, 3, 2)
 	w.wantLayout("leader=1 epoch=0 replicas=[3 2 1] adding=[3] removing=[1] isr=[1 2] elr=[]")
-	// What is added is counted against where it began, whatever was on the way.
+	// A new target's added and removed replicas are relative to the original replicas.
 	w.move(false, 4, 5, 3)
 	w.wantLayout("leader=1 epoch=0 replicas=[4 5 3 2 1] adding=[4 5 3] removing=[2 1] isr=[1 2] elr=[]")
 	w.propose(1, 2, 4)
@@ -141,7 +142,7 @@ func TestAReassignmentIsReplacedAndCancelled(t *testing.T) {
 	}
 }
 
-// Where only an added replica is in sync, going back would lose what only it has.
+// If only an added replica is in sync, cancelling the reassignment would lose records.
 func TestACancelThatWouldLoseRecordsIsRefused(t *testing.T) {
 	for _, unclean := range []bool{false, true} {
 		w := newWorld(t, nil)
@@ -149,7 +150,7 @@ func TestACancelThatWouldLoseRecordsIsRefused(t *testing.T) {
 		w.create("t", 1)
 		w.move(false, 2, 3)
 		w.propose(1, 2)
-		w.silence(1)
+		w.fence(1)
 		w.wantLayout("leader=2 epoch=1 replicas=[2 3 1] adding=[2 3] removing=[1] isr=[2] elr=[]")
 		w.heartbeat(1, nil)
 		if err := w.move(false); err != kerr.InvalidReplicaAssignment {
@@ -181,8 +182,8 @@ func TestACancelIsRefusedWhileNoReplicaIsKnownToBeComplete(t *testing.T) {
 	w.move(false, 2)
 	o := outage{w, map[int32]logreport.Report{}}
 	o.report(2)
-	w.silence(1)
-	o.returns(1, 0, 9)
+	w.fence(1)
+	o.restart(1, 0, 9)
 	w.finalize(safeDowngrade, false, meta.ELRVersionFeature, 0)
 	w.want("t", "leader=-1 isr=[] elr=[] last=[] recovering=0")
 	if err := w.move(false); err != kerr.InvalidReplicaAssignment {
@@ -190,25 +191,26 @@ func TestACancelIsRefusedWhileNoReplicaIsKnownToBeComplete(t *testing.T) {
 	}
 }
 
-// The leader of a partition that had one replica goes on committing alone, so the other falls behind.
+// Added replicas do not raise the required ISR size. A lone leader keeps committing, so the replica that left
+// is not eligible.
 func TestAddedReplicasMakeNobodyEligible(t *testing.T) {
 	w := newWorld(t, map[string]string{"min.insync.replicas": "2"})
 	w.start(3)
 	w.create("t", 1)
 	w.move(false, 2, 3)
 	w.propose(1, 2)
-	w.silence(1)
+	w.fence(1)
 	w.wantLayout("leader=2 epoch=1 replicas=[2 3 1] adding=[2 3] removing=[1] isr=[2] elr=[]")
 }
 
-// An eligible leader replica has everything, and serves again at once.
+// An ELR member has all committed records, so a cancellation can elect it at once.
 func TestACancelGoesBackToAnEligibleReplica(t *testing.T) {
 	w := newWorld(t, map[string]string{"min.insync.replicas": "2"})
 	w.start(4)
 	w.create("t", 1, 4)
 	w.move(false, 2, 3)
 	w.propose(1, 2)
-	w.silence(1)
+	w.fence(1)
 	w.wantLayout("leader=2 epoch=1 replicas=[2 3 1 4] adding=[2 3] removing=[1 4] isr=[2] elr=[1]")
 	if err := w.move(false); err != kerr.InvalidReplicaAssignment {
 		t.Errorf("cancelled while nobody who could serve is left: %v", err)
@@ -223,7 +225,7 @@ func TestACancelGoesBackToAnEligibleReplica(t *testing.T) {
 	}
 }
 
-func TestWhatMayNotBeReassigned(t *testing.T) {
+func TestInvalidReassignmentsAreRejected(t *testing.T) {
 	w := newWorld(t, nil)
 	w.start(3)
 	w.create("t", 1, 2)
@@ -263,7 +265,7 @@ func TestWhatMayNotBeReassigned(t *testing.T) {
 	}
 }
 
-func TestWhatIsReassignedIsListed(t *testing.T) {
+func TestListReassignments(t *testing.T) {
 	w := newWorld(t, nil)
 	w.start(3)
 	w.create("t", 1, 2)

@@ -6,22 +6,22 @@ import (
 	"seedlog/node/meta"
 )
 
-// A reassignment (KIP-455) takes three steps:
+// A reassignment (KIP-455) has three steps:
 //
-//	begin      replicas = target, then those to leave; adding and removing say which
-//	wait       the leaders bring the added replicas into the ISR with AlterPartition
-//	complete   the removed replicas go, in the change that brings the last one in
+//	begin      replicas = the target, followed by the replicas to remove
+//	wait       the leader adds the new replicas to the ISR with AlterPartition
+//	complete   the change that adds the last new replica to the ISR also removes the old ones
 //
-// While it runs, the replicas it began with stay; cancelling drops the added ones.
+// The original replicas stay until it completes. Cancelling it drops the added replicas.
 
 func reassigning(p *meta.Partition) bool {
 	return len(p.AddingReplicas) > 0 || len(p.RemovingReplicas) > 0
 }
 
-// origin is what the replicas were before the reassignment.
+// origin returns the replicas from before the reassignment.
 func origin(p *meta.Partition) []int32 { return without(p.Replicas, p.AddingReplicas...) }
 
-// target is what the replicas will be.
+// target returns the replicas that remain after the reassignment.
 func target(p *meta.Partition) []int32 { return without(p.Replicas, p.RemovingReplicas...) }
 
 // reassign makes replicas the target, whatever the target was before. Replicas that an
@@ -34,7 +34,7 @@ func (c *change) reassign(replicas []int32) {
 	c.isr = within(c.isr, c.replicas)
 }
 
-// completeReassignment ends the reassignment once nothing depends on those that leave.
+// completeReassignment ends the reassignment if the old replicas can be removed safely.
 func (c *change) completeReassignment() {
 	if len(c.adding) == 0 && len(c.removing) == 0 {
 		return
@@ -48,10 +48,12 @@ func (c *change) completeReassignment() {
 	c.adding, c.removing = nil, nil
 }
 
-// mayComplete: every added replica is in sync, and all of them where they become fewer, for
-// then copies are lost. While fewer than min.insync.replicas are in sync, nobody goes who
-// surely has everything: of a record that so many have, so many keep a copy. And someone in
-// sync leads then: an unclean election would put another in its place.
+// mayComplete reports whether the reassignment can end with the replicas stay and the given ISR. It requires
+// that:
+//   - an ISR member can lead, so that no unclean election follows;
+//   - no ISR or ELR member is removed if that leaves fewer than min.insync.replicas in sync;
+//   - every added replica is in sync;
+//   - every remaining replica is in sync, if the replication factor shrinks.
 func (c *change) mayComplete(stay, isr []int32) bool {
 	shrinks := len(c.removing) > len(c.adding)
 	needed := within(c.removing, slices.Concat(c.partition.ISR, c.partition.ELR, c.isr))
@@ -60,14 +62,13 @@ func (c *change) mayComplete(stay, isr []int32) bool {
 	return led && enough && containsAll(isr, c.adding) && (!shrinks || containsAll(isr, stay))
 }
 
-// losesData reports whether nobody is left, of those that the change keeps, who surely has
-// everything, although there is someone now.
+// losesData reports whether the change drops the replicas that are needed to keep all committed records.
 func (c *change) losesData() bool {
 	p := c.partition
 	kept := func(list []int32) bool { return len(within(list, c.replicas)) > 0 }
 	switch {
 	case len(p.ISR) > 0:
-		// Those in the ELR have everything, too; but it must be one that can serve.
+		// An ELR member has all committed records too, but counts only if it can lead now.
 		return !kept(p.ISR) && !slices.ContainsFunc(within(p.ELR, c.replicas), c.acceptable)
 	case len(p.ELR) > 0:
 		return !kept(p.ELR)

@@ -20,16 +20,17 @@ type rebalancer struct {
 	running   bool
 	checkedAt clock.Instant
 	queue     []placement.Move
-	balancing bool               // the queue is a balance
-	brokers   []placement.Broker // for which it was planned
-	started   []placement.Move   // by this controller, and in progress when it last looked
-	// yielded says that an operator's reassignment was seen since the last check. More may follow.
+	balancing bool               // the queue holds a balance plan rather than a repair plan
+	brokers   []placement.Broker // the brokers for which the queue was planned
+	started   []placement.Move   // this controller's moves that were in progress at the last check
+	// yielded is set if an operator's reassignment was seen since the last check. Balancing waits, because more
+	// may follow.
 	yielded bool
 	// balancedAt is the offset of the last image that needed no balance.
 	balancedAt int64
 }
 
-// rebalance starts the moves that are due. next is when to look again.
+// rebalance starts the moves that are due. next is when to call it again.
 func (s *State) rebalance(now clock.Instant) (records []meta.Record, next clock.Instant) {
 	x, settings := &s.rebalancer, &s.brokerConfig().Rebalance
 	interval := time.Duration(settings.IntervalMs) * time.Millisecond
@@ -49,7 +50,7 @@ func (s *State) rebalance(now clock.Instant) (records []meta.Record, next clock.
 	return records, x.checkedAt.Add(interval)
 }
 
-// planMoves fills the queue. A balance that is under way goes on.
+// planMoves fills the queue. It keeps an unfinished balance plan if that is still valid.
 func (s *State) planMoves(now clock.Instant) {
 	x, brokers := &s.rebalancer, s.placementBrokers(now)
 	_, operator := s.movesInProgress()
@@ -79,7 +80,8 @@ func (s *State) mayBalance(now clock.Instant) bool {
 	return true
 }
 
-// planBalance returns no moves unless a broker lacks enough of its share, and all brokers or none have a rack.
+// planBalance returns moves only if some broker is too far below its share of replicas, and either all brokers
+// or none have a rack.
 func (s *State) planBalance(brokers []placement.Broker, partitions []placement.Partition) []placement.Move {
 	if s.rebalancer.balancedAt == s.image.Offset || len(placement.MissingRacks(brokers)) > 0 {
 		return nil
@@ -119,7 +121,7 @@ func (s *State) startMoves(now clock.Instant) (records []meta.Record) {
 	}
 	x.queue = slices.DeleteFunc(x.queue, func(m placement.Move) bool {
 		t, p := s.partitionOf(m)
-		// A new target for a reassignment needs no room. That one may be what fills the room.
+		// Retargeting a reassignment is exempt from the limit, which the stuck reassignment itself may be using up.
 		full := moving >= s.brokerConfig().Rebalance.MaxMoves && (p == nil || !reassigning(p))
 		if full || len(records) >= electionsAtOnce {
 			return false
@@ -143,7 +145,7 @@ func (s *State) beginMove(t *meta.Topic, p *meta.Partition, m placement.Move) *c
 	if s.rebalancer.balancing && (reassigning(p) || len(p.ISR) < len(p.Replicas)) {
 		return nil
 	}
-	c := s.begin(t, m.Index)
+	c := s.newChange(t, m.Index)
 	if c.reassign(m.Target); c.losesData() || c.soleMayLackTiered(c.replicas) {
 		return nil
 	}

@@ -31,8 +31,9 @@ func (s *State) placementBrokers(now clock.Instant) (brokers []placement.Broker)
 	return brokers
 }
 
-// placementPartitions returns where the partitions are or are going, and whether one that may move has
-// a replica on none of the brokers. Only that changes a reassignment in progress, or justifies a pause of writes.
+// placementPartitions returns the planner's input, with each partition's target replicas. damaged is true if a
+// movable partition has a replica on a dead broker. Only such a partition may be retargeted during a
+// reassignment, or moved although that pauses writes.
 func (s *State) placementPartitions(brokers []placement.Broker) (partitions []placement.Partition, damaged bool) {
 	alive := make(map[int32]bool, len(brokers))
 	for _, b := range brokers {

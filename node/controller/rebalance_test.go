@@ -161,7 +161,7 @@ func TestAFencedBrokerThatSendsHeartbeatsIsNotDead(t *testing.T) {
 	w.create("t", 1, 2, 3)
 	w.join(4)
 	for range 100 {
-		w.silence(3)
+		w.fence(3)
 		w.runFor(1, 1, 2, 4)
 	}
 	w.wantReplicas("[1 1 1 0 0]")

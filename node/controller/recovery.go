@@ -36,9 +36,9 @@ type candidate struct {
 	reportedLog
 	broker int32
 	active bool
-	// lost says that a recovery of the quorum gave its broker up.
+	// lost is set if a quorum recovery declared the broker permanently lost.
 	lost bool
-	// waitUntil is how long its broker is expected to report, if it has not.
+	// waitUntil is when the election stops waiting for the broker's report.
 	waitUntil clock.Instant
 }
 
@@ -46,8 +46,8 @@ type candidate struct {
 type recovery struct {
 	now                  clock.Instant
 	reported, unreported []candidate
-	// first says that the partition has had no leader since the quorum was recovered. That election
-	// waits for every surviving replica, even if it may be unclean.
+	// first is set if the partition has had no leader since a quorum recovery. That election waits for every
+	// surviving replica, even if unclean elections are enabled.
 	first bool
 }
 
@@ -69,7 +69,7 @@ func (s *State) takeReports(x *session, reports []logreport.Report, now clock.In
 		if seen[k] = true; x.logs[k].Report != r {
 			x.logs[k] = reportedLog{r, now}
 		}
-		c := s.begin(s.image.TopicByID(r.Topic), r.Partition)
+		c := s.newChange(s.image.TopicByID(r.Topic), r.Partition)
 		c.logs = s.recoveryOf(c, now)
 		records = s.appendChange(records, c)
 	}
@@ -106,7 +106,7 @@ func (s *State) sendsNoReports(broker int32) bool {
 	return x != nil && x.noReports
 }
 
-// recoveredLeader is the replica to elect by its log.
+// recoveredLeader returns the replica to elect according to the log reports.
 func (c *change) recoveredLeader() (leader candidate, ok bool) {
 	r := c.logs
 	if r == nil {
@@ -137,7 +137,7 @@ func (c *change) recoveredLeader() (leader candidate, ok bool) {
 	return leader, c.mayRecover()
 }
 
-// mayRecover reports whether the reports suffice for an election that nobody allowed to be unclean.
+// mayRecover reports whether enough replicas have reported to elect one while unclean elections are disabled.
 func (c *change) mayRecover() bool {
 	r, lastKnown := c.logs, c.partition.LastKnownELR
 	replaced := func(b int32) bool {
@@ -145,7 +145,7 @@ func (c *change) mayRecover() bool {
 	}
 	members := slices.Concat(c.isr, c.targetELR)
 	if slices.ContainsFunc(members, func(b int32) bool { return !replaced(b) }) {
-		return false // it has all committed records, and may return
+		return false // an ISR or ELR member has all committed records, and may return
 	}
 	needsAll := len(members) > 0 || len(lastKnown) == 0 || slices.ContainsFunc(lastKnown, replaced)
 	return !slices.ContainsFunc(r.unreported, func(x candidate) bool {

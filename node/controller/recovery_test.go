@@ -42,14 +42,14 @@ func (o outage) report(id int32) {
 	o.heartbeat(id, func(q *kmsg.BrokerHeartbeatRequest) { logreport.Attach(q, reports) })
 }
 
-// returns starts a broker after an unclean stop.
-func (o outage) returns(id, lastEpoch int32, end int64) {
+// restart starts a broker after an unclean stop, and reports its log.
+func (o outage) restart(id, lastEpoch int32, end int64) {
 	o.register(id, 2, -1, "")
 	o.logs[id] = logreport.Report{LastEpoch: lastEpoch, LogEnd: end}
 	o.report(id)
 }
 
-func (o outage) returnsWithNewDisk(id int32) {
+func (o outage) restartWithNewDisk(id int32) {
 	req := registration(id, 2, -1, "")
 	req.LogDirs = [][16]byte{{8, byte(id)}}
 	o.do(req)
@@ -76,7 +76,7 @@ func (o outage) wantLeader(id int32) {
 
 func (o outage) force() {
 	req := kmsg.NewPtrElectLeadersRequest()
-	req.ElectionType = askUnclean
+	req.ElectionType = uncleanElectionType
 	o.do(req)
 }
 
@@ -99,7 +99,7 @@ func TestRecoveryElectsTheLatestEpochAndThenTheLongestLog(t *testing.T) {
 			o := newOutage(t, minISR("2"), nil)
 			for i := range int32(3) {
 				o.wantLeader(-1)
-				o.returns(3-i, c.epochs[2-i], c.ends[2-i])
+				o.restart(3-i, c.epochs[2-i], c.ends[2-i])
 			}
 			o.wantLeader(c.want)
 		})
@@ -108,18 +108,18 @@ func TestRecoveryElectsTheLatestEpochAndThenTheLongestLog(t *testing.T) {
 
 func TestRecoveryPrefersALogWhoseRecordsWereAllDeleted(t *testing.T) {
 	o := newOutage(t, minISR("2"), nil)
-	o.returns(1, 2, 50)
+	o.restart(1, 2, 50)
 	o.register(2, 2, -1, "")
 	o.logs[2] = logreport.Report{LastEpoch: -1, LogStart: 100, LogEnd: 100}
 	o.report(2)
-	o.returns(3, 2, 60)
+	o.restart(3, 2, 60)
 	o.wantLeader(2)
 }
 
 func TestRecoveryWaitsOnlyBrieflyForAReplicaThatWasOutOfSync(t *testing.T) {
 	o := newOutage(t, minISR("2"), nil)
-	o.returns(2, 0, 9)
-	o.returns(3, 0, 8)
+	o.restart(2, 0, 9)
+	o.restart(3, 0, 8)
 	o.wantLeader(-1)
 	o.wait()
 	o.want("t", "leader=2 isr=[2] elr=[] last=[3] recovering=1")
@@ -127,9 +127,9 @@ func TestRecoveryWaitsOnlyBrieflyForAReplicaThatWasOutOfSync(t *testing.T) {
 
 func TestRecoveryWaitsForEveryLastKnownMember(t *testing.T) {
 	o := newOutage(t, minISR("2"), nil)
-	o.register(2, 2, -1, "") // and stops again before it reports
-	o.returns(1, 0, 5)
-	o.returns(3, 0, 8)
+	o.register(2, 2, -1, "") // broker 2 stops again before it reports
+	o.restart(1, 0, 5)
+	o.restart(3, 0, 8)
 	o.wait()
 	o.wantLeader(-1)
 	o.force()
@@ -152,17 +152,17 @@ func TestAReplacedDiskIsNotElectedWhileAnotherReplicaMayHaveRecords(t *testing.T
 	} {
 		t.Run(name, func(t *testing.T) {
 			o := newOutage(t, c.props, c.prepare)
-			o.returnsWithNewDisk(3)
+			o.restartWithNewDisk(3)
 			o.wait()
 			o.wantLeader(-1)
-			o.returns(2, 0, 8)
+			o.restart(2, 0, 8)
 			o.wait()
 			if c.atOnce {
 				o.wantLeader(2)
 				return
 			}
 			o.wantLeader(-1)
-			o.returns(1, 0, 9)
+			o.restart(1, 0, 9)
 			o.wantLeader(1)
 		})
 	}
@@ -170,7 +170,7 @@ func TestAReplacedDiskIsNotElectedWhileAnotherReplicaMayHaveRecords(t *testing.T
 
 func TestAnUncleanElectionWaitsForFencedReplicasRatherThanElectAReplacedDisk(t *testing.T) {
 	o := newOutage(t, map[string]string{uncleanElectionName: "true"}, nil)
-	o.returnsWithNewDisk(3)
+	o.restartWithNewDisk(3)
 	for id := int32(1); id <= 2; id++ {
 		o.register(id, 2, -1, "")
 	}
@@ -191,7 +191,7 @@ func TestAReplacedDiskIsElectedWhenNothingElseIsLeft(t *testing.T) {
 	o := newOutage(t, minISR("2"), nil)
 	for id := int32(1); id <= 3; id++ {
 		o.wantLeader(-1)
-		o.returnsWithNewDisk(id)
+		o.restartWithNewDisk(id)
 	}
 	o.wantLeader(3)
 	if dir, _ := o.partition("t").Dir(3); dir != (meta.UUID{8, 3}) {
@@ -201,15 +201,15 @@ func TestAReplacedDiskIsElectedWhenNothingElseIsLeft(t *testing.T) {
 
 func TestAnOperatorCanElectAReplacedDisk(t *testing.T) {
 	o := newOutage(t, minISR("2"), nil)
-	o.returnsWithNewDisk(3)
+	o.restartWithNewDisk(3)
 	o.force()
 	o.wantLeader(3)
 }
 
 func TestAnOperatorsElectionTakesTheLongestLiveLog(t *testing.T) {
 	o := newOutage(t, minISR("1"), nil)
-	o.returns(1, 0, 5)
-	o.returns(2, 0, 8)
+	o.restart(1, 0, 5)
+	o.restart(2, 0, 8)
 	o.wait()
 	o.want("t", "leader=-1 isr=[] elr=[3] last=[3] recovering=0")
 	o.force()

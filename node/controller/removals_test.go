@@ -31,7 +31,7 @@ func TestRemovalsAreFencedAndNeverTakenBack(t *testing.T) {
 	if epoch := w.partition("t").PartitionEpoch; epoch != 0 {
 		t.Errorf("the partition epoch is %d, which would fence the leader's ISR changes", epoch)
 	}
-	w.silence(1)
+	w.fence(1)
 	record(1, 0, removal.Deletion, 9, kerr.FencedLeaderEpoch)
 	record(2, 1, removal.Expiry, 30, kerr.NotEnoughReplicas)
 	if got, want := w.partition("t").Removals, (meta.Removals{DeletedBelow: 7, ExpiredBelow: 20}); got != want {

@@ -1,15 +1,13 @@
-// Package controller decides what the metadata log says next: a command, which is one of
-// Kafka's own requests, becomes records and a response.
+// Package controller makes the controller's decisions. It turns a command, which is a Kafka request, into
+// metadata records and a response:
 //
-//	request --Decide--> records + response     nothing changes yet
-//	records --(append to the metadata log at the offsets that Decide was told)
-//	records --Replay--> the next State          one path for live work and for recovery
-//	response leaves when the records are committed
+//  1. Decide returns the records and the response, without changing the image.
+//  2. The caller appends the records to the metadata log, at the offset that it gave to Decide.
+//  3. Replay applies the records. Recovery uses the same path.
+//  4. The caller sends the response once the records are committed.
 //
-// The State is the newest image, committed or not, and what only the active controller
-// knows: which brokers it heard from, and when. Time and random bits are arguments.
-//
-// What this package never does: append, wait, or answer anyone.
+// A State holds the newest image, including uncommitted records, and the broker sessions that only the active
+// controller knows. Time and randomness are arguments. The package does no I/O and never waits.
 package controller
 
 import (
@@ -38,10 +36,10 @@ type State struct {
 	image     *meta.Image
 	sessions  map[int32]*session
 
-	// dynamic is static under the cluster-wide overrides of the image that dynamicOf is of.
+	// dynamic caches static with the cluster-wide overrides dynamicOf applied.
 	dynamic   *config.Config
 	dynamicOf meta.Config
-	// defaults are what the settings of this process mean for a topic.
+	// defaults holds the topic defaults that follow from static.
 	defaults   config.Topic
 	timers     timers
 	rebalancer rebalancer
@@ -50,12 +48,12 @@ type State struct {
 	minISRSetAt int64
 }
 
-// New returns the state of a controller whose log so far gives img.
+// New returns a controller's state, starting from img.
 func New(clusterID string, cfg *config.Config, img *meta.Image) *State {
 	return &State{clusterID: clusterID, static: cfg, image: img, sessions: make(map[int32]*session), defaults: cfg.Topic(nil)}
 }
 
-// Image is the newest image, with what is appended and not yet committed.
+// Image returns the newest image, including uncommitted records.
 func (s *State) Image() *meta.Image { return s.image }
 
 // Input is what a decision depends on besides the state and the command.
@@ -65,8 +63,8 @@ type Input struct {
 	Now        clock.Instant
 	UnixMs     int64
 	Rand       *rand.Rand
-	// What an UpdateFeatures request depends on and the image does not say: the quorum's
-	// version, and the ids of its other voters.
+	// The quorum's kraft.version and the IDs of its other voters. UpdateFeatures needs them, and the image lacks
+	// them.
 	KRaftVersion int16
 	Voters       []int32
 	// Caller is the client whose ACLs apply to each topic and configuration. The zero value may do everything.
@@ -75,21 +73,21 @@ type Input struct {
 	Charge func(partitions int) bool
 }
 
-// Decision is what a command comes to.
+// Decision is the result of a command.
 type Decision struct {
 	// Records are to be appended as one batch, or not at all. Without records the response
 	// still depends on everything appended before.
 	Records  []meta.Record
 	Response kmsg.Response
-	// KRaftVersion, if it is above the input's, is a level that the quorum has to take first, or
-	// with ValidateOnly to say that it could: then the command is decided anew with that level. If
-	// the quorum refuses, [Refused] is the response, and nothing is done.
+	// KRaftVersion, if above Input.KRaftVersion, is a level that the quorum must adopt first (or only validate,
+	// with ValidateOnly). The caller then decides the command again with that level. If the quorum rejects it, the
+	// caller appends nothing and responds with [Refused].
 	KRaftVersion int16
 }
 
-// Decide answers a command. Nothing but what is known of sessions changes, so that a command
-// may be decided anew at another offset. It panics on a request type that it does not know: the
-// listeners' tables name those that come here.
+// Decide returns the records and the response for a command. It does not change the image, so a command may be
+// decided again at another offset. It panics on an unknown request type; the listeners' API tables route only
+// known ones here.
 func (s *State) Decide(req kmsg.Request, in Input) Decision {
 	switch r := req.(type) {
 	case *kmsg.CreateTopicsRequest:
@@ -155,8 +153,7 @@ func (s *State) Replay(records []meta.Record, offset int64, epoch int32) (*meta.
 	return delta, nil
 }
 
-// after is the state as it will be once records are replayed: what a decision of several
-// steps takes its next step on.
+// after returns the state as it will be once records are replayed, for decisions that take several steps.
 func (s *State) after(records []meta.Record) *State {
 	if len(records) == 0 {
 		return s
@@ -166,7 +163,7 @@ func (s *State) after(records []meta.Record) *State {
 	return &next
 }
 
-// apiError is what is wrong with a request or a part of it.
+// apiError is the error code and message for a request or a part of it.
 type apiError struct {
 	code int16
 	text string
@@ -185,14 +182,14 @@ func (e *apiError) message() *string {
 		text := kerr.ErrorForCode(e.code).(*kerr.Error).Description
 		return &text
 	}
-	if len(e.text) > maxTextBytes { // it quotes what it complains of
+	if len(e.text) > maxTextBytes { // the text may quote a long value from the request
 		text := strings.ToValidUTF8(e.text[:maxTextBytes], "")
 		return &text
 	}
 	return &e.text
 }
 
-// maxTextBytes is the longest string that an answer has room for.
+// maxTextBytes is the longest string that a response can hold.
 const maxTextBytes = 1<<15 - 1
 
 func (e *apiError) errorCode() int16 {
@@ -236,7 +233,7 @@ func (s *State) uncleanElection(topic string) bool {
 	return s.defaults.UncleanLeaderElection
 }
 
-// setting is what the image sets for a topic, or for all brokers under the same name.
+// setting returns a topic's override of a setting, or else the cluster-wide broker setting of the same name.
 func (s *State) setting(topic, name string) (string, bool) {
 	if v, ok := s.image.Config(meta.TopicResource, topic).Get(name); ok {
 		return v, true

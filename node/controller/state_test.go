@@ -32,7 +32,7 @@ type world struct {
 	now   clock.Instant
 	rnd   *rand.Rand
 	log   []meta.Record
-	// events counts what was told.
+	// events counts the emitted events by name.
 	events map[string]int
 }
 
@@ -67,12 +67,12 @@ func (w *world) append(records []meta.Record) {
 	if err != nil {
 		w.t.Fatal(err)
 	}
-	Events(delta, w.heard)
+	Events(delta, w.countEvent)
 	w.checkInvariants()
 }
 
-// heard counts events; elections also by how.
-func (w *world) heard(e event.Event) {
+// countEvent counts an event by its name, and an election also by its kind.
+func (w *world) countEvent(e event.Event) {
 	w.events[e.Name()]++
 	if l, ok := e.(LeaderChanged); ok {
 		w.events[l.How]++
@@ -86,7 +86,7 @@ func (w *world) do(req kmsg.Request) kmsg.Response {
 	return d.Response
 }
 
-// checkInvariants is I8, and that a partition's leader is in its ISR.
+// checkInvariants checks invariant I8, and that each partition's leader is in its ISR.
 func (w *world) checkInvariants() {
 	w.t.Helper()
 	for t := range w.state.image.Topics() {
@@ -248,9 +248,9 @@ func TestALoneBrokerComesBack(t *testing.T) {
 	w.want("t", "leader=1 isr=[1] elr=[] last=[] recovering=0")
 	epoch := w.state.image.Broker(1).Epoch
 
-	// After a kill the new process is a new controller, too, and its broker has the old
-	// one's directory: it need not wait for the old session. It may have lost its tail, so
-	// nobody is eligible; the last known leader is elected when it is back, recovering.
+	// After a kill, the node is also a new controller. Its broker holds the old directory, so it need not wait for
+	// the old session. It may have lost records, so it is elected as the last known leader and marked as
+	// recovering.
 	w.state.Activate(w.now, nil)
 	w.register(1, 2, -1, "")
 	w.want("t", "leader=-1 isr=[] elr=[] last=[1] recovering=0")
@@ -271,7 +271,7 @@ func TestALoneBrokerComesBack(t *testing.T) {
 	}
 	w.want("t", "leader=1 isr=[1] elr=[] last=[] recovering=0")
 
-	// After a clean stop, told by the previous broker epoch, it stays eligible.
+	// The previous broker epoch proves a clean shutdown, so the replica stays eligible.
 	w.state.Activate(w.now, nil)
 	w.register(1, 3, w.state.image.Broker(1).Epoch, "")
 	w.want("t", "leader=-1 isr=[] elr=[1] last=[1] recovering=0")
@@ -289,7 +289,7 @@ func isrOf(pairs ...int64) []kmsg.AlterPartitionRequestTopicPartitionNewEpochISR
 	return out
 }
 
-// alterPartition proposes for t-0 in the present epochs.
+// alterPartition sends a proposal for t-0 with the current epochs.
 func (w *world) alterPartition(broker int32, change func(*kmsg.AlterPartitionRequestTopicPartition)) kmsg.AlterPartitionResponseTopicPartition {
 	w.t.Helper()
 	topic := w.state.image.Topic("t")
@@ -321,9 +321,9 @@ func TestWithoutELRTheLastReplicaStaysInTheISR(t *testing.T) {
 	w.want("t", "leader=1 isr=[1] elr=[] last=[] recovering=0")
 }
 
-// The last known leader may be no replica any more, when a reassignment to it was taken back while
-// another was eligible. When that one stops uncleanly it is the one who is known last.
-func TestWhoWasEligibleLastIsKnown(t *testing.T) {
+// A cancelled reassignment may remove the last known leader from the replicas. If the last ELR member then
+// stops uncleanly, it becomes the last known leader.
+func TestTheLastELRMemberBecomesTheLastKnownLeader(t *testing.T) {
 	w := newWorld(t, map[string]string{"min.insync.replicas": "2"})
 	w.start(3)
 	topic := w.create("t", 1, 2)
@@ -363,7 +363,7 @@ func TestEligibleLeaderReplicas(t *testing.T) {
 	w.want("t", "leader=-1 isr=[] elr=[2 3] last=[3] recovering=0")
 	w.heartbeat(2, nil)
 	w.want("t", "leader=2 isr=[2] elr=[3] last=[] recovering=0")
-	// One that stopped uncleanly is eligible no more.
+	// A broker that stopped uncleanly leaves the ELR.
 	w.register(3, 2, -1, "")
 	w.want("t", "leader=2 isr=[2] elr=[] last=[3] recovering=0")
 	w.heartbeat(3, nil)
@@ -422,7 +422,7 @@ func TestAlterPartitionIsFenced(t *testing.T) {
 	if resp.ErrorCode != 0 || resp.LeaderID != 1 || fmt.Sprint(resp.ISR) != "[1]" {
 		t.Errorf("%+v", resp)
 	}
-	// A fenced or a stopping broker may not come back in.
+	// A fenced broker may not rejoin the ISR.
 	w.heartbeat(2, func(r *kmsg.BrokerHeartbeatRequest) { r.WantFence = true })
 	if resp := w.alterPartition(1, func(x *kmsg.AlterPartitionRequestTopicPartition) { x.NewEpochISR = isrOf(1, -1, 2, -1) }); resp.ErrorCode != kerr.IneligibleReplica.Code {
 		t.Errorf("a fenced broker joined the ISR: %+v", resp)
@@ -437,7 +437,7 @@ func TestRegistrations(t *testing.T) {
 	if e := w.register(1, 1, -1, "r"); e != first.Epoch || w.state.image.Broker(1).Fenced || *w.state.image.Broker(1).Rack != "r" {
 		t.Errorf("epoch %d after %d, fenced %v", e, first.Epoch, w.state.image.Broker(1).Fenced)
 	}
-	// Another one waits until the first is silent for the session timeout.
+	// A new incarnation must wait until the old session expires.
 	if r := w.tryRegister(1, 2, -1, ""); r.ErrorCode != kerr.DuplicateBrokerRegistration.Code {
 		t.Errorf("two incarnations at once: %v", kerr.ErrorForCode(r.ErrorCode))
 	}
@@ -451,7 +451,7 @@ func TestRegistrations(t *testing.T) {
 	if r := w.heartbeat(9, nil); r.ErrorCode != kerr.BrokerIDNotRegistered.Code {
 		t.Errorf("an unknown broker's heartbeat: %v", kerr.ErrorForCode(r.ErrorCode))
 	}
-	// It stays fenced until it has read its own registration.
+	// A broker stays fenced until it has read its own registration.
 	behind := func(r *kmsg.BrokerHeartbeatRequest) { r.CurrentMetadataOffset = r.BrokerEpoch - 1 }
 	if r := w.heartbeat(1, behind); !r.IsFenced || r.IsCaughtUp {
 		t.Error("a broker that lags behind its registration is unfenced")
@@ -484,7 +484,7 @@ func TestControlledShutdownMovesLeadershipFirst(t *testing.T) {
 	}
 }
 
-func TestWhoWasKilledOverItsControlledShutdownRegistersAtOnce(t *testing.T) {
+func TestABrokerKilledInControlledShutdownRegistersAtOnce(t *testing.T) {
 	w := newWorld(t, nil)
 	w.start(2)
 	w.create("t", 1, 2)

@@ -24,8 +24,8 @@ func (s *State) checkTiering(topic string, overrides map[string]string) *apiErro
 	return nil
 }
 
-// keepTieringGeneration replaces whatever an alteration of a topic says of the generation. next are the
-// overrides that would result.
+// keepTieringGeneration sets a topic's tiering generation in an alteration, overriding any value from the
+// client. next holds the topic's resulting overrides.
 func (s *State) keepTieringGeneration(a *alteration, next map[string]string) *apiError {
 	if a.resource.Type != meta.TopicResource {
 		return nil
@@ -48,9 +48,10 @@ func (s *State) lacksTiering(features meta.Levels) bool {
 	return s.static.Tiering.Enabled && !features.ServesTiering() && len(s.image.TieredTopics()) > 0
 }
 
-// doubtLastMember marks the tiered partitions as recovering whose ISR is only a broker that may have lost records.
-// Without eligible leader replicas it leads again, and it may lack what another replica has uploaded.
-func (s *State) doubtLastMember(broker int32, intact func(*meta.Partition) bool) (records []meta.Record) {
+// markLastMemberRecovering marks a tiered partition as recovering if its only ISR member may have lost
+// records. With the ELR disabled that broker leads again, and it may lack records that another replica has
+// uploaded.
+func (s *State) markLastMemberRecovering(broker int32, intact func(*meta.Partition) bool) (records []meta.Record) {
 	if !s.static.Tiering.Enabled {
 		return nil
 	}
@@ -73,7 +74,7 @@ func (c *change) soleMayLackTiered(kept []int32) bool {
 	if !c.tiered || len(kept) != 1 || len(c.partition.Replicas) == 1 {
 		return false
 	}
-	// A fenced broker may have crashed, which it tells only when it registers again.
+	// A fenced broker may have crashed. The controller learns that only when it registers again.
 	complete := slices.Contains(c.isr, kept[0]) || slices.Contains(c.partition.ELR, kept[0])
 	return c.recovery == 1 || !complete || !c.acceptable(kept[0])
 }

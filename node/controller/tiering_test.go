@@ -84,8 +84,8 @@ func TestWithoutELRTheLastMemberOfATieredPartitionRecoversAfterACrash(t *testing
 		w.create("t", 1, 2)
 		w.create("local", 1, 2)
 		w.configure("t", "remote.storage.enable", "true")
-		w.silence(2)
-		w.silence(1)
+		w.fence(2)
+		w.fence(1)
 
 		req, want := registration(1, 2, w.state.image.Broker(1).Epoch, ""), 0
 		if crashed {
@@ -119,7 +119,7 @@ func movingSoleReplica(t *testing.T, tiered bool, target ...int32) *world {
 func TestATieredPartitionKeepsItsReplicasUntilTheLastOneHasRecovered(t *testing.T) {
 	for tiered, want := range map[bool]string{false: "[2]", true: "[2 1]"} {
 		w := movingSoleReplica(t, tiered, 2)
-		w.silence(1)
+		w.fence(1)
 		w.want("t", "leader=2 isr=[2] elr=[] last=[] recovering=1")
 		if err := w.move(false, 2); err != nil || fmt.Sprint(w.partition("t").Replicas) != want {
 			t.Errorf("tiered=%t: %s, %v", tiered, w.layout(), err)
@@ -138,17 +138,17 @@ func TestACancelLeavesNoSoleReplicaThatMayLackTieredRecords(t *testing.T) {
 			t.Fatalf("%s: %v, %s", when, err, w.layout())
 		}
 	}
-	w.silence(3)
+	w.fence(3)
 	w.configure("t", "unclean.leader.election.enable", "false")
-	w.silence(1)
+	w.fence(1)
 	refused("eligible, but fenced")
 	w.heartbeat(1, nil)
 	w.configure("t", "unclean.leader.election.enable", "true")
 	w.propose(1, 2)
-	w.silence(1)
+	w.fence(1)
 	refused("out of sync")
 	w.heartbeat(1, nil)
-	w.silence(2)
+	w.fence(2)
 	w.want("t", "leader=1 isr=[1] elr=[] last=[] recovering=1")
 	refused("recovering")
 	w.propose(1)

@@ -58,7 +58,8 @@ func (s *State) chargeToken(token *meta.DelegationTokenRecord, by int) bool {
 	return true
 }
 
-// TokenParties returns the response to a request of a principal, with only the owner and the requester.
+// TokenParties returns a CreateDelegationToken response in which only the owner and the requester are filled
+// in.
 func TokenParties(r *kmsg.CreateDelegationTokenRequest, requester string) *kmsg.CreateDelegationTokenResponse {
 	resp := r.ResponseKind().(*kmsg.CreateDelegationTokenResponse)
 	resp.TokenRequesterPrincipalType, resp.TokenRequesterPrincipalName, _ = strings.Cut(requester, ":")
@@ -105,7 +106,7 @@ func (s *State) createToken(r *kmsg.CreateDelegationTokenRequest, in Input) Deci
 	return Decision{Records: []meta.Record{{Body: token}}, Response: resp}
 }
 
-// atMost limits a period that a client asks for. One that is not positive asks for the limit.
+// atMost caps a requested period at the limit. A period that is not positive means the limit.
 func atMost(askedMs, limitMs int64) int64 {
 	if askedMs <= 0 {
 		return limitMs

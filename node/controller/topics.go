@@ -41,25 +41,24 @@ func CheckTopicName(name string) string {
 	return ""
 }
 
-// folded are the topics by the name that their metrics have, for there '.' and '_' are one. Only those
-// with such a letter are in it, and it is made when the first name is asked for: a request may have a
-// hundred thousand of them.
-type folded struct {
+// collisionIndex finds topics whose metric names would collide, because metrics treat '.' and '_' alike. It
+// holds only names with those characters. It is built on first use and shared by all topics of a request,
+// which may have 100,000.
+type collisionIndex struct {
 	img   *meta.Image
 	names map[string]string
 }
 
-func fold(name string) string { return strings.ReplaceAll(name, ".", "_") }
+func metricName(name string) string { return strings.ReplaceAll(name, ".", "_") }
 
-// add notes a topic.
-func (f *folded) add(name string) {
+func (f *collisionIndex) add(name string) {
 	if f.names != nil && strings.ContainsAny(name, "._") {
-		f.names[fold(name)] = name
+		f.names[metricName(name)] = name
 	}
 }
 
 // collision returns a topic whose metrics would have the same name.
-func (f *folded) collision(name string) string {
+func (f *collisionIndex) collision(name string) string {
 	if !strings.ContainsAny(name, "._") {
 		return ""
 	}
@@ -69,10 +68,10 @@ func (f *folded) collision(name string) string {
 			f.add(t.Name)
 		}
 	}
-	return f.names[fold(name)]
+	return f.names[metricName(name)]
 }
 
-// newTopic is a topic that a request asks for, worked out.
+// newTopic is a validated topic and the records that create it.
 type newTopic struct {
 	records    []meta.Record
 	id         meta.UUID
@@ -86,13 +85,13 @@ func (s *State) createTopics(r *kmsg.CreateTopicsRequest, in Input) Decision {
 	var records []meta.Record
 	// Topics of one request must not collide either: each is decided on the image that has
 	// the earlier ones.
-	img, taken := s.image, &folded{img: s.image}
+	img, taken := s.image, &collisionIndex{img: s.image}
 	named := make(map[string]int, len(r.Topics))
 	for i := range r.Topics {
 		named[r.Topics[i].Topic]++
 	}
 	tooLarge := failf(kerr.PolicyViolation, "Unable to perform excessively large batch operation.")
-	full := false // what comes after one topic too many is not even worked out
+	full := false // once the request is too large, later topics are rejected unexamined
 	for i := range r.Topics {
 		req := &r.Topics[i]
 		count := named[req.Topic]
@@ -137,7 +136,7 @@ func (s *State) createTopics(r *kmsg.CreateTopicsRequest, in Input) Decision {
 	return Decision{Records: records, Response: resp}
 }
 
-// mustApply looks ahead: records that were just made contradict nothing.
+// mustApply applies records that the controller has just generated. It panics if they are inconsistent.
 func mustApply(img *meta.Image, records []meta.Record) *meta.Image {
 	next, _, err := img.Apply(records, img.Offset+int64(len(records)), img.Epoch)
 	if err != nil {
@@ -146,7 +145,7 @@ func mustApply(img *meta.Image, records []meta.Record) *meta.Image {
 	return next
 }
 
-func (s *State) createTopic(img *meta.Image, taken *folded, req *kmsg.CreateTopicsRequestTopic, twice bool, in Input) (*newTopic, *apiError) {
+func (s *State) createTopic(img *meta.Image, taken *collisionIndex, req *kmsg.CreateTopicsRequestTopic, twice bool, in Input) (*newTopic, *apiError) {
 	if err := denied(in.Caller.AuthorizeCreate(req.Topic)); err != nil {
 		return nil, err
 	}
@@ -173,7 +172,7 @@ func (s *State) createTopic(img *meta.Image, taken *folded, req *kmsg.CreateTopi
 	return t, nil
 }
 
-func checkNewName(img *meta.Image, taken *folded, name string, twice bool) *apiError {
+func checkNewName(img *meta.Image, taken *collisionIndex, name string, twice bool) *apiError {
 	if twice {
 		return failf(kerr.InvalidRequest, "Duplicate topic name.")
 	}
@@ -210,7 +209,7 @@ func (s *State) creationConfigs(req *kmsg.CreateTopicsRequestTopic) (map[string]
 	return overrides, s.checkTiering(req.Topic, overrides)
 }
 
-// assignments are the replicas of each partition, drawn or as the request says.
+// assignments returns each partition's replicas, from the request or by automatic placement.
 func (s *State) assignments(req *kmsg.CreateTopicsRequestTopic, in Input) ([][]int32, *apiError) {
 	if len(req.ReplicaAssignment) > 0 {
 		return s.manualAssignments(req)
@@ -284,7 +283,8 @@ func (s *State) checkManual(partition int32, replicas []int32, factor int) *apiE
 	return nil
 }
 
-// newPartition is led by the first of its replicas that may lead; some may.
+// newPartition returns the record of a partition that its first active replica leads. At least one replica
+// must be active.
 func (s *State) newPartition(topic meta.UUID, id int32, replicas []int32) meta.Record {
 	var isr []int32
 	dirs := make([]meta.UUID, len(replicas))

@@ -69,12 +69,12 @@ func TestCreateTopicErrors(t *testing.T) {
 	}
 }
 
-func TestWhatIsWrongWithALongNameFitsIntoTheAnswer(t *testing.T) {
+func TestLongErrorMessagesFitInTheResponse(t *testing.T) {
 	w := newWorld(t, nil)
 	w.start(1)
 	long := strings.Repeat("x", 1<<15-1)
 	for _, req := range []*kmsg.CreateTopicsRequest{createRequest(long, 1, 1), createRequest("t", 1, 1, "segment.bytes="+long)} {
-		req.Version = 4 // the last one whose strings have two bytes for their length
+		req.Version = 4 // the last version with 16-bit string lengths
 		resp := w.do(req).(*kmsg.CreateTopicsResponse)
 		resp.Version = req.Version
 		back := kmsg.NewPtrCreateTopicsResponse()
@@ -251,13 +251,13 @@ func TestCreatePartitions(t *testing.T) {
 	}
 }
 
-// drawn counts what is drawn.
-type drawn struct {
+// countingRand counts the random numbers drawn.
+type countingRand struct {
 	*rand.Rand
 	n int
 }
 
-func (d *drawn) Uint64() uint64 { d.n++; return d.Rand.Uint64() }
+func (d *countingRand) Uint64() uint64 { d.n++; return d.Rand.Uint64() }
 
 func TestPartitionsThatAreTooManyAreNotPlaced(t *testing.T) {
 	w := newWorld(t, nil)
@@ -269,7 +269,7 @@ func TestPartitionsThatAreTooManyAreNotPlaced(t *testing.T) {
 		req.Topics = append(req.Topics, x)
 	}
 	req.Topics[99].Count = 2
-	draws := &drawn{Rand: w.rnd}
+	draws := &countingRand{Rand: w.rnd}
 	d := w.state.Decide(req, Input{NextOffset: int64(len(w.log)), Rand: rand.New(draws)})
 	for i, x := range d.Response.(*kmsg.CreatePartitionsResponse).Topics {
 		if got, want := x.ErrorCode == kerr.PolicyViolation.Code, i > 0 && i < 99; got != want {
@@ -281,11 +281,11 @@ func TestPartitionsThatAreTooManyAreNotPlaced(t *testing.T) {
 	}
 }
 
-func TestATopicGetsNoPartitionThatIsNotApplied(t *testing.T) {
+func TestATopicCannotExceedMaxPartitions(t *testing.T) {
 	w := newWorld(t, nil)
 	w.start(1)
 	last := *w.create("t", 1).Partitions[0].Record(w.state.image.Topic("t").ID, meta.MaxPartitions-2)
-	w.state.image = mustApply(w.state.image, []meta.Record{{Version: 2, Body: &last}}) // those between are not looked at
+	w.state.image = mustApply(w.state.image, []meta.Record{{Version: 2, Body: &last}}) // the partitions in between stay nil and are not read
 	for _, c := range []struct {
 		count int32
 		want  error

@@ -6,12 +6,12 @@ import (
 	"slices"
 )
 
-// ErrInconsistent: a record contradicts what came before it, such as a change of a
-// partition that there is not. The log is damaged, or this build reads it wrongly.
+// ErrInconsistent means that a record contradicts earlier ones, for example by changing a partition that does
+// not exist. The log is damaged, or this build misreads it.
 var ErrInconsistent = errors.New("metadata record contradicts the log before it")
 
-// MaxPartitions is how many partitions a topic can have. It bounds the memory that one damaged
-// partition id can cost: a record of a larger one is not applied.
+// MaxPartitions is the most partitions that a topic can have. Records with a higher partition ID are rejected,
+// which bounds the memory that a damaged ID can cost.
 const MaxPartitions = 1 << 20
 
 // Apply returns the image after records, whose last offset is offset in leader epoch
@@ -20,7 +20,7 @@ const MaxPartitions = 1 << 20
 func (i *Image) Apply(records []Record, offset int64, epoch int32) (*Image, *Delta, error) {
 	next := *i
 	next.Offset, next.Epoch = offset, epoch
-	next.pending = slices.Clip(i.pending) // appending must not write into i's
+	next.pending = slices.Clip(i.pending) // appending must not modify i.pending
 	b := builder{Image: &next, topics: make(map[UUID]*Topic), touched: make(map[UUID]bool)}
 	b.delta = &Delta{From: i, To: &next}
 	for _, r := range records {
@@ -35,14 +35,14 @@ func (i *Image) Apply(records []Record, offset int64, epoch int32) (*Image, *Del
 	return &next, b.delta, nil
 }
 
-// builder is an image being made. Topics that this Apply copied already are in topics and
-// may be changed in place.
+// builder is an image under construction. The entries of topics were already copied by this Apply, and may be
+// changed in place.
 type builder struct {
 	*Image
 	delta   *Delta
 	topics  map[UUID]*Topic
 	touched map[UUID]bool
-	order   []UUID // of first touch
+	order   []UUID // the keys of touched, in insertion order
 }
 
 // step applies r, or keeps it for the end of the open metadata transaction.
@@ -157,8 +157,8 @@ func (b *builder) touch(id UUID) {
 	}
 }
 
-// own returns the topic in a copy that this Apply may change.
-func (b *builder) own(id UUID) *Topic {
+// mutableTopic returns a copy of the topic that this Apply may change.
+func (b *builder) mutableTopic(id UUID) *Topic {
 	if t := b.topics[id]; t != nil {
 		return t
 	}
@@ -187,7 +187,7 @@ func (b *builder) topic(r *TopicRecord) error {
 }
 
 func (b *builder) partition(r *PartitionRecord) error {
-	t := b.own(r.TopicID)
+	t := b.mutableTopic(r.TopicID)
 	if t == nil || r.PartitionID < 0 || r.PartitionID >= MaxPartitions {
 		return fmt.Errorf("%w: partition %d of topic id %s", ErrInconsistent, r.PartitionID, UUIDString(r.TopicID))
 	}
@@ -206,7 +206,7 @@ func (b *builder) partition(r *PartitionRecord) error {
 	return nil
 }
 
-// orNil makes the two ways to say "none" one.
+// orNil normalizes an empty slice to nil.
 func orNil[E any](s []E) []E {
 	if len(s) == 0 {
 		return nil
@@ -214,10 +214,10 @@ func orNil[E any](s []E) []E {
 	return s
 }
 
-// partitionChange merges a change: the partition epoch grows with every one, the leader
-// epoch when the record names a leader, be it the same.
+// partitionChange applies a change. It always increments the partition epoch. It increments the leader epoch
+// if the record sets a leader, even the current one.
 func (b *builder) partitionChange(r *PartitionChangeRecord) error {
-	t := b.own(r.TopicID)
+	t := b.mutableTopic(r.TopicID)
 	old := t.Partition(r.PartitionID)
 	if old == nil {
 		return fmt.Errorf("%w: no partition %d of topic id %s", ErrInconsistent, r.PartitionID, UUIDString(r.TopicID))

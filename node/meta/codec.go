@@ -9,14 +9,14 @@ import (
 
 // Errors of the codec, wrapped with the record type and the byte position.
 var (
-	// ErrUnknownRecord: the record type or its version is not one this build knows. The
-	// node must not go on: it would lose the record from the next snapshot.
+	// ErrUnknownRecord means that this build does not know the record's type or version. The node must stop, or
+	// its next snapshot would drop the record.
 	ErrUnknownRecord = errors.New("unknown metadata record")
-	// ErrCorruptRecord: the bytes do not decode, or a value makes no sense.
+	// ErrCorruptRecord means that the record does not decode, or has an invalid value.
 	ErrCorruptRecord = errors.New("corrupt metadata record")
 )
 
-// UUID is a 16-byte id: of a topic, a directory, an incarnation.
+// UUID is the 16-byte ID of a topic, directory or incarnation.
 type UUID = [16]byte
 
 // FrameVersion is the version of the frame around every metadata record.
@@ -118,7 +118,7 @@ func (c *codec) int64(p *int64) {
 	}
 }
 
-// float64 carries the bits; nothing is computed with them.
+// float64 copies the bits without floating-point arithmetic.
 func (c *codec) float64(p *float64) {
 	v := int64(math.Float64bits(*p))
 	c.int64(&v)
@@ -133,7 +133,7 @@ func (c *codec) uuid(p *UUID) {
 	}
 }
 
-// length walks a compact length: n+1, or 0 for null, which is -1 here.
+// length encodes or decodes a compact length. A null is n = -1.
 func (c *codec) length(n int) int {
 	return int(c.uvarint(uint64(n+1))) - 1
 }
@@ -179,8 +179,7 @@ func (c *codec) nullableString(p **string) {
 	}
 }
 
-// array walks the elements of a list. A null list decodes as nil where the schema allows
-// it, and an empty one never as nil there.
+// array encodes or decodes a list. In a nullable field, null decodes as nil and an empty list as non-nil.
 func array[E any](c *codec, p *[]E, nullable bool, size int, element func(*E)) {
 	if !c.decoding {
 		if *p == nil && nullable {
@@ -226,8 +225,8 @@ type tag struct {
 	walk func()
 }
 
-// since returns the field from that version on, and before it one that is neither written nor read.
-// Appending to a list of fields instead would move their closures to the heap.
+// since returns f if the record's version is at least version, and otherwise a tag that is skipped. Appending
+// to a list of fields instead would move their closures to the heap.
 func (c *codec) since(version int16, f tag) tag {
 	if c.version < version {
 		return tag{}

@@ -14,7 +14,7 @@ import (
 
 func ptr[V any](v V) *V { return &v }
 
-// golden are records whose bytes were worked out by hand from Kafka's schemas.
+// golden holds records whose bytes were derived from Kafka's schemas, without the encoder.
 var golden = []struct {
 	name   string
 	record Record
@@ -228,7 +228,7 @@ func TestSortedMapIsAMap(t *testing.T) {
 		if n != len(model) {
 			t.Fatalf("%d keys visited, want %d", n, len(model))
 		}
-		for _, o := range old { // no version moved under its holder
+		for _, o := range old { // earlier versions must be unchanged
 			count := 0
 			for range o.all() {
 				count++

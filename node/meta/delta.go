@@ -11,22 +11,21 @@ import (
 // From and To.
 type Delta struct {
 	From, To *Image
-	// Topics are those created, deleted or changed, by name; of one name that was deleted
-	// and created again the deleted one comes first.
+	// Topics are the created, deleted and changed topics, sorted by name. If a name was reused, the deleted topic
+	// comes first.
 	Topics []TopicDelta
-	// Deleted are the ids of all topics that were deleted, those included that were created
-	// within the delta. In a first delta they are those that were deleted in what was replayed:
-	// a directory of one of them is no replica's any more.
+	// Deleted holds the IDs of all deleted topics, even those created within the delta. In a listener's first
+	// delta it covers all replayed records, so that the broker can delete their leftover logs.
 	Deleted []UUID
-	// Brokers are the ids of those registered, changed or unregistered, ascending.
+	// Brokers holds the IDs of the registered, changed and unregistered brokers, in ascending order.
 	Brokers []int32
 	// Configs are the resources whose configuration changed, by type and name.
 	Configs []ConfigResource
-	// Features: a finalized level changed.
+	// Features is set if a finalized feature level changed.
 	Features bool
-	// ProducerIDs: a block of producer ids was given out.
+	// ProducerIDs is set if a block of producer IDs was allocated.
 	ProducerIDs bool
-	// Other: something changed that the image only keeps (quotas, ACLs, credentials ...).
+	// Other is set if anything else changed, such as quotas, ACLs or credentials.
 	Other bool
 }
 
@@ -38,8 +37,7 @@ type TopicDelta struct {
 	Old, New *Topic
 }
 
-// Changed lists the partitions that were created or changed, ascending; after a deletion
-// none.
+// Changed lists the created and changed partitions in ascending order. It returns nil for a deleted topic.
 func (d *TopicDelta) Changed() []int32 {
 	if d.New == nil {
 		return nil
@@ -62,8 +60,8 @@ func (d *Delta) config(r ConfigResource) { d.Configs = append(d.Configs, r) }
 
 func (d *Delta) broker(id int32) { d.Brokers = append(d.Brokers, id) }
 
-// finish sorts the lists. A topic that was created and deleted within the delta is not in
-// it: nobody saw it.
+// finish fills Topics and sorts the lists. It omits topics that were both created and deleted within the
+// delta.
 func (d *Delta) finish(touched []UUID) {
 	for _, id := range touched {
 		old, now := d.From.TopicByID(id), d.To.TopicByID(id)
@@ -94,7 +92,7 @@ func deletedFirst(d TopicDelta) int {
 
 func compareStrings(a, b string) int { return cmp.Compare(a, b) }
 
-// Full returns the delta from nothing to i: what a listener sees that begins with i.
+// Full returns the delta from the empty image to i, for a listener's first call.
 func (i *Image) Full() *Delta {
 	from := Empty()
 	d := &Delta{From: from, To: i, Features: i.features.size > 0, ProducerIDs: i.producerIDs.NextProducerID > 0}
@@ -111,8 +109,8 @@ func (i *Image) Full() *Delta {
 	return d
 }
 
-// ReservedUUID reports whether the id is one of the first hundred, which Kafka gives meanings of
-// their own: no directory has one.
+// ReservedUUID reports whether id is one of the first hundred, which Kafka reserves. No real directory has
+// such an ID.
 func ReservedUUID(id UUID) bool {
 	for _, b := range id[:15] {
 		if b != 0 {

@@ -4,15 +4,15 @@ import "slices"
 
 // Directory ids that name no directory (KIP-858).
 var (
-	// DirMigrating: from before directories were assigned.
+	// DirMigrating marks a replica that predates directory assignments.
 	DirMigrating = UUID{}
-	// DirUnassigned: the broker will say which.
+	// DirUnassigned marks a replica whose broker has not reported a directory yet.
 	DirUnassigned = UUID{15: 1}
-	// DirLost: the broker lost it.
+	// DirLost marks a replica that its broker has lost.
 	DirLost = UUID{15: 2}
 )
 
-// Dir is the directory of a broker's replica; ok is false where nobody said.
+// Dir returns the directory of a broker's replica. ok is false if none is recorded.
 func (p *Partition) Dir(broker int32) (dir UUID, ok bool) {
 	at := slices.Index(p.Replicas, broker)
 	if at < 0 || at >= len(p.Directories) {
@@ -28,8 +28,8 @@ func (p *Partition) DirLost(b *Broker) bool {
 	return ok && !HasDir(b.LogDirs, dir)
 }
 
-// HasDir reports whether a replica in dir is on one of a broker's directories, as far as
-// one can tell.
+// HasDir reports whether dir is among a broker's directories. It assumes so if dir is unassigned or the broker
+// has registered none.
 func HasDir(dirs []UUID, dir UUID) bool {
 	if ReservedUUID(dir) {
 		return dir != DirLost

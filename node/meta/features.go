@@ -26,13 +26,12 @@ const (
 	MetadataVersion44IV1 = 32 // CIDR ranges in ACLs
 	MetadataVersion44IV2 = 33 // UnregisterController; the newest of Kafka 4.4
 
-	// DefaultMetadataVersion is what a new directory finalizes: Kafka 4.0 and later read it.
+	// DefaultMetadataVersion is the metadata.version of a new cluster. Kafka 4.0 and later can read it.
 	DefaultMetadataVersion = MetadataVersion40IV3
-	// DefaultELRVersion is what a new directory finalizes for eligible leader replicas, as
-	// Kafka 4.1 does for new clusters.
+	// DefaultELRVersion is the level of eligible leader replicas in a new cluster, as in Kafka 4.1.
 	DefaultELRVersion = 1
-	// KRaftVersion is what a new directory finalizes: dynamic voters (KIP-853). It stands in
-	// a control record of the log, not in a FeatureLevelRecord.
+	// KRaftVersion is the kraft.version of a new cluster, which enables dynamic voters (KIP-853). It is stored in
+	// a control record, not in a FeatureLevelRecord.
 	KRaftVersion = 1
 )
 
@@ -52,14 +51,14 @@ var supported = [...]FeatureRange{
 // Deprecated: every supported feature is served.
 func ToleratedFeature(string) bool { return false }
 
-// Levels are what a node serves of each feature, in the order of names. A feature that is not
-// among them is served at level 0: not at all.
+// Levels lists the feature levels that a node supports, sorted by name. A missing feature is supported only at
+// level 0.
 type Levels []FeatureRange
 
 // SupportedFeatures lists the levels that this build serves.
 func SupportedFeatures() Levels { return append(Levels(nil), supported[:]...) }
 
-// UpTo is the same levels without those of a feature above max: what an older build serves.
+// UpTo returns a copy of l with one feature capped at max, to imitate an older build.
 func (l Levels) UpTo(feature string, max int16) Levels {
 	out := append(Levels(nil), l...)
 	for i := range out {
@@ -121,9 +120,8 @@ func (i *Image) CheckFeatures(served Levels) error {
 	return nil
 }
 
-// CheckServed returns an error for the first thing in the image that a node would have to
-// serve and does not. A node that finds one must not start: it would strip what it does not
-// know, or answer as if it were not there.
+// CheckServed returns the first of the image's Obstacles. A node must not start in that case: it would drop or
+// ignore metadata that it does not support.
 func (i *Image) CheckServed(served Levels) error {
 	if list := i.Obstacles(served); len(list) > 0 {
 		return list[0]
@@ -131,8 +129,8 @@ func (i *Image) CheckServed(served Levels) error {
 	return nil
 }
 
-// initialLevels are the levels that a new cluster finalizes, each from a metadata.version on. Of a
-// feature's levels the highest comes first.
+// initialLevels gives a new cluster's feature levels, each with the lowest metadata.version that gets it. Each
+// feature's highest level comes first.
 var initialLevels = [...]struct {
 	feature      string
 	level, since int16
@@ -145,7 +143,7 @@ var initialLevels = [...]struct {
 	{TransactionVersionFeature, 2, 24}, // 4.0-IV2
 }
 
-// initialLevel is the level of a feature in the release of Kafka that has a metadata.version.
+// initialLevel returns a feature's default level in the Kafka release with the given metadata.version.
 func initialLevel(feature string, release int16) int16 {
 	for _, f := range initialLevels {
 		if f.feature == feature && release >= f.since {
@@ -171,7 +169,7 @@ func featureRecords(metadataVersion int16, levelOf func(feature string) int16) [
 	return records
 }
 
-// RegisterBrokerVersion is the schema version that a finalized metadata.version asks for.
+// RegisterBrokerVersion returns the schema version for a finalized metadata.version.
 func RegisterBrokerVersion(metadataVersion int16) int16 {
 	switch {
 	case metadataVersion >= MetadataVersion43IV0:
@@ -211,8 +209,8 @@ func PartitionVersion(metadataVersion int16) int16 {
 	return 0
 }
 
-// ChangedBetween reports whether going from metadata.version to back to from forgets
-// something that the later one keeps in the log.
+// ChangedBetween reports whether the metadata format changed after level from, up to level to. A downgrade
+// across such a change may lose metadata.
 func ChangedBetween(from, to int16) bool {
 	for _, level := range [...]int16{MetadataVersion40IV1, MetadataVersion43IV0, MetadataVersion44IV1, MetadataVersion44IV2} {
 		if from < level && level <= to {
@@ -222,7 +220,7 @@ func ChangedBetween(from, to int16) bool {
 	return false
 }
 
-// Dependency says that a feature from a level on builds on a level of another.
+// Dependency states that Feature at Level or above requires the feature On at OnLevel or above.
 type Dependency struct {
 	Feature string
 	Level   int16
@@ -235,5 +233,5 @@ var dependencies = [...]Dependency{
 	{KRaftVersionFeature, 1, MetadataVersionFeature, MetadataVersion39IV0},
 }
 
-// Dependencies lists which levels build on which.
+// Dependencies lists the dependencies between feature levels.
 func Dependencies() []Dependency { return append([]Dependency(nil), dependencies[:]...) }

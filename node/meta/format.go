@@ -12,7 +12,7 @@ type FeatureLevel struct {
 	Level int16
 }
 
-// FeatureError is a feature that a new cluster cannot begin with, in Kafka's words.
+// FeatureError reports an invalid feature level for a new cluster. Its text matches Kafka's.
 type FeatureError struct{ Why string }
 
 func (e *FeatureError) Error() string { return e.Why }
@@ -30,7 +30,7 @@ var releases = [...]struct {
 	{"4.4-IV0", 31}, {"4.4-IV1", MetadataVersion44IV1}, {"4.4-IV2", MetadataVersion44IV2},
 }
 
-// ReleaseLevel is the metadata.version of a release: 4.0 is the newest of 4.0.
+// ReleaseLevel returns the metadata.version of a release. "4.0" means the newest level of 4.0.
 func ReleaseLevel(release string) (int16, error) {
 	level := int16(0)
 	for _, r := range releases {
@@ -45,9 +45,9 @@ func ReleaseLevel(release string) (int16, error) {
 	return level, nil
 }
 
-// InitialRecords are the records that a new cluster begins with under a release ("" is the
-// default) and the features that were asked for. The level of kraft.version is not among
-// them, for it is in no record: dynamic says whether the cluster has dynamic voters.
+// InitialRecords returns a new cluster's first records for a release ("" for the default) and the requested
+// features. kraft.version gets no record. It is only checked against dynamic, which is true if the quorum has
+// dynamic voters.
 func InitialRecords(release string, features []FeatureLevel, dynamic bool) ([]Record, error) {
 	level := int16(DefaultMetadataVersion)
 	asked := func(name string) (int16, bool) {

@@ -6,7 +6,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 )
 
-func TestWhatANewClusterBeginsWith(t *testing.T) {
+func TestInitialFeatureLevels(t *testing.T) {
 	levels := func(records []Record) (out []FeatureLevel) {
 		for _, r := range records {
 			f := r.Body.(*FeatureLevelRecord)

@@ -4,15 +4,15 @@ package meta
 const ShareStateTopic = "__share_group_state"
 
 // GroupTypesFeature is listed in the registration of a broker that serves share and streams groups.
-// Their own features are no proof, for an earlier release lists them without serving them. It is never
-// finalized, and clients are not told of it.
+// share.version and streams.version do not prove that, because an earlier release lists them without serving
+// them. It is never finalized, and is hidden from clients.
 const GroupTypesFeature = "seedlog.group.types.version"
 
 // WithGroupTypes is the same levels with GroupTypesFeature.
 func (l Levels) WithGroupTypes() Levels { return l.with(FeatureRange{GroupTypesFeature, 0, 1}) }
 
-// ServesGroupTypes reports whether a broker that registers with these levels serves share and streams
-// groups as far as it lists their features.
+// ServesGroupTypes reports whether a broker really serves the levels of share.version and streams.version that
+// it lists.
 func (l Levels) ServesGroupTypes() bool { return l.Newest(GroupTypesFeature) > 0 || l.ofKafka() }
 
 // ShareGroupsEnabled reports whether share.version is at least 1 and every broker serves it.

@@ -33,7 +33,7 @@ type Image struct {
 	partitions  int
 	oldBroker   bool // see BrokerWithoutGroupTypes
 
-	// pending are the records of the open metadata transaction; they do not count yet.
+	// pending holds the records of the open metadata transaction, which are not applied yet.
 	pending []Record
 	inTxn   bool
 }
@@ -113,7 +113,7 @@ func (b *Broker) Endpoint(listener string) (Endpoint, bool) {
 	return Endpoint{}, false
 }
 
-// ResourceType is what a configuration belongs to, in Kafka's numbers.
+// ResourceType is Kafka's code for the kind of resource that a configuration belongs to.
 type ResourceType int8
 
 // The kinds of resources.

@@ -9,7 +9,7 @@ import (
 	"pgregory.net/rapid"
 )
 
-// draw returns a record that is lawful after img.
+// draw returns a random record that is valid after img.
 func draw(t *rapid.T, img *Image) Record {
 	id := func(n int) UUID { return UUID{0: 1, 15: byte(n)} }
 	names := rapid.IntRange(0, 5)

@@ -13,7 +13,7 @@ type Endpoint struct {
 	SecurityProtocol int16 // 0 PLAINTEXT, 1 SSL, 2 SASL_PLAINTEXT, 3 SASL_SSL
 }
 
-// Addr is "host:port"; an IPv6 address stands in brackets.
+// Addr returns "host:port", with an IPv6 address in brackets.
 func (e Endpoint) Addr() string {
 	host := e.Host
 	if strings.Contains(host, ":") && !strings.HasPrefix(host, "[") {
@@ -30,7 +30,7 @@ func (e *Endpoint) walk(c *codec) {
 	c.tags()
 }
 
-// FeatureRange is what levels of a feature a node supports.
+// FeatureRange is the range of a feature's levels that a node supports.
 type FeatureRange struct {
 	Name     string
 	Min, Max int16
@@ -135,13 +135,13 @@ func (r *UnfenceBrokerRecord) walk(c *codec) {
 	c.tags()
 }
 
-// BrokerRegistrationChangeRecord changes some of a broker's registration.
+// BrokerRegistrationChangeRecord changes some fields of a broker's registration.
 type BrokerRegistrationChangeRecord struct {
 	BrokerID             int32
 	BrokerEpoch          int64
-	Fenced               int8   // -1 unfenced, 0 as it was, 1 fenced
-	InControlledShutdown int8   // version 1: 0 as it was, 1 shutting down
-	LogDirs              []UUID // version 2: empty is as it was
+	Fenced               int8   // -1 unfenced, 0 unchanged, 1 fenced
+	InControlledShutdown int8   // version 1: 0 unchanged, 1 shutting down
+	LogDirs              []UUID // version 2: empty is unchanged
 	CordonedLogDirs      []UUID // version 3: nil is unchanged
 }
 
@@ -193,7 +193,7 @@ func (r *UnregisterControllerRecord) walk(c *codec) {
 	c.tags()
 }
 
-// ProducerIdsRecord says that all producer ids below NextProducerID are given out.
+// ProducerIdsRecord records that all producer IDs below NextProducerID are allocated.
 type ProducerIdsRecord struct {
 	BrokerID       int32
 	BrokerEpoch    int64

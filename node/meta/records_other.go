@@ -43,8 +43,8 @@ func (r *NoOpRecord) walk(c *codec) {
 	c.tags(tag{removalsTag, r.Change != RemovalsChange{}, func() { r.Change.walk(c) }})
 }
 
-// BeginTransactionRecord opens a metadata transaction (KIP-868): what follows counts only
-// once it ends.
+// BeginTransactionRecord opens a metadata transaction (KIP-868). The records that follow apply only when it
+// commits.
 type BeginTransactionRecord struct {
 	Name *string
 }
@@ -55,7 +55,7 @@ func (r *BeginTransactionRecord) walk(c *codec) {
 	c.tags(tag{0, r.Name != nil, func() { c.nullableString(&r.Name) }})
 }
 
-// EndTransactionRecord makes a metadata transaction count.
+// EndTransactionRecord commits a metadata transaction.
 type EndTransactionRecord struct{}
 
 func (*EndTransactionRecord) Key() int16        { return 24 }
@@ -73,7 +73,8 @@ func (r *AbortTransactionRecord) walk(c *codec) {
 	c.tags(tag{0, r.Reason != nil, func() { c.nullableString(&r.Reason) }})
 }
 
-// QuotaEntity is one part of what a client quota is set for; a nil name is the default.
+// QuotaEntity is one component of a quota's entity, such as a user or a client ID. A nil Name means the
+// default.
 type QuotaEntity struct {
 	Type string
 	Name *string
@@ -139,7 +140,7 @@ func (r *RemoveAccessControlEntryRecord) walk(c *codec) {
 	c.tags()
 }
 
-// UserScramCredentialRecord sets what a user proves its password with.
+// UserScramCredentialRecord sets a user's SCRAM credential for a mechanism.
 type UserScramCredentialRecord struct {
 	Name       string
 	Mechanism  int8

@@ -60,18 +60,18 @@ func (r *PartitionRecord) walk(c *codec) {
 	)
 }
 
-// Values of PartitionChangeRecord that mean "as it was".
+// Special values of PartitionChangeRecord's fields.
 const (
-	// LeaderUnchanged in Leader.
+	// LeaderUnchanged keeps the current leader.
 	LeaderUnchanged = -2
-	// NoLeader in Leader: there is none now.
+	// NoLeader means that the partition has no leader.
 	NoLeader = -1
-	// RecoveryUnchanged in LeaderRecoveryState.
+	// RecoveryUnchanged keeps the current LeaderRecoveryState.
 	RecoveryUnchanged = -1
 )
 
-// PartitionChangeRecord changes some of a partition. A nil list means unchanged, an empty
-// one means empty.
+// PartitionChangeRecord changes some fields of a partition. A nil list is unchanged, and an empty list clears
+// the field.
 type PartitionChangeRecord struct {
 	PartitionID            int32
 	TopicID                UUID
@@ -122,8 +122,8 @@ func (r *RemoveTopicRecord) walk(c *codec) {
 	c.tags()
 }
 
-// ClearElrRecord empties the eligible leader replicas of a topic's partitions, or of all with
-// an empty name: their min.insync.replicas changed. Kafka writes it from 4.1 on; we only read it.
+// ClearElrRecord empties the ELRs of a topic, or of all topics if the name is empty, after a change of
+// min.insync.replicas. Kafka 4.1 and later write it. Seedlog only reads it.
 type ClearElrRecord struct {
 	TopicName string
 }

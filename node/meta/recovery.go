@@ -46,7 +46,7 @@ func (i *Image) Continues(recoveryID string) bool {
 	return recoveryID == "" || recoveryID == i.Recovery().ID || slices.Contains(i.hiddenList(formerRecoveriesSetting), recoveryID)
 }
 
-// LostInRecovery reports whether the last recovery gave a broker up.
+// LostInRecovery reports whether the last recovery declared a broker permanently lost.
 func (i *Image) LostInRecovery(broker int32) bool {
 	return slices.Contains(i.hiddenList(lostBrokersSetting), strconv.Itoa(int(broker)))
 }

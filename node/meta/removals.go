@@ -9,7 +9,8 @@ const (
 	uncleanEpochTag = 10051
 )
 
-// Removals says what was removed from a partition for good. A replica that missed it must not bring it back.
+// Removals records what was permanently removed from a partition, so that a replica that missed a removal
+// cannot undo it.
 type Removals struct {
 	// DeletedBelow is the log start offset after the last DeleteRecords, which the leader of DeletedEpoch served.
 	// It does not apply to records of later leader epochs.
@@ -44,7 +45,7 @@ func (b *builder) removals(r RemovalsChange) error {
 	if r == (RemovalsChange{}) {
 		return nil
 	}
-	t := b.own(r.TopicID)
+	t := b.mutableTopic(r.TopicID)
 	old := t.Partition(r.PartitionID)
 	if old == nil {
 		return fmt.Errorf("%w: no partition %d of topic id %s", ErrInconsistent, r.PartitionID, UUIDString(r.TopicID))

@@ -2,9 +2,8 @@ package meta
 
 import "slices"
 
-// Since returns i with everything that is the same in old taken from old, and the delta from
-// old to that image: what a listener sees that knew old when a snapshot brought i. That
-// nothing is new where nothing changed is what keeps the listener's hands off it.
+// Since returns an image equal to i, and the delta from old to it. It is used when a snapshot replaces old.
+// The result shares all unchanged values with old, because listeners detect changes by comparing pointers.
 func (i *Image) Since(old *Image) (*Image, *Delta) {
 	next := *i
 	d := &Delta{From: old, To: &next}
@@ -24,8 +23,8 @@ func (i *Image) Since(old *Image) (*Image, *Delta) {
 	return &next, d
 }
 
-// shareTopics makes the topics of i out of old's where they are the same, and returns the
-// ids of the others.
+// shareTopics fills next with the topics of i, reusing the unchanged ones from old. It returns the IDs of the
+// changed topics.
 func (next *Image) shareTopics(i, old *Image) (touched []UUID) {
 	empty := Empty()
 	next.byID, next.byName = empty.byID, empty.byName
@@ -40,7 +39,7 @@ func (next *Image) shareTopics(i, old *Image) (touched []UUID) {
 	return touched
 }
 
-// since is old if it is the same as t; else t with what is the same of old.
+// since returns old if it equals t. Otherwise it returns a copy of t that shares old's unchanged partitions.
 func (t *Topic) since(old *Topic) *Topic {
 	if old == nil {
 		return t
@@ -69,8 +68,8 @@ func (p *Partition) same(o *Partition) bool {
 		p.LeaderRecoveryState == o.LeaderRecoveryState && p.UncleanEpoch == o.UncleanEpoch && p.Removals == o.Removals
 }
 
-// sameBroker compares all of two registrations: an incarnation may register again under the
-// epoch that it has, with other endpoints, features or another rack.
+// sameBroker compares every field, because an incarnation may register again in the same epoch with other
+// endpoints, features or another rack.
 func sameBroker(a, b *Broker) bool {
 	sameRack := a.Rack == b.Rack || a.Rack != nil && b.Rack != nil && *a.Rack == *b.Rack
 	return sameRack && a.Epoch == b.Epoch && a.IncarnationID == b.IncarnationID && a.Fenced == b.Fenced &&
@@ -79,8 +78,8 @@ func sameBroker(a, b *Broker) bool {
 		slices.Equal(a.LogDirs, b.LogDirs) && slices.Equal(a.Endpoints, b.Endpoints) && slices.Equal(a.Features, b.Features)
 }
 
-// share makes the map now out of old's values where they are the same, and tells the keys
-// of all others, those that are gone included.
+// share returns a copy of now that reuses the equal values of old. It calls changed for each key that was
+// added, changed or removed.
 func share[K, V any](now, old *sorted[K, V], same func(a, b V) bool, changed func(K)) sorted[K, V] {
 	next := sorted[K, V]{compare: now.compare}
 	for k, v := range now.all() {
@@ -108,7 +107,7 @@ func (i *Image) featureList() []ConfigEntry {
 	return out
 }
 
-// others is what the image only keeps, encoded.
+// others encodes the metadata that Delta.Other covers.
 func (i *Image) others() []byte {
 	var b []byte
 	add := func(r Record) bool {

@@ -7,9 +7,8 @@ import (
 	"pgregory.net/rapid"
 )
 
-// TestASnapshotIsAsGoodAsTheRecords: a listener that missed records and gets the delta to a
-// snapshot sees all that changed, and nothing that did not.
-func TestASnapshotIsAsGoodAsTheRecords(t *testing.T) {
+// The delta to a snapshot lists exactly what the missed records changed.
+func TestTheDeltaToASnapshotListsExactlyTheChanges(t *testing.T) {
 	topic := func(n byte) (UUID, string) { return UUID{n}, string(rune('a' + n)) }
 	resources := []ConfigResource{{TopicResource, "a"}, {TopicResource, "b"}, {BrokerResource, ""}, {BrokerResource, "1"}}
 	rapid.Check(t, func(t *rapid.T) {
@@ -130,9 +129,8 @@ func TestASnapshotIsAsGoodAsTheRecords(t *testing.T) {
 	})
 }
 
-// TestAnAmendedRegistrationIsNews: a broker that registers again in the same incarnation keeps
-// its epoch, and may have moved.
-func TestAnAmendedRegistrationIsNews(t *testing.T) {
+// A broker that registers again in the same incarnation keeps its epoch, but its other fields may change.
+func TestAnAmendedRegistrationIsInTheDelta(t *testing.T) {
 	image := func(r RegisterBrokerRecord) *Image {
 		r.BrokerID, r.BrokerEpoch, r.IncarnationID = 1, 5, UUID{7}
 		i, _, err := Empty().Apply([]Record{{Body: &r}}, 9, 1)

@@ -88,7 +88,7 @@ func (i *Image) writeConfigs(yield func(Record) bool) bool {
 	return true
 }
 
-// writeOthers writes what this build keeps without serving it.
+// writeOthers yields the quotas, producer IDs, ACLs, credentials, tokens and ZooKeeper migration state.
 func (i *Image) writeOthers(yield func(Record) bool) bool {
 	if !each(yield, values(&i.quotas)) {
 		return false

@@ -7,8 +7,8 @@ import (
 	"sort"
 )
 
-// chunkMax is where a chunk of a sorted map is split; a change copies one chunk and the
-// list of chunks, so it costs about n/chunkMax + chunkMax words, whatever n is.
+// chunkMax is the size at which a chunk is split. A change copies one chunk and the list of chunks, about
+// n/chunkMax + chunkMax words.
 const chunkMax = 128
 
 // sorted is an immutable map in the order of its keys. Setting and deleting return the
@@ -30,7 +30,7 @@ func newSorted[K, V any](compare func(a, b K) int) sorted[K, V] {
 
 func orderedMap[K cmp.Ordered, V any]() sorted[K, V] { return newSorted[K, V](cmp.Compare[K]) }
 
-// find returns the chunk that k belongs to, its place there, and whether it is there.
+// find returns the chunk and index at which k belongs, and whether k is present.
 func (m *sorted[K, V]) find(k K) (chunk, at int, found bool) {
 	chunk, found = slices.BinarySearchFunc(m.chunks, k, func(c []entry[K, V], k K) int { return m.compare(c[0].key, k) })
 	if found {

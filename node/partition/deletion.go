@@ -1,7 +1,7 @@
 package partition
 
-// DeletedBelow is the offset below which a log must serve nothing, after the leader of an epoch has deleted
-// the records below an offset. It may be above the log end. Records of later epochs are never included:
+// DeletedBelow returns the offset below which a log must serve nothing, given that the leader of epoch deleted
+// the records below offset. The result may be above the log end. It never covers records of later epochs:
 // Kafka and earlier releases reuse deleted offsets after an unclean election.
 func DeletedBelow(offset int64, epoch, lastEpoch int32, epochs EpochCache) int64 {
 	if lastEpoch <= epoch {

@@ -2,7 +2,7 @@ package partition
 
 import "testing"
 
-// endsAt is a log whose records from an offset on are of a later epoch than any that is asked for.
+// endsAt is an EpochCache in which every requested epoch ends at the same offset.
 type endsAt int64
 
 func (end endsAt) EndOffsetForEpoch(e int32) (int32, int64) { return e, int64(end) }

@@ -1,20 +1,19 @@
-// Package partition decides about one partition's replication: who is in sync, how far the
-// high watermark may move, and which leadership a request belongs to. It is pure: offsets,
-// times and metadata come in, decisions come out; it reads no log and writes none.
+// Package partition makes the replication decisions for one partition: which replicas are in sync, how far the
+// high watermark may advance, and whether a request's leader epoch is current. It is pure: offsets, times and
+// metadata are arguments, and it never accesses a log.
 //
-//	AR (assigned) = ISR (in sync) + OSR
-//	maximal ISR   = ISR the controller has written  ∪  ISR that this leader has proposed
-//	HW            = the least log end over the maximal ISR and over those who keep up and
-//	                may join it, never moving back, and standing still while
-//	                |ISR| < min(min.insync.replicas, |AR| - replicas being added)
+//	maximal ISR    = the committed ISR ∪ the ISR that this leader has proposed
+//	high watermark = the lowest log end among the maximal ISR and the followers that keep up
+//	                 and may join it; it never decreases, and does not advance while
+//	                 |ISR| < min(min.insync.replicas, |replicas| - replicas being added)
 //
-// The two sets differ only while an AlterPartition is on its way: then the answer of the
-// controller may turn out either way, and the high watermark counts both.
+// The two ISRs differ only while an AlterPartition request is pending. The controller may accept or reject it,
+// so the high watermark waits for both.
 //
-// A follower's answer from its leader becomes one step:
+// A follower turns each fetch response into one step:
 //
-//	diverging epoch ---> truncate to where both logs agree, and nothing else of the answer
-//	out of range -----> ask where the leader's log starts and ends; begin again, or truncate
-//	an error ---------> later, or when the metadata changes
-//	otherwise --------> append, HW = min(leader's HW, own end), never back
+//	diverging epoch --> truncate to the common prefix, and ignore the rest of the response
+//	out of range -----> query the leader's log start and end; restart or truncate the log
+//	another error ----> retry later, or after a metadata change
+//	otherwise --------> append, and raise the high watermark to min(leader's, own log end)
 package partition

@@ -6,7 +6,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 )
 
-// Replica is what a follower's log is like at one instant.
+// Replica is a snapshot of a follower's log.
 type Replica struct {
 	LogStart      int64
 	LogEnd        int64
@@ -21,19 +21,19 @@ type EpochCache interface {
 	EndOffsetForEpoch(e int32) (epoch int32, end int64)
 }
 
-// Answer is what a leader says about one partition that a follower asked for.
+// Answer is one partition's part of the leader's Fetch response.
 type Answer struct {
 	Code          int16
 	HighWatermark int64
 	LogStart      int64
-	// The follower's log parts from the leader's: the leader's largest epoch at or below the
-	// follower's last one, and where it ended.
+	// Diverges is set if the follower's log diverges from the leader's. DivergeEpoch is then the leader's largest
+	// epoch at or below the follower's last one, and DivergeEnd its end offset.
 	Diverges     bool
 	DivergeEpoch int32
 	DivergeEnd   int64
-	// LeaderEpoch is the epoch in which the follower asked.
+	// LeaderEpoch is the epoch in which the follower sent the request.
 	LeaderEpoch int32
-	// ChecksStart says that the leader sent ChecksStartTag.
+	// ChecksStart is set if the leader sent ChecksStartTag.
 	ChecksStart bool
 }
 
@@ -46,19 +46,19 @@ const ChecksStartTag = 10000
 type Step uint8
 
 const (
-	// Append the answer's batches, if any, then take over HighWatermark and LogStart.
+	// Append appends the response's batches, if any, and adopts its HighWatermark and LogStart.
 	Append Step = iota
-	// Truncate to Offset, and ask again; nothing else of the answer counts.
+	// Truncate truncates the log to Offset and fetches again, ignoring the rest of the response.
 	Truncate
-	// RestartAt Offset with an empty log: the leader has nothing before it.
+	// RestartAt replaces the log with an empty one that starts at Offset.
 	RestartAt
-	// AskOffsets of the leader: the follower's log end lies outside the leader's log.
+	// AskOffsets queries the leader's log start and end, because the fetch offset is out of range.
 	AskOffsets
-	// RetryLater: the leader cannot answer now.
+	// RetryLater fetches again after a back-off.
 	RetryLater
-	// AwaitMetadata: the follower's idea of the leadership is older than the leader's.
+	// AwaitMetadata stops fetching until the metadata changes, because the follower's leader epoch is stale.
 	AwaitMetadata
-	// AskAgain at once.
+	// AskAgain fetches again at once.
 	AskAgain
 )
 
@@ -66,7 +66,7 @@ func (s Step) String() string {
 	return [...]string{"append", "truncate", "restart-at", "ask-offsets", "retry-later", "await-metadata", "ask-again"}[s]
 }
 
-// Decision is a step with the offset it is about.
+// Decision is a step and, for Truncate and RestartAt, its offset.
 type Decision struct {
 	Step   Step
 	Offset int64
@@ -79,10 +79,9 @@ func (d Decision) String() string {
 	return d.Step.String()
 }
 
-// AfterAnswer decides what a follower does with a leader's answer. Whether the logs part
-// comes before everything else: the leader's high watermark says nothing about a log that is
-// not a prefix of the leader's.
-func AfterAnswer(mine Replica, a Answer, epochs EpochCache) Decision {
+// AfterAnswer decides what a follower does with a fetch response. Divergence is handled before any records or
+// offsets are accepted: the leader's high watermark applies only to a prefix of the leader's log.
+func AfterAnswer(local Replica, a Answer, epochs EpochCache) Decision {
 	switch {
 	case a.Code == kerr.OffsetOutOfRange.Code:
 		return Decision{Step: AskOffsets}
@@ -91,13 +90,13 @@ func AfterAnswer(mine Replica, a Answer, epochs EpochCache) Decision {
 	case a.Code != 0:
 		return Decision{Step: RetryLater}
 	case a.Diverges:
-		at := truncationOffset(mine, a, epochs)
+		at := truncationOffset(local, a, epochs)
 		if a.LogStart > 0 && (at < a.LogStart || at == a.LogStart && !a.ChecksStart) {
 			// The leader could not confirm what is left, because it has deleted those offsets.
 			return Decision{Step: RestartAt, Offset: a.LogStart}
 		}
 		return Decision{Step: Truncate, Offset: at}
-	case !a.ChecksStart && mine.LogEnd <= a.LogStart && mine.HighWatermark < mine.LogEnd && mine.LastEpoch < a.LeaderEpoch:
+	case !a.ChecksStart && local.LogEnd <= a.LogStart && local.HighWatermark < local.LogEnd && local.LastEpoch < a.LeaderEpoch:
 		// The log ends with an earlier leader's records that may never have been committed, and the
 		// leader has deleted what they could be compared with. Their producers must be forgotten, or
 		// a retry would be acknowledged as a duplicate of a record that nobody could read.
@@ -106,47 +105,46 @@ func AfterAnswer(mine Replica, a Answer, epochs EpochCache) Decision {
 	return Decision{Step: Append}
 }
 
-// truncationOffset is where the follower's log surely agrees with the leader's (KIP-101,
-// KIP-279). If the follower does not have the leader's epoch, it cuts what it has above the
-// epoch before that, and asks again: one answer may not be enough.
-func truncationOffset(mine Replica, a Answer, epochs EpochCache) int64 {
+// truncationOffset returns the offset to which a diverged follower truncates (KIP-101, KIP-279). If the
+// follower lacks the diverging epoch, that is the end of its previous epoch, and the next response may require
+// another truncation.
+func truncationOffset(local Replica, a Answer, epochs EpochCache) int64 {
 	epoch, end := epochs.EndOffsetForEpoch(a.DivergeEpoch)
 	switch {
 	case epoch < 0:
-		return min(a.DivergeEnd, mine.LogEnd)
+		return min(a.DivergeEnd, local.LogEnd)
 	case epoch != a.DivergeEpoch:
-		return min(end, mine.LogEnd)
+		return min(end, local.LogEnd)
 	}
-	return min(end, a.DivergeEnd, mine.LogEnd)
+	return min(end, a.DivergeEnd, local.LogEnd)
 }
 
-// AfterOffsets decides what a follower does whose log end lies outside the leader's log,
-// once it knows where that starts and ends: too far behind, it begins again at the leader's
-// start; too far ahead, without an epoch to tell why, it gives up what the leader has not.
-func AfterOffsets(mine Replica, leaderStart, leaderEnd int64) Decision {
+// AfterOffsets decides what a follower does after OFFSET_OUT_OF_RANGE, given the leader's log start and end. A
+// follower that is too far behind restarts at the leader's start. One that is ahead truncates to the leader's
+// end.
+func AfterOffsets(local Replica, leaderStart, leaderEnd int64) Decision {
 	switch {
-	case leaderStart > mine.LogEnd:
+	case leaderStart > local.LogEnd:
 		return Decision{RestartAt, leaderStart}
-	case leaderEnd < mine.LogEnd:
+	case leaderEnd < local.LogEnd:
 		return Decision{Truncate, leaderEnd}
 	}
 	return Decision{Step: AskAgain}
 }
 
-// AfterMisfit decides about fetched batches that do not continue the log, of which the first
-// is [first, last]. The leader's log may begin in the middle of that batch, because records were
-// deleted up to there. Then a log that is empty, or has nothing that the leader still has, begins
-// again where the batch does.
-func AfterMisfit(mine Replica, leaderStart, first, last int64) Decision {
-	nothing := mine.LogEnd == mine.LogStart || mine.LogEnd <= leaderStart
-	if nothing && first < mine.LogEnd && mine.LogEnd <= last {
+// AfterMisfit decides what to do with fetched batches that do not begin at the log end. The first batch covers
+// the offsets [first, last]. After DeleteRecords, the leader's log may start inside that batch. A log that is
+// empty, or holds only deleted records, then restarts at first.
+func AfterMisfit(local Replica, leaderStart, first, last int64) Decision {
+	nothing := local.LogEnd == local.LogStart || local.LogEnd <= leaderStart
+	if nothing && first < local.LogEnd && local.LogEnd <= last {
 		return Decision{RestartAt, first}
 	}
 	return Decision{Step: RetryLater}
 }
 
-// FollowerHighWatermark is a follower's high watermark after an answer that did not
-// diverge: the leader's, as far as the follower's own log goes. It does not move back.
-func FollowerHighWatermark(mine Replica, leaders int64) int64 {
-	return max(mine.HighWatermark, min(leaders, mine.LogEnd))
+// FollowerHighWatermark returns a follower's high watermark after a response without divergence: the leader's,
+// capped at the follower's log end. It never decreases.
+func FollowerHighWatermark(local Replica, leaderHW int64) int64 {
+	return max(local.HighWatermark, min(leaderHW, local.LogEnd))
 }

@@ -25,10 +25,9 @@ func cacheOf(t *testing.T, end int64, entries ...epoch.Entry) cache {
 	return cache{c, end}
 }
 
-// What a follower does with each kind of answer. Its log is [0, 10): epoch 1 from 0, epoch 3
-// from 5.
-func TestWhatAFollowerDoesWithAnAnswer(t *testing.T) {
-	mine := Replica{LogStart: 0, LogEnd: 10, HighWatermark: 4}
+// The follower's log is [0, 10), with epoch 1 from offset 0 and epoch 3 from offset 5.
+func TestFollowerStepForEachResponse(t *testing.T) {
+	local := Replica{LogStart: 0, LogEnd: 10, HighWatermark: 4}
 	epochs := cacheOf(t, 10, epoch.Entry{Epoch: 1, Start: 0}, epoch.Entry{Epoch: 3, Start: 5})
 	diverges := func(e int32, end int64) Answer {
 		return Answer{HighWatermark: 9, Diverges: true, DivergeEpoch: e, DivergeEnd: end}
@@ -50,32 +49,32 @@ func TestWhatAFollowerDoesWithAnAnswer(t *testing.T) {
 		{"not the leader", Answer{Code: kerr.NotLeaderForPartition.Code}, "retry-later"},
 		{"its disk failed", Answer{Code: kerr.KafkaStorageError.Code}, "retry-later"},
 	} {
-		if got := AfterAnswer(mine, c.answer, epochs).String(); got != c.want {
+		if got := AfterAnswer(local, c.answer, epochs).String(); got != c.want {
 			t.Errorf("%s: %s, want %s", c.name, got, c.want)
 		}
 	}
-	// The leader's log begins at 5, and nothing tells whose the records below are.
+	// The leader's log starts at 5, so it cannot confirm the records below that.
 	for end, want := range map[int64]string{4: "restart-at 5", 5: "restart-at 5", 8: "truncate 8"} { //order: each by itself
 		a := diverges(3, end)
 		if a.LogStart = 5; end <= 5 {
 			a.DivergeEpoch = 1
 		}
-		if got := AfterAnswer(mine, a, epochs).String(); got != want {
+		if got := AfterAnswer(local, a, epochs).String(); got != want {
 			t.Errorf("an epoch that ended at %d: %s, want %s", end, got, want)
 		}
 	}
-	if got := AfterAnswer(mine, diverges(1, 7), cacheOf(t, 10)).String(); got != "truncate 7" {
+	if got := AfterAnswer(local, diverges(1, 7), cacheOf(t, 10)).String(); got != "truncate 7" {
 		t.Errorf("without epochs of its own: %s", got)
 	}
 }
 
 func TestALogEndOutsideTheLeadersLog(t *testing.T) {
-	mine := Replica{LogEnd: 10}
+	local := Replica{LogEnd: 10}
 	for _, c := range []struct {
 		start, end int64
 		want       string
 	}{{12, 40, "restart-at 12"}, {10, 40, "ask-again"}, {3, 8, "truncate 8"}, {3, 10, "ask-again"}} {
-		if got := AfterOffsets(mine, c.start, c.end).String(); got != c.want {
+		if got := AfterOffsets(local, c.start, c.end).String(); got != c.want {
 			t.Errorf("leader has [%d, %d): %s, want %s", c.start, c.end, got, c.want)
 		}
 	}
@@ -103,12 +102,12 @@ func TestBatchesThatDoNotContinueTheLog(t *testing.T) {
 }
 
 func TestAFollowersHighWatermark(t *testing.T) {
-	for _, c := range []struct{ own, end, leaders, want int64 }{
+	for _, c := range []struct{ own, end, leaderHW, want int64 }{
 		{4, 10, 7, 7}, {4, 10, 20, 10}, {4, 10, 2, 4}, {4, 10, -1, 4},
 	} {
-		mine := Replica{LogEnd: c.end, HighWatermark: c.own}
-		if got := FollowerHighWatermark(mine, c.leaders); got != c.want {
-			t.Errorf("own %d, end %d, leader's %d: %d, want %d", c.own, c.end, c.leaders, got, c.want)
+		local := Replica{LogEnd: c.end, HighWatermark: c.own}
+		if got := FollowerHighWatermark(local, c.leaderHW); got != c.want {
+			t.Errorf("own %d, end %d, leader's %d: %d, want %d", c.own, c.end, c.leaderHW, got, c.want)
 		}
 	}
 }

@@ -7,12 +7,12 @@ import (
 	"seedlog/clock"
 )
 
-// FollowerFetch is what a follower's fetch says: it has everything below Offset.
+// FollowerFetch describes a follower's fetch, which proves that it has all records below Offset.
 type FollowerFetch struct {
 	Replica     int32
-	BrokerEpoch int64 // of the follower's registration, -1 if it has none yet
+	BrokerEpoch int64 // -1 if the follower has not registered yet
 	Offset      int64
-	LogStart    int64 // where the follower's log starts, -1 if it does not say
+	LogStart    int64 // the follower's log start offset, or -1 if not sent
 	LeaderEnd   int64 // the leader's log end at that moment
 	Now         clock.Instant
 }
@@ -29,11 +29,11 @@ func (l *Leader) find(id int32) *follower {
 	return nil
 }
 
-// FollowerFetched notes a follower's fetch. It reports whether the broker has a replica, and
-// whether its log start moved. Nothing is allocated: it runs for every partition of every
-// fetch. What an incarnation asked for tells nothing of those after it, which may have lost it:
-// a fetch that waited, or was late on its way, does not count once a later one was heard of. One
-// that was not registered may be of either: it can only say that the follower has less.
+// FollowerFetched records a follower's fetch. It reports whether the broker has a replica, and whether its log
+// start moved. It runs for every partition of every fetch, and does not allocate.
+//
+// A delayed fetch from an older broker epoch is ignored, because the broker may have lost records when it
+// restarted. A fetch without a broker epoch may be as old, so it can only lower the follower's log end.
 func (l *Leader) FollowerFetched(x FollowerFetch) (assigned, startMoved bool) {
 	f := l.find(x.Replica)
 	if f == nil {
@@ -72,9 +72,8 @@ func (l *Leader) Excuse(id int32, from, to clock.Instant, lagMax time.Duration) 
 	}
 }
 
-// OutOfSync lists the members of the ISR that must leave it. A follower leaves the ISR when
-// it has not been caught up to the leader's log end for longer than replica.lag.time.max.ms;
-// how many messages it is behind does not matter.
+// OutOfSync lists the ISR members that have not caught up with the leader's log end for longer than
+// replica.lag.time.max.ms. The lag in records does not matter.
 func (l *Leader) OutOfSync(leaderEnd int64, lagMax time.Duration, now clock.Instant) []int32 {
 	var out []int32
 	for i := range l.followers {
@@ -102,9 +101,9 @@ func (l *Leader) inISR(id int32) bool {
 // InSync reports whether a broker is in the ISR that the controller has written.
 func (l *Leader) InSync(id int32) bool { return l.inISR(id) }
 
-// CanJoin tells whether a follower outside the ISR may be proposed for it: it has everything
-// committed and everything of before this epoch. The high watermark alone is not enough: a
-// new leader's lags behind what its predecessor had committed.
+// CanJoin reports whether a follower outside the ISR has reached both the high watermark and the start of this
+// epoch. The high watermark alone is not enough: on a new leader it may be below what the previous leader had
+// committed.
 func (l *Leader) CanJoin(id int32) bool {
 	f := l.find(id)
 	return f != nil && !l.inMaximalISR(id) && f.known && f.endOffset >= l.hw && f.endOffset >= l.epochStart
@@ -114,8 +113,8 @@ func (l *Leader) CanJoin(id int32) bool {
 // that was fenced during a DeleteRecords could be elected and serve the records again.
 func (l *Leader) RequireLogStart(offset int64) { l.logStart = max(l.logStart, offset) }
 
-// LowWatermark is the least log start offset of the replicas that are unfenced, in the ISR or proposed
-// for it. ownStart is the leader's. It is -1 while one of them has not told its own.
+// LowWatermark returns the lowest log start offset among the replicas that are unfenced or in the maximal ISR.
+// ownStart is the leader's log start. The result is -1 until all of them have reported theirs.
 func (l *Leader) LowWatermark(ownStart int64, brokers Brokers) int64 {
 	low := ownStart
 	for i := range l.followers {
@@ -127,16 +126,15 @@ func (l *Leader) LowWatermark(ownStart int64, brokers Brokers) int64 {
 	return low
 }
 
-// Racks tells where brokers stand.
+// Racks looks up the racks of brokers.
 type Racks interface {
-	// Rack is the rack of a broker that clients of the asker's listener can reach; ok is
-	// false for any other.
+	// Rack returns a broker's rack. ok is false if the consumer cannot reach the broker on its listener.
 	Rack(id int32) (rack string, ok bool)
 }
 
-// NearestInRack is the replica that a consumer in the rack reads best from (KIP-392): the
-// leader where it stands in the rack itself or nobody does, else the most caught up of the
-// members of the ISR that stand there and have the offset.
+// NearestInRack returns the preferred read replica for a consumer in the rack (KIP-392). That is the leader if
+// it is in the rack. Otherwise it is the most caught-up ISR member in the rack that has the offset, or the
+// leader if there is none.
 func (l *Leader) NearestInRack(rack string, offset int64, racks Racks) int32 {
 	if own, ok := racks.Rack(l.self); rack == "" || ok && own == rack {
 		return l.self

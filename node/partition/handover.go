@@ -1,8 +1,7 @@
 package partition
 
-// HandOverTag is a tagged field of a partition in AlterPartition, with which a leader asks that
-// another in-sync replica leads. It is Seedlog's own. A controller that does not know it sees a
-// proposal that changes nothing.
+// HandOverTag is a Seedlog-specific tagged field of a partition in AlterPartition. It requests the election of
+// another in-sync replica. A controller that does not know it sees a proposal that changes nothing.
 const HandOverTag = 10000
 
 // ProposeHandOver asks for another leader and keeps the ISR. It reports false while a proposal is

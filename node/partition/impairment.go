@@ -13,11 +13,11 @@ const ImpairmentTag = 10002
 
 // Impairment is the partial failures that a broker has noticed.
 type Impairment struct {
-	// Isolated says that the broker is cut off from the controller, and the cluster goes on without it.
+	// Isolated is set if the broker is cut off from the controller while the rest of the cluster works.
 	Isolated bool
-	// DiskStalled says that a disk call hangs, or did a moment ago.
+	// DiskStalled is set if a disk call hangs, or did so recently.
 	DiskStalled bool
-	// Unreachable lists the brokers that it cannot fetch from, by ascending ID.
+	// Unreachable lists the brokers that this broker cannot fetch from, by ascending ID.
 	Unreachable []Member
 }
 

@@ -9,29 +9,28 @@ import (
 	"seedlog/clock"
 )
 
-// Errors that a leader answers. They name the epochs or counts in their text.
+// Errors that a leader returns. They are wrapped with the epochs or counts.
 var (
-	// ErrFencedLeaderEpoch: the request names an older leadership.
+	// ErrFencedLeaderEpoch means that the request's leader epoch is older than the broker's.
 	ErrFencedLeaderEpoch = errors.New("fenced leader epoch")
-	// ErrUnknownLeaderEpoch: the request names a leadership this broker has not heard of.
+	// ErrUnknownLeaderEpoch means that the request's leader epoch is newer than the broker's.
 	ErrUnknownLeaderEpoch = errors.New("unknown leader epoch")
-	// ErrNotEnoughReplicas: acks=all and fewer in sync than min.insync.replicas.
+	// ErrNotEnoughReplicas means that the ISR is too small for an acks=all append.
 	ErrNotEnoughReplicas = errors.New("not enough in-sync replicas")
 )
 
-// Registration is what the metadata says about a partition.
+// Registration is a partition's state in the metadata.
 type Registration struct {
 	Leader         int32
 	LeaderEpoch    int32
 	PartitionEpoch int32
 	Replicas       []int32
 	ISR            []int32
-	// Recovering: the leader was elected although it may have lost records, and has not yet
-	// told the controller that it leads with what it has.
+	// Recovering is set after an unclean election, until the leader reports that it has recovered.
 	Recovering bool
-	// Adding is the number of Replicas that a reassignment adds, which do not raise the required ISR size.
-	// It must be 0 unless the partition is known to have no eligible leader replicas. Kafka's controller and
-	// earlier releases count all replicas, and rely on a high watermark that stands still while there are any.
+	// Adding is the number of Replicas that a reassignment adds. They do not raise the required ISR size. It must
+	// be 0 unless the ELR is known to be empty: Kafka's controller and earlier releases count all replicas, and
+	// rely on the high watermark not advancing while the ELR has members.
 	Adding int
 }
 
@@ -39,7 +38,7 @@ type Registration struct {
 type Leader struct {
 	self       int32
 	reg        Registration
-	pending    *Proposal // on its way to the controller, or nil
+	pending    *Proposal // the proposal whose outcome is not known yet, or nil
 	followers  []follower
 	epochStart int64
 	logStart   int64 // see RequireLogStart
@@ -54,15 +53,14 @@ type follower struct {
 	brokerEpoch int64 // -1 if the follower was not registered
 	known       bool
 	caughtUpAt  clock.Instant
-	// The leader's log end when this follower last asked, and when that was: a follower that
-	// now asks for that offset was caught up then.
+	// The leader's log end at the follower's previous fetch, and the time of that fetch. A follower that reaches
+	// this offset counts as caught up at that time.
 	lastLeaderEnd int64
 	lastFetchAt   clock.Instant
 }
 
-// NewLeader begins the leadership that reg gives to self, whose log ends at logEnd: the
-// epoch starts there. hw is the high watermark that the replica had. Nothing is known of the
-// followers: what they fetched in an earlier epoch says nothing about this one.
+// NewLeader returns the state of a new leader, whose epoch starts at logEnd. hw is the replica's current high
+// watermark. The followers' positions start unknown, because fetches from earlier epochs do not count.
 func NewLeader(self int32, reg Registration, logEnd, hw int64, now clock.Instant) *Leader {
 	l := &Leader{self: self, reg: reg, epochStart: logEnd, hw: hw}
 	l.setFollowers(now)
@@ -81,16 +79,16 @@ func (l *Leader) setFollowers(now clock.Instant) {
 			f = old[i]
 		}
 		if f.caughtUpAt == never && l.inISR(id) {
-			f.caughtUpAt = now // it has from now on the time that a follower has
+			f.caughtUpAt = now // a new ISR member gets the full lag time
 		}
 		l.followers = append(l.followers, f)
 	}
 }
 
-// Update takes over newer metadata of the same leader epoch: replicas or ISR changed. It
-// reports false, changing nothing, if reg is not newer than what is known: the answer to a
-// proposal and the metadata that it led to come separately, and a proposal that was made in
-// between is not over. Only the metadata has Adding, so that is taken from the same epoch too.
+// Update applies newer replicas or a newer ISR within the same leader epoch, and clears the pending proposal.
+// It returns false if reg is not newer. The same state arrives twice, by response and by metadata, and the
+// second must not clear a proposal that was made in between. Only the metadata has Adding, so that field is
+// also updated within a partition epoch.
 func (l *Leader) Update(reg Registration, now clock.Instant) bool {
 	if reg.LeaderEpoch == l.reg.LeaderEpoch && reg.PartitionEpoch == l.reg.PartitionEpoch && reg.Adding != l.reg.Adding {
 		l.reg.Adding = reg.Adding
@@ -117,8 +115,7 @@ func (l *Leader) EpochStart() int64 { return l.epochStart }
 // HighWatermark is the offset below which everything is committed.
 func (l *Leader) HighWatermark() int64 { return l.hw }
 
-// MaximalISR is every replica that is in the ISR, or will be if what was proposed is
-// accepted.
+// MaximalISR returns the union of the committed ISR and the proposed one.
 func (l *Leader) MaximalISR() []int32 {
 	both := slices.Clone(l.reg.ISR)
 	for _, id := range l.reg.Replicas {
@@ -129,19 +126,18 @@ func (l *Leader) MaximalISR() []int32 {
 	return both
 }
 
-// never is before all time: a follower outside the ISR that was not seen to catch up.
+// never is the caughtUpAt of a follower that has not caught up yet. It precedes every real instant.
 const never = clock.Instant(-1 << 62)
 
-// Surroundings are what a leader must know of the world to move the high watermark.
+// Surroundings holds the broker-wide inputs of the high watermark rule.
 type Surroundings struct {
 	Brokers Brokers
 	LagMax  time.Duration // replica.lag.time.max.ms
 	Now     clock.Instant
 }
 
-// AdvanceHighWatermark moves the high watermark as far as the rule of the package comment
-// allows, given the leader's own end (its synced end where only that counts), and reports
-// whether it moved.
+// AdvanceHighWatermark raises the high watermark by the rule in the package comment, and reports whether it
+// moved. ownEnd is the leader's log end, or its synced end with flush.messages=1.
 func (l *Leader) AdvanceHighWatermark(ownEnd int64, minInSync int, w Surroundings) (int64, bool) {
 	if len(l.reg.ISR) < l.minInSync(minInSync) {
 		return l.hw, false
@@ -166,19 +162,19 @@ func (l *Leader) AdvanceHighWatermark(ownEnd int64, minInSync int, w Surrounding
 	return l.hw, true
 }
 
-// awaited tells whether the high watermark waits for a follower that is not in the ISR: one
-// that keeps up and may join. Under a steady stream of appends it could never join
-// otherwise, for what it has when it asks would always be less than what is committed.
+// awaited reports whether the high watermark waits for a follower outside the ISR. It does if the follower
+// keeps up and is eligible. Otherwise, under steady appends, the follower would never reach the high watermark
+// and could never join.
 func (l *Leader) awaited(f *follower, ownEnd int64, w Surroundings) bool {
 	keepsUp := f.endOffset >= ownEnd || w.Now.Sub(f.caughtUpAt) <= w.LagMax
 	return f.known && keepsUp && f.eligible(w.Brokers)
 }
 
-// Complete reports whether every replica is in the ISR: then nobody is awaited.
+// Complete reports whether every replica is in the ISR.
 func (l *Leader) Complete() bool { return len(l.reg.ISR) == len(l.reg.Replicas) }
 
 func (l *Leader) inMaximalISR(id int32) bool {
-	return slices.Contains(l.reg.ISR, id) || l.pending != nil && l.pending.names(id)
+	return slices.Contains(l.reg.ISR, id) || l.pending != nil && l.pending.includes(id)
 }
 
 // minInSync is min(min.insync.replicas, replication factor).
@@ -190,10 +186,10 @@ func (l *Leader) minInSync(configured int) int {
 // Unlike in Kafka, the replicas that a reassignment adds count only once it completes, so it stops no writes.
 func MinInSync(configured, replicas, adding int) int { return min(configured, max(replicas-adding, 1)) }
 
-// CheckEpoch compares the leader epoch that a request believes in; -1 believes nothing.
+// CheckEpoch checks a request's leader epoch against this leader's. An epoch of -1 always passes.
 func (l *Leader) CheckEpoch(current int32) error { return CheckEpoch(current, l.reg.LeaderEpoch) }
 
-// CheckEpoch compares the epoch that a request believes in with the one that is known.
+// CheckEpoch checks a request's leader epoch against the known one. An epoch of -1 always passes.
 func CheckEpoch(current, known int32) error {
 	switch {
 	case current < 0 || current == known:
@@ -213,9 +209,9 @@ func (l *Leader) CheckMinInSync(configured int) error {
 	return nil
 }
 
-// CommittedAndEnough tells the answer for an acks=all append that ends at required: not yet
-// (done is false), committed (nil), or committed by fewer replicas than required. While too
-// few are in sync nothing is committed, and who waits, waits on, as in Kafka: others may join.
+// CommittedAndEnough reports whether an acks=all append that ends at required is committed. If so, it returns
+// ErrNotEnoughReplicas when the ISR has since become too small. As in Kafka, an uncommitted append keeps
+// waiting while the ISR is too small, because replicas may rejoin.
 func (l *Leader) CommittedAndEnough(required int64, configured int) (done bool, err error) {
 	if l.hw < required {
 		return false, nil

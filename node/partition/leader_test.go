@@ -21,7 +21,7 @@ func fetched(l *Leader, id int32, end, leaderEnd int64, now clock.Instant) bool 
 	return assigned
 }
 
-// propose lets an ISR be on its way to the controller.
+// propose makes isr the leader's pending proposal.
 func propose(l *Leader, isr []int32) {
 	p := Proposal{LeaderEpoch: l.LeaderEpoch(), PartitionEpoch: l.Registration().PartitionEpoch}
 	for _, id := range isr {
@@ -30,14 +30,14 @@ func propose(l *Leader, isr []int32) {
 	l.pending = &p
 }
 
-// unregistered brokers may not join an ISR, so nobody outside it is waited for.
+// unregistered is a Brokers in which no broker may join an ISR.
 type unregistered struct{}
 
 func (unregistered) Standing(int32) Standing { return Standing{} }
 
 var alone = Surroundings{Brokers: unregistered{}}
 
-// registeredAll brokers may all join.
+// registeredAll is a Brokers in which every broker may join an ISR.
 type registeredAll struct{}
 
 func (registeredAll) Standing(int32) Standing { return Standing{Known: true, Epoch: 7} }
@@ -54,9 +54,8 @@ func TestHighWatermarkDoesNotWaitForARestartedFollower(t *testing.T) {
 	}
 }
 
-// A follower that left the ISR and keeps up again is waited for: under a steady stream of
-// appends its fetches would never reach a high watermark that does not wait. One that is far
-// behind, or stopped to ask, is not.
+// The high watermark waits for a follower outside the ISR that keeps up, or the follower could never join
+// under steady appends. It does not wait for one that is far behind or has stopped fetching.
 func TestAFollowerJoinsUnderASteadyStream(t *testing.T) {
 	const lag = 10 * time.Second
 	l := NewLeader(1, Registration{Leader: 1, LeaderEpoch: 5, PartitionEpoch: 9, Replicas: []int32{1, 2}, ISR: []int32{1}}, 100, 100, 0)
@@ -74,7 +73,7 @@ func TestAFollowerJoinsUnderASteadyStream(t *testing.T) {
 	}
 	joined := false
 	for round := 0; round < 5 && !joined; round++ {
-		asked := end // all that the last answer brought
+		asked := end // the end of the previous response
 		now, end = now.Add(time.Millisecond), end+10
 		advance()
 		fetch(asked)
@@ -92,7 +91,7 @@ func TestAFollowerJoinsUnderASteadyStream(t *testing.T) {
 	}
 }
 
-// The worked example: leader at 5, followers at 5 and 4, high watermark 4.
+// With the leader at 5 and the followers at 5 and 4, the high watermark is 4.
 func TestHighWatermarkIsTheLeastEndOfTheISR(t *testing.T) {
 	l := NewLeader(1, three(1, 2, 3), 3, 3, 0)
 	fetched(l, 2, 5, 5, 0)
@@ -128,9 +127,9 @@ func TestHighWatermarkStandsStillBelowMinInSync(t *testing.T) {
 	}
 }
 
-// Who waits for acks=all while too few are left waits on; what was committed before they left
-// is told to be committed by too few.
-func TestWaitingGoesOnWhenTooFewAreLeft(t *testing.T) {
+// When the ISR becomes too small, an uncommitted acks=all append keeps waiting, and a committed one gets
+// ErrNotEnoughReplicas.
+func TestAnAppendKeepsWaitingBelowMinISR(t *testing.T) {
 	l := NewLeader(1, three(1, 2), 0, 0, 0)
 	fetched(l, 2, 1, 2, 0)
 	l.AdvanceHighWatermark(2, 2, alone)
@@ -188,8 +187,7 @@ func TestOlderMetadataIsRefused(t *testing.T) {
 	}
 }
 
-// A follower leaves by time and never by count: behind by a million records for less than
-// the limit it stays, behind by one for longer it goes.
+// Only the duration of a follower's lag removes it from the ISR, not the number of records.
 func TestAFollowerLeavesTheISRByTime(t *testing.T) {
 	at := func(s int) clock.Instant { return clock.Instant(time.Duration(s) * time.Second) }
 	const lag = 30 * time.Second
@@ -205,8 +203,8 @@ func TestAFollowerLeavesTheISRByTime(t *testing.T) {
 	}
 }
 
-// A follower that always asks for what was the leader's end at its last fetch keeps up,
-// though it never sees the end of a log that grows all the time.
+// A follower stays in sync if each fetch reaches the log end of its previous fetch, even if the log never
+// stops growing.
 func TestAFollowerThatKeepsPaceStays(t *testing.T) {
 	l := NewLeader(1, three(1, 2), 0, 0, 0)
 	end := int64(0)

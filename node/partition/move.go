@@ -2,23 +2,24 @@ package partition
 
 import "fmt"
 
-// MoveStep is what is done next about a replica that moves to another directory.
+// MoveStep is the next step in moving a replica to another log directory. "The copy" is its future log.
 type MoveStep uint8
 
 const (
-	// MoveCopy: more of the log is copied from the copy's end on.
+	// MoveCopy appends more of the log to the copy.
 	MoveCopy MoveStep = iota
-	// MoveTruncate the copy to Offset: above, it parts from the log.
+	// MoveTruncate truncates the copy to Offset, where it diverges from the log.
 	MoveTruncate
-	// MoveRestart the copy, empty, at Offset: it lies outside the log, or lacks its beginning.
+	// MoveRestart empties the copy and starts it at Offset. The copy is outside the log's range or lacks its
+	// beginning.
 	MoveRestart
-	// MoveRaise the copy's start to Offset, as the log's was.
+	// MoveRaise raises the copy's log start to Offset, to match the log's.
 	MoveRaise
-	// MoveAnnounce to the controller that the replica is about to be in the other directory.
+	// MoveAnnounce reports the target directory to the controller.
 	MoveAnnounce
-	// MoveAwait the controller's answer.
+	// MoveAwait waits for the controller's response.
 	MoveAwait
-	// MoveSwap: the copy becomes the log.
+	// MoveSwap replaces the log with the copy.
 	MoveSwap
 )
 
@@ -26,7 +27,7 @@ func (s MoveStep) String() string {
 	return [...]string{"copy", "truncate", "restart", "raise", "announce", "await", "swap"}[s]
 }
 
-// MoveDecision is a step with the offset it is about.
+// MoveDecision is a step and its offset, if it has one.
 type MoveDecision struct {
 	Step   MoveStep
 	Offset int64
@@ -39,13 +40,13 @@ func (d MoveDecision) String() string {
 	return d.Step.String()
 }
 
-// Copied is a copy at one instant.
+// Copied is a snapshot of the future log.
 type Copied struct {
 	LogStart, LogEnd int64
-	LatestEpoch      int32 // of its last batch, -1 if there is none
+	LatestEpoch      int32 // the epoch of the last batch, or -1
 }
 
-// Original is the log that a copy is made of, at one instant that is not before the copy's.
+// Original is a snapshot of the source log. It must not be older than the Copied that it is compared with.
 type Original struct {
 	LogStart, LogEnd int64
 	// Epoch is the log's largest epoch at or below the copy's last one, and EpochEnd where it
@@ -54,42 +55,40 @@ type Original struct {
 	EpochEnd int64
 }
 
-// Move is a replica on its way to another directory of its broker (KIP-113): a copy is filled
-// from the log, and takes its place when it has all of it. The controller hears of the new
-// directory before the replica is there (KIP-858): if it heard later, and the broker started
-// without that directory in between, it would believe an empty log to be in the ISR.
+// Move is the state of a replica's move to another log directory (KIP-113). A copy is filled from the log, and
+// replaces it when complete. The target directory is reported to the controller before the swap (KIP-858).
+// Otherwise, a restart without that directory could leave an empty log in the ISR.
 //
 //	copying --caught up--> announced --assigned, and caught up--> swapped
 //	   ^                      |
 //	   \------- Abandon ------/
 //
-// The zero Move has copied nothing that is known of.
+// The zero Move is a move that has just begun.
 type Move struct {
-	announced bool
-	looked    bool
-	seen      int64 // the log's end at the last look
+	announced   bool
+	stepped     bool
+	previousEnd int64 // the source's log end at the previous call of Next
 }
 
-// Resumed is a move of which the controller was told before this start.
+// Resumed returns a move that was announced to the controller before a restart.
 func Resumed() Move { return Move{announced: true} }
 
-// Announced reports that the controller is to take the replica to be in the other directory.
+// Announced reports whether the target directory should be reported to the controller.
 func (m *Move) Announced() bool { return m.announced }
 
-// Abandon ends the move: the replica stays where it is. It reports whether the controller may
-// have heard otherwise.
+// Abandon cancels the move. It reports whether the target directory may have been reported to the controller.
 func (m *Move) Abandon() (wasAnnounced bool) {
 	was := m.announced
 	*m = Move{}
 	return was
 }
 
-// Next decides on the next step. assigned tells that the controller has the replica in the
-// other directory already, or knows of no directories.
+// Next returns the next step. assigned is true if the metadata already has the replica in the target
+// directory, or does not track directories.
 func (m *Move) Next(log Original, copied Copied, epochs EpochCache, assigned bool) MoveDecision {
 	d := Reconcile(log, copied, epochs)
-	caughtUp := d.Step == MoveSwap || m.looked && d.Step == MoveCopy && copied.LogEnd >= m.seen
-	m.looked, m.seen = true, log.LogEnd
+	caughtUp := d.Step == MoveSwap || m.stepped && d.Step == MoveCopy && copied.LogEnd >= m.previousEnd
+	m.stepped, m.previousEnd = true, log.LogEnd
 	switch {
 	case !caughtUp:
 		return d
@@ -102,19 +101,18 @@ func (m *Move) Next(log Original, copied Copied, epochs EpochCache, assigned boo
 	return MoveDecision{Step: MoveSwap}
 }
 
-// Reconcile decides what makes the copy the log's, of which it is to be a prefix from the log's
-// start on: MoveSwap if it has all of it. Whether the two part is asked of the leader epochs, as
-// a follower asks its leader: while the copy was not looked at, the log may have been cut and have
-// grown again (KIP-101).
+// Reconcile returns the step that brings the copy closer to the log, or MoveSwap if they are equal. Like a
+// follower, it detects divergence by leader epochs (KIP-101): the log may have been truncated and refilled
+// since the previous step.
 func Reconcile(log Original, copied Copied, epochs EpochCache) MoveDecision {
 	switch {
 	case copied.LogStart > log.LogStart, copied.LogEnd < log.LogStart:
 		return MoveDecision{MoveRestart, log.LogStart}
 	case copied.LatestEpoch >= 0 && log.Epoch < 0:
-		return MoveDecision{MoveRestart, log.LogStart} // nothing of the copy's epochs is in the log
+		return MoveDecision{MoveRestart, log.LogStart} // the log has none of the copy's epochs
 	case copied.LatestEpoch >= 0 && (log.Epoch != copied.LatestEpoch || log.EpochEnd < copied.LogEnd):
-		mine := Replica{LogStart: copied.LogStart, LogEnd: copied.LogEnd}
-		return MoveDecision{MoveTruncate, truncationOffset(mine, Answer{DivergeEpoch: log.Epoch, DivergeEnd: log.EpochEnd}, epochs)}
+		local := Replica{LogStart: copied.LogStart, LogEnd: copied.LogEnd}
+		return MoveDecision{MoveTruncate, truncationOffset(local, Answer{DivergeEpoch: log.Epoch, DivergeEnd: log.EpochEnd}, epochs)}
 	case copied.LogEnd > log.LogEnd:
 		return MoveDecision{MoveTruncate, log.LogEnd}
 	case copied.LogStart < log.LogStart:
@@ -125,18 +123,16 @@ func Reconcile(log Original, copied Copied, epochs EpochCache) MoveDecision {
 	return MoveDecision{Step: MoveSwap}
 }
 
-// Held is a log of a replica of which a crash left two: one where the replica was, one where it
-// moved to.
+// Held describes one of the two logs of a replica that a crash during a move can leave.
 type Held struct {
 	LatestEpoch      int32
 	LogEnd, LogStart int64
 	Assigned         bool // the metadata has the replica in its directory
-	Damaged          bool // what it has is not known
+	Damaged          bool // the log's contents are unknown
 }
 
-// Newer reports whether a is rather the replica than b: when the one took the other's place
-// they were equal, and only what was the replica since has changed. Records come first, then
-// the assignment, then what was deleted; where nothing differs either will do.
+// Newer reports whether a should be used rather than b. The logs were equal at the swap, and only the live one
+// has changed since. It compares their records first, then the assignment, then the log start.
 func Newer(a, b Held) bool {
 	switch {
 	case a.Damaged || b.Damaged: // the damage may hide that the log is the longer one

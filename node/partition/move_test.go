@@ -21,34 +21,34 @@ func (l *batchLog) EndOffsetForEpoch(e int32) (int32, int64) {
 	return found, end
 }
 
-// Caught up is what had all of the log a look ago: a log that is written to all the time is
-// never quite where its copy is.
-func TestACopyIsAnnouncedOnceItHasWhatWasThereBefore(t *testing.T) {
+// A copy has caught up once it reaches the log end of the previous step. It would never reach the current end
+// of a busy log.
+func TestAMoveIsAnnouncedAtThePreviousLogEnd(t *testing.T) {
 	var m Move
 	epochs := &batchLog{epochs: []int32{0, 0, 0, 0, 0, 0}}
-	look := func(end, copied int64, assigned bool, want MoveStep) {
+	step := func(end, copied int64, assigned bool, want MoveStep) {
 		t.Helper()
 		d := m.Next(Original{LogEnd: end, Epoch: 0, EpochEnd: end}, Copied{LogEnd: copied, LatestEpoch: 0}, epochs, assigned)
 		if d.Step != want {
 			t.Fatalf("log to %d, copy to %d: %s, want %s", end, copied, d, want)
 		}
 	}
-	look(10, 5, false, MoveCopy)
-	look(15, 9, false, MoveCopy)
-	look(18, 15, false, MoveAnnounce)
-	look(18, 18, false, MoveAwait)
-	look(30, 18, true, MoveSwap)
-	look(40, 20, true, MoveCopy)
-	look(41, 40, true, MoveSwap)
+	step(10, 5, false, MoveCopy)
+	step(15, 9, false, MoveCopy)
+	step(18, 15, false, MoveAnnounce)
+	step(18, 18, false, MoveAwait)
+	step(30, 18, true, MoveSwap)
+	step(40, 20, true, MoveCopy)
+	step(41, 40, true, MoveSwap)
 	if !m.Abandon() || m.Announced() || m.Abandon() {
 		t.Fatal("an announced move was abandoned")
 	}
-	look(50, 45, true, MoveCopy)
-	look(50, 50, true, MoveAnnounce)
+	step(50, 45, true, MoveCopy)
+	step(50, 50, true, MoveAnnounce)
 }
 
-// Of two logs that a crash left, the one that went on is the replica.
-func TestOfTwoLogsTheOneThatWentOnIsTheReplica(t *testing.T) {
+// Of two logs that a crash left, the one that changed after the swap is used.
+func TestTheNewerOfTwoLogsIsChosen(t *testing.T) {
 	base := Held{LatestEpoch: 3, LogEnd: 100, LogStart: 10}
 	with := func(edit func(h *Held)) Held { h := base; edit(&h); return h }
 	for _, c := range []struct {

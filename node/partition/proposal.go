@@ -9,13 +9,13 @@ import (
 	"seedlog/clock"
 )
 
-// Standing is what the metadata says about a broker.
+// Standing is a broker's state in the metadata.
 type Standing struct {
 	Known        bool // registered
 	Fenced       bool
 	ShuttingDown bool
 	DirLost      bool  // the directory of its replica of this partition failed
-	Epoch        int64 // of its registration
+	Epoch        int64 // the broker epoch
 }
 
 // Brokers looks the brokers of a partition up in the metadata.
@@ -23,8 +23,7 @@ type Brokers interface {
 	Standing(id int32) Standing
 }
 
-// Member is a broker of a proposed ISR, with the epoch that the leader knows it by (KIP-903);
-// -1 is not known.
+// Member is a broker in a proposed ISR. BrokerEpoch is the epoch in its last fetch (KIP-903), or -1.
 type Member struct {
 	ID          int32
 	BrokerEpoch int64
@@ -37,11 +36,11 @@ type Proposal struct {
 	PartitionEpoch int32
 	// Recovered tells the controller that the leader has recovered from an unclean election.
 	Recovered bool
-	// HandOver asks that another member of the ISR leads.
+	// HandOver requests the election of another ISR member.
 	HandOver bool
 }
 
-func (p *Proposal) names(id int32) bool {
+func (p *Proposal) includes(id int32) bool {
 	for i := range p.ISR {
 		if p.ISR[i].ID == id {
 			return true
@@ -50,17 +49,16 @@ func (p *Proposal) names(id int32) bool {
 	return false
 }
 
-// eligible tells whether a broker may be in an ISR: neither fenced nor shutting down
-// (KIP-841), its replica not in a directory that failed, and the incarnation that fetches is
-// the one that is registered (KIP-903). One that was not registered yet when it asked does not
-// count: that may have been an earlier one, which lost what it had then. All followers name
-// their epoch: they fetch by version 15 or later.
+// eligible reports whether a follower may be in the ISR. Its broker must be neither fenced nor shutting down
+// (KIP-841), its directory must be online, and its fetch must carry the registered broker epoch (KIP-903). A
+// fetch without an epoch may come from an earlier incarnation whose records are lost. Registered followers
+// always send the epoch, because they use Fetch version 15 or later.
 func (f *follower) eligible(brokers Brokers) bool {
 	b := brokers.Standing(f.id)
 	return b.Known && !b.Fenced && !b.ShuttingDown && !b.DirLost && f.brokerEpoch == b.Epoch
 }
 
-// Joins tells whether a follower is to be proposed for the ISR now.
+// Joins reports whether a follower should be proposed for the ISR now.
 func (l *Leader) Joins(id int32, brokers Brokers) bool {
 	if l.pending != nil || !l.CanJoin(id) {
 		return false
@@ -69,10 +67,9 @@ func (l *Leader) Joins(id int32, brokers Brokers) bool {
 	return f.eligible(brokers) && max(f.logStart, 0) >= l.logStart
 }
 
-// Propose is the change that the controller is to be asked for, if there is one and none is
-// on its way: who is out of sync leaves, who caught up joins, and a leader that was elected
-// uncleanly has recovered. From now on, and until the controller's answer or newer metadata
-// settles it, both sets count.
+// Propose returns the next ISR change, if one is needed and none is pending. The change removes lagging
+// followers, adds those that have caught up, and ends recovery from an unclean election. It stays pending
+// until the controller's response or newer metadata resolves it.
 func (l *Leader) Propose(leaderEnd int64, lagMax time.Duration, brokers Brokers, ownEpoch int64, now clock.Instant) (Proposal, bool) {
 	if l.pending != nil {
 		return Proposal{}, false
@@ -85,7 +82,7 @@ func (l *Leader) Propose(leaderEnd int64, lagMax time.Duration, brokers Brokers,
 		case id == l.self:
 			p.ISR = append(p.ISR, Member{id, ownEpoch})
 		case f == nil:
-			// It has no replica any more: the controller's to remove.
+			// The broker is no longer a replica. That alone needs no proposal: the controller removes it.
 		case l.outOfSync(f, leaderEnd, lagMax, now):
 			changed = true
 		default:
@@ -106,7 +103,7 @@ func (l *Leader) Propose(leaderEnd int64, lagMax time.Duration, brokers Brokers,
 	return p, true
 }
 
-// Pending is what is on its way to the controller.
+// Pending returns the proposal whose outcome is not known yet.
 func (l *Leader) Pending() (Proposal, bool) {
 	if l.pending == nil {
 		return Proposal{}, false
@@ -114,18 +111,18 @@ func (l *Leader) Pending() (Proposal, bool) {
 	return *l.pending, true
 }
 
-// Verdict is what an answer of the controller means for the proposal.
+// Verdict is the outcome of a proposal.
 type Verdict uint8
 
 const (
-	// Accepted: the new ISR counts.
+	// Accepted means that the new ISR is committed.
 	Accepted Verdict = iota
-	// Refused: the change was not made and will not be; the old ISR alone counts again.
+	// Refused means that the controller rejected the change, so only the old ISR counts.
 	Refused
-	// Awaiting: somebody else changed the partition; both sets count until the metadata says
-	// what it is now.
+	// Awaiting means that the partition changed concurrently. The proposal stays pending until newer metadata
+	// arrives.
 	Awaiting
-	// Unsettled: whether the change was made is not known; the same is to be proposed again.
+	// Unsettled means that the outcome is unknown, and the same proposal must be sent again.
 	Unsettled
 )
 
@@ -133,15 +130,15 @@ func (v Verdict) String() string {
 	return [...]string{"accepted", "refused", "awaiting", "unsettled"}[v]
 }
 
-// Answered takes the controller's answer to the proposal: an error code, or the state that
-// the partition is in now. An answer to anything but what is pending settles nothing.
+// Answered applies the controller's response to a proposal: an error code, or the partition's new state. It
+// ignores a response to any proposal but the pending one.
 func (l *Leader) Answered(to Proposal, code int16, now Registration, at clock.Instant) Verdict {
 	if l.pending == nil || l.pending.LeaderEpoch != to.LeaderEpoch || l.pending.PartitionEpoch != to.PartitionEpoch {
 		return Awaiting
 	}
 	switch code {
 	case 0:
-		// Replicas change by the metadata alone.
+		// Only the metadata changes the replicas.
 		now.Replicas = l.reg.Replicas
 		// A replica that left may be an eligible leader now, which the response does not say.
 		if !slices.ContainsFunc(l.reg.ISR, func(id int32) bool { return !slices.Contains(now.ISR, id) }) {
@@ -162,7 +159,8 @@ func (l *Leader) Answered(to Proposal, code int16, now Registration, at clock.In
 	return Unsettled
 }
 
-// unchanged settles a proposal that the controller found to be the state already.
+// unchanged clears the pending proposal if the controller's state equals the leader's, and reports whether it
+// did.
 func (l *Leader) unchanged(now Registration) bool {
 	same := now.LeaderEpoch == l.reg.LeaderEpoch && now.PartitionEpoch == l.reg.PartitionEpoch && slices.Equal(now.ISR, l.reg.ISR)
 	if same {

@@ -49,8 +49,8 @@ func behind() *Leader {
 
 const lag = 30 * time.Second
 
-// KIP-841 and KIP-903: who is fenced, shutting down, unregistered or another incarnation
-// than the one that fetched is not proposed; nor is one whose directory failed.
+// A follower is not proposed if it is fenced, shutting down, unregistered or restarted since its fetch
+// (KIP-841, KIP-903), or if its directory has failed.
 func TestOnlyEligibleReplicasAreProposed(t *testing.T) {
 	for name, change := range map[string]func(*Standing){
 		"fenced":        func(s *Standing) { s.Fenced = true },
@@ -72,8 +72,8 @@ func TestOnlyEligibleReplicasAreProposed(t *testing.T) {
 	}
 }
 
-// A follower that was not registered yet when it fetched may have been an incarnation that lost
-// what it had: whoever is registered now has to ask.
+// A fetch without a broker epoch may come from an incarnation whose records are lost. The registered
+// incarnation must fetch before it joins.
 func TestAnIncarnationWithoutAnEpochDoesNotJoin(t *testing.T) {
 	l := NewLeader(1, three(1, 2), 0, 0, 0)
 	l.FollowerFetched(FollowerFetch{Replica: 2, BrokerEpoch: 20, Offset: 8, LeaderEnd: 8})
@@ -87,8 +87,7 @@ func TestAnIncarnationWithoutAnEpochDoesNotJoin(t *testing.T) {
 	}
 }
 
-// What an earlier incarnation asked for, and what is late or waited, does not tell what the
-// present one has.
+// A delayed fetch from an earlier incarnation does not raise the follower's log end.
 func TestAnEarlierIncarnationsFetchDoesNotCount(t *testing.T) {
 	for _, late := range []int64{20, -1} {
 		l := NewLeader(1, three(1, 2), 0, 0, 0)
@@ -113,7 +112,7 @@ func TestOneProposalAtATime(t *testing.T) {
 	}
 }
 
-func TestWhoLagsAndWhoJoinsAreProposedTogether(t *testing.T) {
+func TestOneProposalShrinksAndExpandsTheISR(t *testing.T) {
 	l := behind()
 	later := clock.Instant(time.Minute)
 	l.FollowerFetched(FollowerFetch{Replica: 3, BrokerEpoch: 30, Offset: 9, LeaderEnd: 9, Now: later})
@@ -126,8 +125,8 @@ func TestWhoLagsAndWhoJoinsAreProposedTogether(t *testing.T) {
 	}
 }
 
-// What each answer of the controller does to the proposal and to the high watermark's set.
-func TestAnswersOfTheController(t *testing.T) {
+// Each response determines whether the proposal stays pending, and with that the maximal ISR.
+func TestVerdictForEachControllerResponse(t *testing.T) {
 	grown := Registration{Leader: 1, LeaderEpoch: 5, PartitionEpoch: 10, ISR: []int32{1, 2, 3}}
 	for _, c := range []struct {
 		name    string
@@ -158,8 +157,8 @@ func TestAnswersOfTheController(t *testing.T) {
 	}
 }
 
-// The answer and the metadata that it led to are two messages: the second to come must not
-// undo a proposal that was made in between.
+// An ISR change arrives twice, by response and by metadata. The second must not clear a proposal that was made
+// in between.
 func TestLateMetadataDoesNotSettleANewerProposal(t *testing.T) {
 	l := behind()
 	p, _ := l.Propose(8, lag, allAlive(), 10, 0)
@@ -181,8 +180,7 @@ func TestLateMetadataDoesNotSettleANewerProposal(t *testing.T) {
 	}
 }
 
-// After the shrink is accepted the high watermark moves with the next look, without any
-// fetch (KAFKA-13091).
+// Once a shrink is accepted, the high watermark advances without another fetch (KAFKA-13091).
 func TestHighWatermarkMovesWhenTheShrinkIsAccepted(t *testing.T) {
 	l := NewLeader(1, three(1, 2), 0, 0, 0)
 	l.FollowerFetched(FollowerFetch{Replica: 2, BrokerEpoch: 20, Offset: 3, LeaderEnd: 3})
@@ -204,7 +202,6 @@ func TestHighWatermarkMovesWhenTheShrinkIsAccepted(t *testing.T) {
 	}
 }
 
-// A leader that was elected uncleanly says that it has recovered.
 func TestARecoveringLeaderReportsRecovery(t *testing.T) {
 	reg := three(1)
 	reg.Recovering = true
@@ -220,8 +217,8 @@ func TestARecoveringLeaderReportsRecovery(t *testing.T) {
 	}
 }
 
-// What a follower fetched in an earlier epoch does not count in this one (KIP-320's first
-// try): the high watermark waits for its first fetch.
+// Fetches from an earlier leader epoch do not count (KIP-320). The high watermark waits for each follower's
+// first fetch in the new epoch.
 func TestFetchesOfAnEarlierEpochDoNotCount(t *testing.T) {
 	l := behind()
 	reg := three(1, 2)
@@ -277,7 +274,7 @@ type racks map[int32]string
 
 func (r racks) Rack(id int32) (string, bool) { s, ok := r[id]; return s, ok }
 
-// KIP-392.
+// A consumer's preferred read replica follows KIP-392.
 func TestConsumersReadFromTheirRack(t *testing.T) {
 	reg := Registration{Leader: 1, LeaderEpoch: 5, PartitionEpoch: 9, Replicas: []int32{1, 2, 3, 4}, ISR: []int32{1, 2, 3}}
 	l := NewLeader(1, reg, 0, 0, 0)
@@ -307,7 +304,7 @@ func TestConsumersReadFromTheirRack(t *testing.T) {
 	}
 }
 
-// A throttle compares the bytes of the last ten seconds.
+// A throttle averages over the last ten seconds.
 func TestThrottleMeasuresTheLastSeconds(t *testing.T) {
 	at := func(s int) clock.Instant { return clock.Instant(time.Duration(s) * time.Second) }
 	var q Throttle

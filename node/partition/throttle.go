@@ -2,8 +2,8 @@ package partition
 
 import "seedlog/clock"
 
-// The rate of a throttle is measured over its last windows, each a second, as Kafka's is
-// (replication.quota.window.num, replication.quota.window.size.seconds).
+// As in Kafka, a throttle measures its rate over recent one-second windows (replication.quota.window.num,
+// replication.quota.window.size.seconds).
 const (
 	throttleWindows    = 11
 	throttleWindowNano = 1_000_000_000
@@ -22,14 +22,14 @@ func (q *Throttle) Add(bytes int64, now clock.Instant) {
 	q.bytes[q.last%throttleWindows] += bytes
 }
 
-// Exceeded tells whether more than bytesPerSecond were replicated of late.
+// Exceeded reports whether the recent rate is above bytesPerSecond.
 func (q *Throttle) Exceeded(bytesPerSecond int64, now clock.Instant) bool {
 	q.advance(now)
 	sum := int64(0)
 	for _, b := range q.bytes {
 		sum += b
 	}
-	// The newest window is not over: the others are the least time that counts.
+	// The newest window is incomplete, so divide by the duration of the others.
 	return sum/(throttleWindows-1) > bytesPerSecond
 }
 

@@ -9,10 +9,10 @@ import (
 // Bytes are balanced by swapping a large replica of a heavy broker for a small one of a light broker,
 // which keeps the numbers of replicas. Free swaps only change which replicas the plan copies.
 const (
-	freeSwapPercent = 5  // of the heavy broker's bytes: a larger difference is worth a free swap
-	paidSwapPercent = 20 // a larger difference is worth more copies
+	freeSwapPercent = 5  // free swaps are tried if two brokers differ by this share of the heavier one's bytes
+	paidSwapPercent = 20 // the same threshold for swaps that add copies
 	swapRounds      = 32
-	failedPartners  = 4 // after which a broker gives up for the round
+	failedPartners  = 4 // a broker skips the rest of the round after this many failed exchanges
 )
 
 // swapper balances the bytes of a layout.
@@ -92,7 +92,7 @@ func (s *swapper) exchange(heavy, light int32) bool {
 	return s.bytes[heavy] < before
 }
 
-// offers returns the partitions that may move, by their cost plus one, from the smallest.
+// offers returns the partitions that may move, indexed by cost+1 and sorted by ascending size.
 func (s *swapper) offers(from, to int32) (byCost [3][]int) {
 	for _, p := range s.held[from] {
 		if cost := s.cost(p, from, to); cost != forbidden {
@@ -107,8 +107,8 @@ func (s *swapper) offers(from, to int32) (byCost [3][]int) {
 
 func (s *swapper) size(p int) int64 { return s.sizes[p] }
 
-// swap trades the largest of give for the smallest of take that leaves the heavy broker the heavier
-// one, until that broker is down to floor.
+// swap exchanges large partitions in give for small ones in take, until the heavy broker is down to floor. No
+// exchange makes it lighter than the light broker.
 func (s *swapper) swap(heavy, light int32, give, take []int, floor int64) {
 	take = slices.DeleteFunc(slices.Clone(take), func(q int) bool { return !s.movable(q, light) })
 	for _, p := range slices.Backward(slices.Compact(slices.Clone(give))) {

@@ -36,7 +36,8 @@ func (g *graph) isNegative(cycle []int32) bool {
 	return sum < 0
 }
 
-// cancelCycles follows the negative cycles of a new graph, and reports whether there was one.
+// cancelCycles builds a graph and applies the moves of its negative cycles. It reports whether it moved
+// anything.
 func (l *layout) cancelCycles() (improved bool) {
 	g := newGraph(l)
 	for cycle := g.negativeCycle(); cycle != nil; cycle = g.negativeCycle() {

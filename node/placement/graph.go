@@ -2,8 +2,8 @@ package placement
 
 import "slices"
 
-// graph has a node for each broker, and an edge for the cheapest move between two brokers. Moves
-// make it stale, so whoever follows an edge checks the move again.
+// graph has a node for each broker, and an edge for the cheapest move between two brokers. Moves make edges
+// stale, so follow checks each move again.
 type graph struct {
 	*layout
 	edges [][]int8 // the cost by source and destination
@@ -15,7 +15,7 @@ type graph struct {
 func newGraph(l *layout) *graph {
 	n := len(l.brokers)
 	g := &graph{layout: l, edges: make([][]int8, n), held: make([][]int, n), next: make([]int, n)}
-	// By the copies of the moving replica, and by its broker: the racks' brokers that no move has reached.
+	// pending[copies][from] lists, by rack, the destinations that have no edge yet for such a replica.
 	pending := [2][][][]int32{make([][][]int32, n), make([][][]int32, n)}
 	for _, from := range l.open {
 		g.edges[from], g.held[from] = slices.Repeat([]int8{forbidden}, n), make([]int, 0, l.load[from])
@@ -87,7 +87,7 @@ func (g *graph) follow(from, to int32) int {
 	return -1
 }
 
-// shift is move that keeps held complete.
+// shift calls move and updates held.
 func (g *graph) shift(p int, from, to int32) {
 	g.move(p, from, to)
 	g.held[to] = append(g.held[to], p)

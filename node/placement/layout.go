@@ -48,11 +48,12 @@ func (t *topology) keepsSpread(holders []int32, from, to int32) bool {
 	return t.rack[from] == t.rack[to] || t.inRack(holders, from) > t.inRack(holders, to)
 }
 
-// layout says which brokers hold something of each partition: its replicas, or its leadership.
+// layout assigns each partition's holdings to brokers. A holding is a replica or, in leaderLayout, the
+// preferred leadership.
 type layout struct {
 	*topology
 	partitions []Partition
-	fixed      []bool    // by partition: denser than partitions, for the inner loops
+	fixed      []bool    // Partition.Fixed by partition, packed for the inner loops
 	was, now   [][]int32 // the holders by partition, before and after the plan
 	// among limits the holders of each partition; nil allows every open broker.
 	among [][]int32
@@ -100,7 +101,7 @@ func leaderLayout(replicas *layout) *layout {
 	return l
 }
 
-// inOldOrder keeps the order of the replicas that stay. New ones take the positions of those that go.
+// inOldOrder returns now in the order of was. Added replicas take the positions of removed ones.
 func inOldOrder(was, now []int32) []int32 {
 	if slices.Equal(was, now) {
 		return now

@@ -60,7 +60,7 @@ func (r *reference) push(source, sink int) int64 {
 // score is how well an assignment meets the goals. Lower is better.
 type score struct{ RackSquares, LoadSquares, Copies int64 }
 
-// optimum is the best score of partitions that may be on the brokers that allowed accepts.
+// optimum returns the best possible score when each partition may use only the allowed brokers.
 func optimum(brokers []Broker, partitions []Partition, allowed func(p int, b Broker) bool) score {
 	var r reference
 	sink, nodeOf := r.node(), map[int32]int{}

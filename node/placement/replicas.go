@@ -44,7 +44,7 @@ func (l *layout) shrink(p, factor int) {
 				cmp.Compare(l.load[a], l.load[b]))
 		})
 		l.drop(p, b)
-		if lagging(b) { // it must not return as a free choice
+		if lagging(b) { // otherwise a later step could move it back at no cost
 			l.was[p] = without(l.was[p], []int32{b})
 		}
 	}

@@ -9,7 +9,7 @@ import (
 )
 
 // A sync waits only for as many producers as the previous sync served.
-func TestASyncGathersWhoTheLastOneServed(t *testing.T) {
+func TestASyncWaitsForThePreviousSyncsProducers(t *testing.T) {
 	onDisk(t, t.TempDir(), meta.Empty(), func(h *host) {
 		h.apply(topicOf("orders", 7, 0)...)
 		p := h.partition(7)
@@ -50,7 +50,7 @@ func TestASyncGathersWhoTheLastOneServed(t *testing.T) {
 }
 
 // On a slow disk a sync waits for all producers. On a fast disk its wait shrinks as more are already waiting.
-func TestHowManyAGroupWaitsFor(t *testing.T) {
+func TestPlanGather(t *testing.T) {
 	const ms = time.Millisecond
 	for _, c := range []struct {
 		served, waiting int
@@ -75,7 +75,7 @@ func TestHowManyAGroupWaitsFor(t *testing.T) {
 }
 
 // Records are committed even if a segment roll or a flush syncs them before the sync task runs.
-func TestWhatSomebodyElseSyncedIsCommitted(t *testing.T) {
+func TestRecordsSyncedByAnotherTaskAreCommitted(t *testing.T) {
 	onDisk(t, t.TempDir(), meta.Empty(), func(h *host) {
 		one := "1"
 		h.apply(append(topicOf("orders", 7, 0), &meta.ConfigRecord{ResourceType: meta.TopicResource, ResourceName: "orders", Name: "flush.messages", Value: &one})...)

@@ -459,7 +459,7 @@ func TestOnlySyncedRecordsAreCommittedWhereEveryMessageIsFlushed(t *testing.T) {
 
 // A leader syncs its log when it is elected with flush.messages=1, and when that setting is enabled. No later
 // append may come to trigger the sync.
-func TestALeaderSyncsWhatItHas(t *testing.T) {
+func TestALeaderSyncsItsUnsyncedTail(t *testing.T) {
 	for _, leading := range []bool{true, false} {
 		onDisk(t, t.TempDir(), meta.Empty(), func(h *host) {
 			h.apply(topicOf("orders", 7, 0)...)
@@ -484,7 +484,7 @@ func TestALeaderSyncsWhatItHas(t *testing.T) {
 }
 
 // The sync task must end even if the log was truncated below the offset that it was asked to sync.
-func TestWhatIsCutNeedsNoSync(t *testing.T) {
+func TestTheSyncTaskEndsAfterATruncation(t *testing.T) {
 	onDisk(t, t.TempDir(), meta.Empty(), func(h *host) {
 		h.apply(topicOf("orders", 7, 0)...)
 		p := h.partition(7)
@@ -537,7 +537,7 @@ func TestPartitionsAreListedByName(t *testing.T) {
 
 // One delta may change both the ISR and min.insync.replicas. The leader must not combine the old value of one
 // with the new value of the other, or it could commit a record that the eligible replica 3 lacks.
-func TestAnISRIsSeenWithTheSettingItRestsOn(t *testing.T) {
+func TestISRAndMinISRChangesApplyInASafeOrder(t *testing.T) {
 	minISR := func(to string) meta.Body {
 		return &meta.ConfigRecord{ResourceType: meta.TopicResource, ResourceName: "orders", Name: "min.insync.replicas", Value: &to}
 	}

@@ -164,7 +164,7 @@ func TestADeletedReplicaHasNoCopy(t *testing.T) {
 
 // After a restart a move resumes, and keeps reporting the target directory if the controller already has it. A
 // future log without a replica is deleted.
-func TestAStartGoesOnWithACopy(t *testing.T) {
+func TestAMoveResumesAfterARestart(t *testing.T) {
 	paths := [2]string{t.TempDir(), t.TempDir()}
 	image, _ := withRecords(t, meta.Empty(), append(placedTopic("a", 7, meta.UUID{1}), placedTopic("b", 8, meta.UUID{1})...)...)
 	withDirs(t, paths, "", image, func(h *host) {
@@ -197,7 +197,7 @@ func TestAStartGoesOnWithACopy(t *testing.T) {
 
 // If the source directory is offline, neither the future log nor a new empty log replaces the replica. The
 // replica is reported as lost.
-func TestACopyAloneIsNoReplica(t *testing.T) {
+func TestAFutureLogAloneIsNotServed(t *testing.T) {
 	paths := [2]string{t.TempDir(), t.TempDir()}
 	image, _ := withRecords(t, meta.Empty(), placedTopic("a", 7, meta.UUID{1})...)
 	withDirs(t, paths, "", image, func(h *host) {
@@ -330,7 +330,7 @@ func TestAFolderWithRecordsOfItsOwnIsKept(t *testing.T) {
 
 // An impossible move returns the reason. A replica that does not exist yet is later created in the requested
 // directory.
-func TestWhatCannotMoveIsRefused(t *testing.T) {
+func TestInvalidMovesAreRejected(t *testing.T) {
 	paths := [2]string{t.TempDir(), t.TempDir()}
 	withDirs(t, paths, "", meta.Empty(), func(h *host) {
 		elsewhere := topicOf("b", 8, 0)

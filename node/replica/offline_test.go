@@ -59,7 +59,7 @@ func withDirs(t *testing.T, paths [2]string, broken string, image *meta.Image, f
 
 // A partition in an offline directory is not recreated in another. That would lose acknowledged records, and
 // the next start would find two logs.
-func TestAPartitionOfAnOfflineDirectoryIsNotMadeElsewhere(t *testing.T) {
+func TestAPartitionOfAnOfflineDirectoryIsNotCreatedElsewhere(t *testing.T) {
 	paths := [2]string{t.TempDir(), t.TempDir()}
 	image, _ := withRecords(t, meta.Empty(), append(topicOf("a", 7, 0), topicOf("b", 8, 0)...)...)
 	withDirs(t, paths, "", image, func(h *host) {
@@ -116,7 +116,7 @@ func TestASoleReplicaIsNotCreatedWhileADirectoryIsOffline(t *testing.T) {
 
 // A newly assigned replica is created in an online directory, or its reassignment would never finish. That
 // includes a replica from the offline directory that is removed and then added again.
-func TestAReplicaAddedWhileADirectoryIsOfflineIsMade(t *testing.T) {
+func TestAReplicaAddedWhileADirectoryIsOfflineIsCreated(t *testing.T) {
 	paths := [2]string{t.TempDir(), t.TempDir()}
 	elsewhere := topicOf("b", 8, 0)
 	b := elsewhere[1].(*meta.PartitionRecord)
@@ -147,7 +147,7 @@ func TestAReplicaAddedWhileADirectoryIsOfflineIsMade(t *testing.T) {
 
 // If a directory fails while a log is created in it, another directory is used. The controller does not know
 // the replica's directory yet, so it would not elect another leader.
-func TestAPartitionIsMadeElsewhereWhenItsDirectoryFailsMeanwhile(t *testing.T) {
+func TestAPartitionIsCreatedElsewhereWhenItsDirectoryFailsMeanwhile(t *testing.T) {
 	paths := [2]string{t.TempDir(), t.TempDir()}
 	image, _ := withRecords(t, meta.Empty(), topicOf("a", 7, 0)...)
 	withDirs(t, paths, "", image, func(h *host) {
@@ -167,7 +167,7 @@ func TestAPartitionIsMadeElsewhereWhenItsDirectoryFailsMeanwhile(t *testing.T) {
 }
 
 // Another directory is used if the first fails while an older topic's folder of the same name is set aside.
-func TestAPartitionIsMadeElsewhereWhenTheOldOneCannotBePutAside(t *testing.T) {
+func TestAPartitionIsCreatedElsewhereWhenTheOldOneCannotBePutAside(t *testing.T) {
 	paths := [2]string{t.TempDir(), t.TempDir()}
 	old, _ := withRecords(t, meta.Empty(), topicOf("a", 7, 0)...)
 	withDirs(t, paths, "", old, func(h *host) { h.fill(h.partition(7), 1) })

@@ -219,7 +219,7 @@ func (c *chain) Complete(expired bool) {
 
 // A Check finds two ready operations. Before it completes the second, another Check does so, and the Delayed
 // is reused. The first Check must not complete the new operation.
-func TestACheckDoesNotCompleteWhoTookThePlace(t *testing.T) {
+func TestACheckDoesNotCompleteAReusedDelayed(t *testing.T) {
 	inPurgatory(t, func(tk *task.T, p *Purgatory, list *Watchers) {
 		rt := tk.Runtime()
 		var other Watchers

@@ -178,7 +178,7 @@ func (r *reconciler) assign(t *task.T, image *meta.Image, a assignment) {
 func (r *reconciler) assignFailed(a assignment, err error) {
 	switch previous := r.catalog.setFailure(a.key(), err); {
 	case isDeferred(err) && isDeferred(previous), errors.Is(err, errMissing) && errors.Is(previous, errMissing):
-	// An earlier attempt emitted the event.
+		// An earlier attempt emitted the event.
 	case errors.Is(err, errMissing):
 		if r.env.expectsRecords(a.state()) { // otherwise it may have been assigned while this broker was down
 			r.env.emit(replicaMissing{a.topic.Name, a.index})

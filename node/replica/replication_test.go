@@ -265,7 +265,7 @@ func TestABrokenLogIsLeftAlone(t *testing.T) {
 }
 
 // A fetch response that arrives after the follower became leader is not appended.
-func TestALateAnswerIsDropped(t *testing.T) {
+func TestALateFetchResponseIsDropped(t *testing.T) {
 	inCluster(t, 2, nil, func(c *cluster) {
 		k := c.create(7, 1, 2)
 		c.publish()
@@ -287,7 +287,7 @@ func TestALateAnswerIsDropped(t *testing.T) {
 }
 
 // With flush.messages=1, a follower's fetch offset never exceeds its synced end.
-func TestFollowersTellOnlyWhatIsSynced(t *testing.T) {
+func TestFollowersSyncBeforeTheyFetch(t *testing.T) {
 	inCluster(t, 2, map[string]string{"log.flush.interval.messages": "1"}, func(c *cluster) {
 		k := c.create(7, 1, 2)
 		c.publish()

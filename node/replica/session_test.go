@@ -35,7 +35,7 @@ func wantFrom(topic byte, index int32, offset int64) want {
 }
 
 // A follower's session sends only changes, and a full request after the session is lost.
-func TestAFollowersSessionTellsWhatChanged(t *testing.T) {
+func TestAFollowersSessionSendsOnlyChanges(t *testing.T) {
 	var s fetchSession
 	var req kmsg.FetchRequest
 	step := func(what string, wanted string, wants ...want) {

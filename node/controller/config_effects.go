@@ -8,9 +8,9 @@ import (
 	"seedlog/node/meta"
 )
 
-// altered adds what new settings mean at once: for the eligible leader replicas, and for
-// partitions that wait for a leader.
-func (s *State) altered(records []meta.Record, validateOnly bool, resp kmsg.Response, in Input) Decision {
+// configDecision returns the decision for a configuration request. It adds the ELR changes and elections that
+// the new settings cause.
+func (s *State) configDecision(records []meta.Record, validateOnly bool, resp kmsg.Response, in Input) Decision {
 	if validateOnly || len(records) == 0 {
 		return Decision{Response: resp}
 	}
@@ -21,7 +21,7 @@ func (s *State) altered(records []meta.Record, validateOnly bool, resp kmsg.Resp
 	}
 	unclean := sets(records, uncleanElectionName)
 	if elr || unclean {
-		records = append(records, next.settle(elr, unclean)...)
+		records = append(records, next.applySettings(elr, unclean)...)
 	}
 	return Decision{Records: records, Response: resp}
 }
@@ -30,14 +30,14 @@ func sets(records []meta.Record, name string) bool {
 	return slices.ContainsFunc(records, func(r meta.Record) bool { return r.Body.(*meta.ConfigRecord).Name == name })
 }
 
-// settle looks at the partitions whose ELR may be needless now, or that may find a leader
-// by an unclean election.
-func (s *State) settle(elr, unclean bool) []meta.Record {
+// applySettings updates the partitions whose ELR may no longer be needed, or that may now get a leader by an
+// unclean election.
+func (s *State) applySettings(elr, unclean bool) []meta.Record {
 	var out []meta.Record
 	for t := range s.image.Topics() {
 		for id, p := range t.Partitions {
 			if elr && len(p.ELR) > 0 || unclean && p.Leader < 0 {
-				out = s.appendChange(out, s.begin(t, int32(id)))
+				out = s.appendChange(out, s.newChange(t, int32(id)))
 			}
 		}
 	}

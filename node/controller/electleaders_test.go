@@ -30,7 +30,7 @@ func (w *world) configure(topic, name, value string) {
 	}
 }
 
-// electFor asks for an election and returns "topic-partition CODE ..." of the answer.
+// electFor sends ElectLeaders and formats the response as "topic-partition CODE ...".
 func (w *world) electFor(kind int8, topics ...kmsg.ElectLeadersRequestTopic) string {
 	req := kmsg.NewPtrElectLeadersRequest()
 	req.Version, req.ElectionType, req.Topics = 2, kind, topics
@@ -66,30 +66,30 @@ func TestLeadersAreElectedByCommand(t *testing.T) {
 			t.Errorf("\n got %s\nwant %s", got, want)
 		}
 	}
-	want(w.electFor(askPreferred, only("t", 0, 0, 9), only("x", 0)), "t-0 ELECTION_NOT_NEEDED t-0 ELECTION_NOT_NEEDED t-9 UNKNOWN_TOPIC_OR_PARTITION x-0 UNKNOWN_TOPIC_OR_PARTITION ")
-	w.silence(1)
+	want(w.electFor(preferredElectionType, only("t", 0, 0, 9), only("x", 0)), "t-0 ELECTION_NOT_NEEDED t-0 ELECTION_NOT_NEEDED t-9 UNKNOWN_TOPIC_OR_PARTITION x-0 UNKNOWN_TOPIC_OR_PARTITION ")
+	w.fence(1)
 	w.wantLayout("leader=2 epoch=1 replicas=[1 2] adding=[] removing=[] isr=[2] elr=[]")
-	want(w.electFor(askPreferred, only("t", 0)), "t-0 PREFERRED_LEADER_NOT_AVAILABLE ")
+	want(w.electFor(preferredElectionType, only("t", 0)), "t-0 PREFERRED_LEADER_NOT_AVAILABLE ")
 	w.heartbeat(1, nil)
-	want(w.electFor(askPreferred), "t-0 PREFERRED_LEADER_NOT_AVAILABLE ") // back, and not in sync
+	want(w.electFor(preferredElectionType), "t-0 PREFERRED_LEADER_NOT_AVAILABLE ") // broker 1 is unfenced but not in sync
 	w.propose(2, 1)
-	want(w.electFor(askPreferred), "t-0 ok ")
+	want(w.electFor(preferredElectionType), "t-0 ok ")
 	w.wantLayout("leader=1 epoch=2 replicas=[1 2] adding=[] removing=[] isr=[2 1] elr=[]")
-	want(w.electFor(askPreferred), "")
+	want(w.electFor(preferredElectionType), "")
 	if w.events[HowPreferred] != 1 {
 		t.Errorf("told %v", w.events)
 	}
 
-	want(w.electFor(askUnclean, only("t", 0)), "t-0 ELECTION_NOT_NEEDED ")
+	want(w.electFor(uncleanElectionType, only("t", 0)), "t-0 ELECTION_NOT_NEEDED ")
 	w.propose(1)
-	w.silence(2)
-	w.silence(1)
-	want(w.electFor(askUnclean, only("t", 0)), "t-0 ELIGIBLE_LEADERS_NOT_AVAILABLE ")
+	w.fence(2)
+	w.fence(1)
+	want(w.electFor(uncleanElectionType, only("t", 0)), "t-0 ELIGIBLE_LEADERS_NOT_AVAILABLE ")
 	w.heartbeat(2, nil)
 	w.want("t", "leader=-1 isr=[] elr=[1] last=[1] recovering=0")
-	want(w.electFor(askUnclean), "t-0 ok ")
+	want(w.electFor(uncleanElectionType), "t-0 ok ")
 	w.want("t", "leader=2 isr=[2] elr=[] last=[] recovering=1")
-	// The leader recovers alone.
+	// A recovering leader must be the only ISR member.
 	w.heartbeat(1, nil)
 	if r := w.alterPartition(2, func(x *kmsg.AlterPartitionRequestTopicPartition) {
 		x.NewEpochISR, x.LeaderRecoveryState = isrOf(2, -1, 1, -1), 1
@@ -104,19 +104,19 @@ func TestATopicThatIsNamedTwiceElectsOnce(t *testing.T) {
 	w := newWorld(t, nil)
 	w.start(3)
 	w.create("t", 1, 2)
-	w.silence(1)
+	w.fence(1)
 	w.heartbeat(1, nil)
 	w.propose(2, 1)
-	if got, want := w.electFor(askPreferred, only("t", 0), only("t", 0)), "t-0 ok t-0 ok "; got != want {
+	if got, want := w.electFor(preferredElectionType, only("t", 0), only("t", 0)), "t-0 ok t-0 ok "; got != want {
 		t.Errorf("got %s, want %s", got, want)
 	}
 	w.wantLayout("leader=1 epoch=2 replicas=[1 2] adding=[] removing=[] isr=[2 1] elr=[]")
 }
 
-func TestLeadersGoBackByTime(t *testing.T) {
+func TestPreferredLeadersAreElectedPeriodically(t *testing.T) {
 	w := newWorld(t, map[string]string{"leader.imbalance.per.broker.percentage": "30", "leader.imbalance.check.interval.seconds": "60"})
 	w.start(2)
-	look := func() {
+	runCheck := func() {
 		w.now += clock.Instant(time.Minute)
 		for id := int32(1); id <= 2; id++ {
 			w.heartbeat(id, nil)
@@ -130,20 +130,20 @@ func TestLeadersGoBackByTime(t *testing.T) {
 		}
 	}
 	w.create("t", 1, 2)
-	w.silence(1)
+	w.fence(1)
 	w.heartbeat(1, nil)
 	for _, name := range []string{"a", "b", "c"} { // led by 1, as they should be
 		w.create(name, 1, 2)
 	}
 	w.propose(2, 1)
-	look()
+	runCheck()
 	w.want("t", "leader=2 isr=[2 1] elr=[] last=[] recovering=0") // one of four is not above 30 %
 	w.create("u", 1, 2)
-	w.electFor(askPreferred)
-	w.silence(1)
+	w.electFor(preferredElectionType)
+	w.fence(1)
 	w.heartbeat(1, nil)
 	w.propose(2, 1)
-	look()
+	runCheck()
 	w.want("t", "leader=1 isr=[2 1] elr=[] last=[] recovering=0")
 	w.want("a", "leader=2 isr=[2] elr=[] last=[] recovering=0") // 1 is not in sync there
 }
@@ -154,15 +154,15 @@ func TestAnUncleanElectionFollowsItsSetting(t *testing.T) {
 		w.start(2)
 		w.create("t", 1, 2)
 		w.propose(1)
-		w.silence(1)
+		w.fence(1)
 		w.want("t", "leader=-1 isr=[] elr=[1] last=[1] recovering=0")
 		w.configure(of, uncleanElectionName, "true")
 		w.want("t", "leader=2 isr=[2] elr=[] last=[] recovering=1")
 	}
 }
 
-// A leader that has not read a higher min.insync.replicas goes by the lower one: with an ISR that is
-// too small it would move the high watermark on, without who left and without who was eligible.
+// A leader that has not read an increase of min.insync.replicas still uses the old value. Given a too-small
+// ISR, it would commit records that the ELR members lack.
 func TestALaggingLeaderGetsNoISRThatIsTooSmall(t *testing.T) {
 	w := newWorld(t, nil)
 	w.start(3)
@@ -180,20 +180,20 @@ func TestALaggingLeaderGetsNoISRThatIsTooSmall(t *testing.T) {
 		}
 	}
 	raise("2")
-	w.propose(1, 2) // is enough
+	w.propose(1, 2) // this ISR is large enough
 	postponed(1)
 	w.want("t", "leader=1 isr=[1 2] elr=[] last=[] recovering=0")
-	w.heartbeat(1, nil) // it has read the setting
+	w.heartbeat(1, nil) // the leader has now read the setting
 	w.propose(1)
 	w.want("t", "leader=1 isr=[1] elr=[2] last=[] recovering=0")
 
 	raise("3")
-	postponed(1, 3) // what 2 does not have would be committed
+	postponed(1, 3) // the leader would commit records that broker 2 lacks
 	w.heartbeat(1, nil)
 	w.propose(1, 3)
 	w.want("t", "leader=1 isr=[1 3] elr=[2] last=[] recovering=0")
 
-	// What the leader said to another controller this one has not heard.
+	// A new controller does not know the leader's metadata offset until its next heartbeat.
 	w.state = New(clusterID, w.state.static, w.state.image)
 	w.append(w.state.Activate(w.now, nil))
 	postponed(1)
@@ -205,12 +205,12 @@ func TestALaggingLeaderGetsNoISRThatIsTooSmall(t *testing.T) {
 
 // A controller that allows unclean elections where the last one did not finds a leader
 // without being asked.
-func TestAnotherControllerRescuesPartitions(t *testing.T) {
+func TestANewControllerAppliesItsUncleanElectionSetting(t *testing.T) {
 	w := newWorld(t, nil)
 	w.start(2)
 	w.create("t", 1, 2)
 	w.propose(1)
-	w.silence(1)
+	w.fence(1)
 	allows, _, err := config.Parse(map[string]string{"log.dirs": "d", uncleanElectionName: "true", "unclean.leader.election.interval.ms": "1000", "auto.leader.rebalance.enable": "false"})
 	if err != nil {
 		t.Fatal(err)

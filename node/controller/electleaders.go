@@ -9,15 +9,14 @@ import (
 
 // Kinds of election that a client can ask for (KIP-460).
 const (
-	askPreferred = 0
-	askUnclean   = 1
+	preferredElectionType = 0
+	uncleanElectionType   = 1
 )
 
-// electLeaders elects the preferred leader, or any where there is none, for the partitions
-// that are named, or for all.
+// electLeaders holds preferred or unclean elections for the listed partitions, or for all if the list is null.
 func (s *State) electLeaders(r *kmsg.ElectLeadersRequest) Decision {
 	resp := r.ResponseKind().(*kmsg.ElectLeadersResponse)
-	if r.ElectionType != askPreferred && r.ElectionType != askUnclean {
+	if r.ElectionType != preferredElectionType && r.ElectionType != uncleanElectionType {
 		resp.ErrorCode = kerr.InvalidRequest.Code
 		return Decision{Response: resp}
 	}
@@ -44,7 +43,7 @@ type electionRequest struct {
 	records []meta.Record
 }
 
-// all elects everywhere, and lists the partitions where there was something to do.
+// all holds the election for every partition. The result omits those that needed none.
 func (e *electionRequest) all() []kmsg.ElectLeadersResponseTopic {
 	list := []kmsg.ElectLeadersResponseTopic{}
 	for t := range e.image.Topics() {
@@ -80,8 +79,8 @@ func (e *electionRequest) elect(t *meta.Topic, id int32) *apiError {
 	case len(e.records) >= maxRecordsPerRequest:
 		return failf(kerr.PolicyViolation, "Unable to perform excessively large batch operation.")
 	}
-	c := e.begin(t, id)
-	if e.kind == askPreferred {
+	c := e.newChange(t, id)
+	if e.kind == preferredElectionType {
 		c.election = electPreferred
 		if !c.mayBeElected(c.replicas[0]) {
 			return failf(kerr.PreferredLeaderNotAvailable, "")
@@ -98,7 +97,7 @@ func (e *electionRequest) elect(t *meta.Topic, id int32) *apiError {
 }
 
 func (e *electionRequest) needless(p *meta.Partition) bool {
-	if e.kind == askPreferred {
+	if e.kind == preferredElectionType {
 		return p.Leader == p.Replicas[0]
 	}
 	return p.Leader >= 0
