@@ -10,98 +10,104 @@ import (
 
 	"seedlog/clock"
 	"seedlog/clock/task"
+	"seedlog/node/control"
 	"seedlog/node/meta"
 	"seedlog/node/replica"
 )
 
-// assigner tells the controller which directory holds a replica, where that is not what the
-// metadata says: the broker chose one, or the replica was moved (KIP-858). Without it the
-// failure of a directory would not be known to be the failure of its replicas.
+// assigner reports a replica's log directory to the controller when the metadata has a different one,
+// because the broker chose the directory or moved the replica (KIP-858). The controller needs this to know
+// which replicas a failed directory takes offline. One task sends the requests.
 type assigner struct {
-	l     *life
-	grown task.Signal
+	env      *env
+	dirs     []*openDir
+	replicas *replica.Manager
+	broker   *brokerLifecycle
+	router   *control.Router
+	added    task.Signal // pending has grown
 
 	mu      task.Mutex
-	pending []toTell // to be looked at; may have some twice
+	pending []assignment // may contain duplicates
 }
 
-// toTell is a replica whose directory the controller may not know. One that waits for its
-// answer has it told always: what the metadata says may be about to change by what was told
-// before.
-type toTell struct {
+// assignment is a replica whose directory the controller may not know.
+type assignment struct {
 	replica.Key
-	always bool
+	// awaited means that a move waits for the response. The assignment is then sent even if the metadata
+	// agrees with it, because an earlier request may be about to change the metadata.
+	awaited bool
 }
 
 const (
-	assignMax     = 10 * time.Second // for one request
-	assignAtOnce  = 2000             // replicas in one request
-	assignRetryIn = 200 * time.Millisecond
+	assignTimeout     = 10 * time.Second
+	assignReplicasMax = 2000 // per request
+	assignRetryIn     = 200 * time.Millisecond
 )
 
-func newAssigner(l *life) *assigner {
-	a := &assigner{l: l}
-	a.mu.Init(l.h.RT, "node.assigner")
-	a.grown.Init(l.h.RT, "node.assigner.grown")
-	l.brokering.Go("directory assignments", a.run)
+func newAssigner(e *env, dirs []*openDir, replicas *replica.Manager, broker *brokerLifecycle, router *control.Router) *assigner {
+	a := &assigner{env: e, dirs: dirs, replicas: replicas, broker: broker, router: router}
+	a.mu.Init(e.RT, "node.assigner")
+	a.added.Init(e.RT, "node.assigner.grown")
 	return a
 }
 
-// MetadataChanged implements quorum.Listener: it comes after the replicas were made.
+// start sends pending assignments until g stops.
+func (a *assigner) start(g *task.Group) { g.Go("directory assignments", a.run) }
+
+// MetadataChanged implements quorum.Listener. It runs after the replica manager has seen the delta.
 func (a *assigner) MetadataChanged(_ *task.T, d *meta.Delta) {
-	var keys []toTell
+	var keys []assignment
 	for i := range d.Topics {
 		for _, index := range d.Topics[i].Changed() {
 			k := replica.Key{Topic: d.Topics[i].ID, Partition: index}
 			if _, ok := a.misplaced(d.To, k); ok {
-				keys = append(keys, toTell{Key: k})
+				keys = append(keys, assignment{Key: k})
 			}
 		}
 	}
 	a.add(keys)
 }
 
-func (a *assigner) add(keys []toTell) {
+func (a *assigner) add(keys []assignment) {
 	if len(keys) == 0 {
 		return
 	}
 	a.mu.Lock()
 	a.pending = append(a.pending, keys...)
 	a.mu.Unlock()
-	a.grown.Raise()
+	a.added.Raise()
 }
 
-// tell has the controller told where a replica is to be, and the replicas that it knows.
-func (a *assigner) tell(k replica.Key) { a.add([]toTell{{k, true}}) }
+// announce queues a replica's assignment. The replica manager is notified once the controller accepts it.
+func (a *assigner) announce(k replica.Key) { a.add([]assignment{{k, true}}) }
 
-// misplaced reports whether the metadata says something else than the directory that this
-// broker's replica is, or is about to be, in.
+// misplaced returns the directory that the local replica is in, or is about to move to. ok reports whether
+// the image has a different one.
 func (a *assigner) misplaced(image *meta.Image, k replica.Key) (dir meta.UUID, ok bool) {
 	p := image.Partition(k.Topic, k.Partition)
 	if p == nil {
 		return meta.UUID{}, false
 	}
-	at := slices.Index(p.Replicas, a.l.cfg.NodeID)
+	at := slices.Index(p.Replicas, a.env.cfg.NodeID)
 	if at < 0 || at >= len(p.Directories) {
 		return meta.UUID{}, false
 	}
-	dir, ok = a.l.replicas.PlaceOf(k)
+	dir, ok = a.replicas.PlaceOf(k)
 	return dir, ok && dir != p.Directories[at]
 }
 
-// run sends what is pending until t's group stops.
 func (a *assigner) run(t *task.T) {
-	a.l.broker.registered.Wait(t, clock.Never)
+	a.broker.registered.Wait(t, clock.Never)
 	for !t.Stopping() {
-		seen := a.grown.Generation()
+		seen := a.added.Generation()
 		a.mu.Lock()
-		n := min(len(a.pending), assignAtOnce)
+		n := min(len(a.pending), assignReplicasMax)
 		keys := slices.Clone(a.pending[:n])
 		a.pending = slices.Delete(a.pending, 0, n)
 		a.mu.Unlock()
 		switch {
 		case len(keys) == 0:
-			a.grown.Wait(t, seen, clock.Never)
+			a.added.Wait(t, seen, clock.Never)
 		case !a.assign(t, keys):
 			a.add(keys)
 			t.Sleep(t.Now().Add(assignRetryIn))
@@ -109,34 +115,34 @@ func (a *assigner) run(t *task.T) {
 	}
 }
 
-// assign sends one request; false if it is to be sent again.
-func (a *assigner) assign(t *task.T, keys []toTell) bool {
-	slices.SortFunc(keys, func(x, y toTell) int { return x.Key.Compare(y.Key) })
+// assign sends one request. It returns false if the request must be retried.
+func (a *assigner) assign(t *task.T, keys []assignment) bool {
+	slices.SortFunc(keys, func(x, y assignment) int { return x.Key.Compare(y.Key) })
 	keys = merge(keys)
 	req := a.request(keys)
 	if len(req.Directories) == 0 {
 		return true
 	}
-	resp, _, err := a.l.routes.partitions.Propose(t, req, t.Now().Add(assignMax))
+	resp, _, err := a.router.Propose(t, req, t.Now().Add(assignTimeout))
 	r, _ := resp.(*kmsg.AssignReplicasToDirsResponse)
 	if err == nil {
 		err = kerr.ErrorForCode(r.ErrorCode)
 	}
-	if noteRequest(a.l.h.Events, "AssignReplicasToDirs", err); err != nil {
+	if noteRequest(a.env.Events, "AssignReplicasToDirs", err); err != nil {
 		return false
 	}
-	// Partitions that are refused one by one are gone, or moved since: the metadata that says
-	// so brings them here again.
-	a.told(r, keys)
+	// A partition with its own error was deleted or reassigned. If it still needs an assignment, the
+	// metadata with that change queues it again.
+	a.confirm(r, keys)
 	return true
 }
 
-// merge makes one of those that a sorted list has twice.
-func merge(keys []toTell) []toTell {
+// merge combines the duplicates in a sorted list.
+func merge(keys []assignment) []assignment {
 	out := keys[:0]
 	for _, k := range keys {
 		if n := len(out); n > 0 && out[n-1].Key == k.Key {
-			out[n-1].always = out[n-1].always || k.always
+			out[n-1].awaited = out[n-1].awaited || k.awaited
 		} else {
 			out = append(out, k)
 		}
@@ -144,11 +150,11 @@ func merge(keys []toTell) []toTell {
 	return out
 }
 
-// told passes on what the controller took to those that wait for it.
-func (a *assigner) told(r *kmsg.AssignReplicasToDirsResponse, keys []toTell) {
+// confirm notifies the replica manager of the awaited assignments that the controller has accepted.
+func (a *assigner) confirm(r *kmsg.AssignReplicasToDirsResponse, keys []assignment) {
 	waiting := map[replica.Key]bool{}
 	for _, k := range keys {
-		if k.always {
+		if k.awaited {
 			waiting[k.Key] = true
 		}
 	}
@@ -157,21 +163,21 @@ func (a *assigner) told(r *kmsg.AssignReplicasToDirsResponse, keys []toTell) {
 			for _, p := range topic.Partitions {
 				k := replica.Key{Topic: topic.TopicID, Partition: p.Partition}
 				if p.ErrorCode == 0 && waiting[k] {
-					a.l.replicas.PlaceTold(k, d.ID)
+					a.replicas.PlaceTold(k, d.ID)
 				}
 			}
 		}
 	}
 }
 
-func (a *assigner) request(keys []toTell) *kmsg.AssignReplicasToDirsRequest {
+func (a *assigner) request(keys []assignment) *kmsg.AssignReplicasToDirsRequest {
 	req := kmsg.NewPtrAssignReplicasToDirsRequest()
-	req.BrokerID, req.BrokerEpoch = a.l.cfg.NodeID, a.l.broker.epoch.Load()
-	image := a.l.image.Load()
+	req.BrokerID, req.BrokerEpoch = a.env.cfg.NodeID, a.broker.epoch.Load()
+	image := a.env.image.Load()
 	var dirs []meta.UUID
 	in := map[meta.UUID][]replica.Key{}
 	for _, k := range keys {
-		id, ok := a.place(image, k)
+		id, ok := a.dirToReport(image, k)
 		if !ok {
 			continue
 		}
@@ -192,24 +198,24 @@ func (a *assigner) request(keys []toTell) *kmsg.AssignReplicasToDirsRequest {
 	return req
 }
 
-// place is the directory that the controller is told for a replica, if it is told one.
-func (a *assigner) place(image *meta.Image, k toTell) (meta.UUID, bool) {
-	if !k.always {
+// dirToReport returns the directory to send for a replica, or false if nothing needs to be sent.
+func (a *assigner) dirToReport(image *meta.Image, k assignment) (meta.UUID, bool) {
+	if !k.awaited {
 		return a.misplaced(image, k.Key)
 	}
-	return a.l.replicas.PlaceOf(k.Key)
+	return a.replicas.PlaceOf(k.Key)
 }
 
-// position orders directories as they are configured; the one that stands for none is last.
+// position returns a directory's index in the configuration. meta.DirLost comes last.
 func (a *assigner) position(id meta.UUID) int {
-	at := slices.IndexFunc(a.l.dirs, func(d *openDir) bool { return d.id == id })
+	at := slices.IndexFunc(a.dirs, func(d *openDir) bool { return d.id == id })
 	if at < 0 {
-		return len(a.l.dirs)
+		return len(a.dirs)
 	}
 	return at
 }
 
-// addPartition adds one of ascending keys.
+// addPartition adds a partition to the request. Keys must be added in ascending order.
 func addPartition(dir *kmsg.AssignReplicasToDirsRequestDirectory, k replica.Key) {
 	if n := len(dir.Topics); n == 0 || dir.Topics[n-1].TopicID != k.Topic {
 		topic := kmsg.NewAssignReplicasToDirsRequestDirectoryTopic()

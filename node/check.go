@@ -11,37 +11,28 @@ import (
 	"seedlog/clock/task"
 	"seedlog/disk"
 	"seedlog/node/config"
-	"seedlog/node/meta"
 	"seedlog/node/quorum"
 	"seedlog/storage"
 )
 
-// dirPaths lists log.dirs and the metadata log directory, each once.
-func (l *life) dirPaths() []string {
-	paths := slices.Clone(l.cfg.LogDirs)
-	if !slices.Contains(paths, l.cfg.MetadataLogDir) {
-		paths = append(paths, l.cfg.MetadataLogDir)
-	}
-	return paths
-}
-
-// Check runs the checks with which a node starts, without binding a port or locking or changing a
-// directory. What is wrong with the limits, the security settings or the metadata is among the
-// obstacles. The error means that the directories cannot be inspected.
+// Check runs a node's startup checks without binding a port, or locking or changing a directory. It reports
+// problems with the limits, the security settings or the metadata as obstacles in the result. An error
+// means that the directories cannot be inspected.
 func Check(t *task.T, h Host, cfg config.Config) (*quorum.Inspection, error) {
 	h.Format = false
-	n := New(h, cfg)
-	l := &life{n: n, h: n.h, cfg: n.cfg}
-	failures := []error{l.budgetDescriptors(t), l.loadSecurity(t)}
-	in, err := l.inspect(t)
-	for _, dir := range l.dirPaths() {
-		err = cmp.Or(err, l.unreadable[dir]) // a node would start without it, but its contents are unchecked
+	e := &New(h, cfg).env
+	dirs, sec := &logDirs{env: e}, &security{env: e}
+	_, err := budgetDescriptors(e.Disk, e.cfg)
+	failures := []error{err, sec.load(t)}
+	in, err := dirs.inspect(t, quorumConfig(e.cfg))
+	for _, dir := range dirPaths(e.cfg) {
+		err = cmp.Or(err, dirs.unreadable[dir]) // a node would start without it, but its contents are unchecked
 	}
 	if err != nil {
 		return nil, errors.Join(append(failures, err)...)
 	}
-	if l.authn != nil {
-		failures = append(failures, l.checkSecurity(t, in))
+	if sec.authn != nil {
+		failures = append(failures, sec.check(t, in))
 	}
 	in.Obstacles = append(in.Obstacles, slices.DeleteFunc(failures, func(err error) bool { return err == nil })...)
 	return in, nil
@@ -49,12 +40,12 @@ func Check(t *task.T, h Host, cfg config.Config) (*quorum.Inspection, error) {
 
 // check decides whether the node can use its directories. It only reads, so a refused directory
 // stays exactly as it was.
-func (l *life) check(t *task.T) error {
-	in, err := l.inspect(t)
+func (l *logDirs) check(t *task.T, cfg quorum.Config, sec *security) error {
+	in, err := l.inspect(t, cfg)
 	if in == nil {
 		return err
 	}
-	if err := l.checkSecurity(t, in); err != nil {
+	if err := sec.check(t, in); err != nil {
 		return err
 	}
 	if err := in.Err(); err != nil {
@@ -64,10 +55,10 @@ func (l *life) check(t *task.T) error {
 	return nil
 }
 
-// inspect reads the directories. It returns neither result if the node may format them.
-func (l *life) inspect(t *task.T) (*quorum.Inspection, error) {
-	paths := l.dirPaths()
-	found, err := quorum.Load(t, l.h.Disk, l.cfg.NodeID, paths)
+// inspect reads the directories. It returns nil, nil if they are empty and the node may format them.
+func (l *logDirs) inspect(t *task.T, cfg quorum.Config) (*quorum.Inspection, error) {
+	paths := dirPaths(l.env.cfg)
+	found, err := quorum.Load(t, l.env.Disk, l.env.cfg.NodeID, paths)
 	if err != nil {
 		return nil, err
 	}
@@ -75,18 +66,18 @@ func (l *life) inspect(t *task.T) (*quorum.Inspection, error) {
 		return nil, l.mayFormat(t, paths, found.Missing)
 	}
 	for _, dir := range paths {
-		if err := found.Unreadable[dir]; err != nil && (dir == l.cfg.MetadataLogDir || errors.Is(err, disk.ErrTooManyFiles)) {
+		if err := found.Unreadable[dir]; err != nil && (dir == l.env.cfg.MetadataLogDir || errors.Is(err, disk.ErrTooManyFiles)) {
 			return nil, err
 		}
 	}
 	l.unreadable = found.Unreadable
-	in, err := quorum.Inspect(t, l.h.Disk, l.cfg.MetadataLogDir, l.quorumConfig())
+	in, err := quorum.Inspect(t, l.env.Disk, l.env.cfg.MetadataLogDir, cfg)
 	if err = withMetadataRemedy(err); err == nil {
-		err = InspectTakeover(t, l.h.Disk, in, l.cfg.NodeID, nil)
+		err = InspectTakeover(t, l.env.Disk, in, l.env.cfg.NodeID, nil)
 	}
 	if err == nil && len(in.Obstacles) == 0 {
 		readable := slices.DeleteFunc(paths, func(dir string) bool { return l.unreadable[dir] != nil })
-		err = in.CheckLogDirs(t, l.h.Disk, l.cfg.MetadataLogDir, readable, l.quorumConfig())
+		err = in.CheckLogDirs(t, l.env.Disk, l.env.cfg.MetadataLogDir, readable, cfg)
 	}
 	if err != nil {
 		return nil, l.unchanged(err)
@@ -94,7 +85,7 @@ func (l *life) inspect(t *task.T) (*quorum.Inspection, error) {
 	return in, nil
 }
 
-// withMetadataRemedy says what to do about a metadata log that is damaged or lacks files.
+// withMetadataRemedy adds a remedy to err if the metadata log is damaged or lacks files.
 func withMetadataRemedy(err error) error {
 	if !errors.Is(err, quorum.ErrLost) && !errors.Is(err, quorum.ErrSnapshot) && !errors.Is(err, storage.ErrCorrupt) {
 		return err
@@ -103,18 +94,18 @@ func withMetadataRemedy(err error) error {
 		err, quorum.ClusterMetadata)
 }
 
-func (l *life) unchanged(cause error) error {
-	return fmt.Errorf("log directory %s was not changed: %w", l.cfg.MetadataLogDir, cause)
+func (l *logDirs) unchanged(cause error) error {
+	return fmt.Errorf("log directory %s was not changed: %w", l.env.cfg.MetadataLogDir, cause)
 }
 
 // mayFormat returns ErrNotFormatted unless the node may format the directories that have no
 // meta.properties: the host allows it, the node is alone, and all of its directories are empty.
-func (l *life) mayFormat(t *task.T, paths, missing []string) error {
-	if len(missing) < len(paths) || !l.h.Format || !l.cfg.Alone() {
+func (l *logDirs) mayFormat(t *task.T, paths, missing []string) error {
+	if len(missing) < len(paths) || !l.env.Format || !l.env.cfg.Alone() {
 		return fmt.Errorf(`%w: %s has no meta.properties; mount its disk, or run "seedlog storage format" if the node or the disk is new`, ErrNotFormatted, strings.Join(missing, ", "))
 	}
 	for _, dir := range paths {
-		names, err := quorum.Contents(t, l.h.Disk, dir)
+		names, err := quorum.Contents(t, l.env.Disk, dir)
 		if err != nil {
 			return err
 		}
@@ -126,35 +117,4 @@ func (l *life) mayFormat(t *task.T, paths, missing []string) error {
 		}
 	}
 	return nil
-}
-
-// catalog implements storage.Catalog.
-type catalog struct {
-	byID       map[meta.UUID]*meta.Topic
-	partitions map[string]int // the most that a topic of the name had
-}
-
-// newCatalog lists the topics of the image and those that the node knew before its start.
-func newCatalog(stored []*meta.Topic, image *meta.Image) catalog {
-	c := catalog{map[meta.UUID]*meta.Topic{}, map[string]int{}}
-	for _, topic := range slices.AppendSeq(slices.Clip(stored), image.Topics()) {
-		c.byID[topic.ID] = topic
-		c.partitions[topic.Name] = max(c.partitions[topic.Name], len(topic.Partitions))
-	}
-	return c
-}
-
-func (c catalog) HasName(topic string, partition int32) bool {
-	return int(partition) < c.partitions[topic]
-}
-
-// Replicated tells recovery that another replica can repair the partition.
-func (c catalog) Replicated(id [16]byte, partition int32) bool {
-	p := c.byID[id].Partition(partition)
-	return p != nil && len(p.Replicas) > 1
-}
-
-func (c catalog) Contradicts(id [16]byte, topic string, partition int32) bool {
-	known := c.byID[id]
-	return known != nil && (known.Name != topic || !c.HasName(topic, partition))
 }

@@ -4,8 +4,8 @@ import (
 	"cmp"
 	"fmt"
 
-	"seedlog/clock/task"
 	"seedlog/disk"
+	"seedlog/node/config"
 )
 
 // descriptorBudget divides RLIMIT_NOFILE, so that neither connections nor log files can take the
@@ -22,34 +22,33 @@ const (
 	minDescriptors = 128
 	// brokerListenerWeight is the share of a broker listener relative to a controller listener.
 	brokerListenerWeight = 4
-	// spareConnectionsMax is how many connections a full listener accepts to find those of other nodes.
+	// spareConnectionsMax is how many extra connections a full listener accepts, in case they come from other nodes.
 	spareConnectionsMax = 256
 )
 
 // budgetDescriptors sets aside descriptors for outgoing connections and short-lived files. It gives
 // half of the rest to the log directories and half to the listeners.
-func (l *life) budgetDescriptors(*task.T) error {
-	limited, ok := l.h.Disk.(disk.DescriptorLimiter)
+func budgetDescriptors(d disk.Disk, cfg *config.Config) (descriptorBudget, error) {
+	limited, ok := d.(disk.DescriptorLimiter)
 	if !ok || limited.DescriptorLimit() <= 0 {
-		return nil
+		return descriptorBudget{}, nil
 	}
 	limit := limited.DescriptorLimit()
 	if limit < minDescriptors {
-		return fmt.Errorf("the limit of open files is %d and must be at least %d: raise it with ulimit -n or LimitNOFILE", limit, minDescriptors)
+		return descriptorBudget{}, fmt.Errorf("the limit of open files is %d and must be at least %d: raise it with ulimit -n or LimitNOFILE", limit, minDescriptors)
 	}
 	half := (limit - 32 - limit/16) / 2
 	shares := 0
-	for i := range l.cfg.Listeners {
-		if l.governs(i) {
+	for _, c := range cfg.Listeners {
+		if cfg.IsControllerListener(c.Name) {
 			shares++
 		} else {
 			shares += brokerListenerWeight
 		}
 	}
 	share := max(half/max(shares, 1), 1)
-	spare := max(limit/32/max(len(l.cfg.Listeners), 1), 1) // half of what grows with the limit and is set aside
-	l.descriptors = descriptorBudget{max(half/len(l.dirPaths()), 4), share * brokerListenerWeight, share, spare}
-	return nil
+	spare := max(limit/32/max(len(cfg.Listeners), 1), 1) // half of the limit/16 set aside above
+	return descriptorBudget{max(half/len(dirPaths(cfg)), 4), share * brokerListenerWeight, share, spare}, nil
 }
 
 func (b descriptorBudget) spareConnections() int {
@@ -57,9 +56,9 @@ func (b descriptorBudget) spareConnections() int {
 }
 
 // connections lowers a listener's connection limit, where 0 means none, to its share.
-func (b descriptorBudget) connections(configured int, controller bool) int {
+func (b descriptorBudget) connections(configured int, kind listenerKind) int {
 	share := b.perBrokerListener
-	if controller {
+	if kind == controllerListener {
 		share = b.perControllerListener
 	}
 	if share > 0 && (configured == 0 || configured > share) {

@@ -7,7 +7,6 @@ import (
 	"seedlog/node/health"
 	"seedlog/node/internal/failure/stuck"
 	"seedlog/node/internal/logs/setaside"
-	"seedlog/node/replica"
 	"seedlog/storage"
 )
 
@@ -16,53 +15,39 @@ type StuckCondition = health.Condition
 
 // Stuck returns the work that keeps failing, by kind and subject. It does not wait, and may be called while
 // the node starts.
-func (n *Node) Stuck() []StuckCondition { return n.stuck.Conditions() }
+func (n *Node) Stuck() []StuckCondition { return n.health.tracker.Conditions() }
 
 // SetAsideItem is a stray folder or a backup.
 type SetAsideItem = health.SetAsideItem
 
-func (n *Node) healthReport() health.Report {
-	r := health.NewReport(n.cfg.NodeID, n.Stuck())
-	r.SetAside = health.Total(n.setAside.Items())
-	return r
+// healthMonitor collects a node's health report, which lists its stuck conditions and set-aside data.
+type healthMonitor struct {
+	nodeID   int32
+	tracker  *stuck.Tracker // all of the node's events pass through it
+	reports  *stuck.Exchange
+	setAside *setaside.Keeper // set by start, before the quorum runs
 }
 
-// watchHealth starts the tasks that a node's report comes from.
-func watchHealth(l *life) {
-	env := setaside.Env{RT: l.h.RT, Disk: l.h.Disk, Node: l.cfg.NodeID, Events: l.h.Events}
-	for _, d := range l.dirs {
-		env.Dirs = append(env.Dirs, d.Dir)
-	}
-	l.n.setAside = setaside.New(env)
-	l.controlled.Go("set-aside data", func(t *task.T) {
-		l.n.ready.Wait(t, clock.Never) // the start sets strays aside, and needs the disks more
-		l.n.setAside.Run(t)
+func newHealthMonitor(rt task.Runtime, nodeID int32, events event.Sink) *healthMonitor {
+	m := &healthMonitor{nodeID: nodeID, tracker: stuck.NewTracker(rt, events)}
+	m.reports = stuck.NewExchange(rt, m.report)
+	return m
+}
+
+// start scans the directories and polls the probes until g stops.
+func (m *healthMonitor) start(g *task.Group, e *env, dirs []*storage.Dir, probes []stuck.Probe) {
+	m.setAside = setaside.New(setaside.Env{RT: e.RT, Disk: e.Disk, Node: m.nodeID, Events: e.Events, Dirs: dirs})
+	g.Go("set-aside data", func(t *task.T) {
+		e.state.ready.Wait(t, clock.Never) // startup sets strays aside, and a scan would slow it down
+		m.setAside.Run(t)
 	})
-	l.controlled.Go("stuck conditions", failureProbes{l}.run)
+	g.Go("stuck conditions", func(t *task.T) { m.tracker.Run(t, probes...) })
 }
 
-// failureProbes finds the failures that show in the state of a node's parts.
-type failureProbes struct{ l *life }
-
-func (p failureProbes) run(t *task.T) {
-	l := p.l
-	probes := []stuck.Probe{p.offlineDirs, func(yield func(event.Event) bool) {
-		if wait := l.currentWait(t); wait.what != "" && !wait.expected && !l.n.stop.IsSet() {
-			yield(wait)
-		}
-	}}
-	if l.replicas != nil {
-		probes = append(probes, replica.Failures(l.replicas), l.groups.Failures, l.txns.Coordinator.Failures, l.shareState.Coordinator.Failures)
-	}
-	l.n.stuck.Run(t, probes...)
-}
-
-func (p failureProbes) offlineDirs(yield func(event.Event) bool) {
-	for _, d := range p.l.dirs {
-		if err := d.Err(); err != nil && !yield(event.Storage{Kind: storage.DirOffline.String(), Dir: d.Path(), Err: err}) {
-			return
-		}
-	}
+func (m *healthMonitor) report() health.Report {
+	r := health.NewReport(m.nodeID, m.tracker.Conditions())
+	r.SetAside = health.Total(m.setAside.Items())
+	return r
 }
 
 // controllerRequestFailed describes a request that the node repeats until the controller accepts it.
@@ -78,7 +63,7 @@ func (e controllerRequestFailed) Fields(f *event.Fields) {
 	f.Err(e.err)
 }
 
-// noteRequest records the outcome of such a request.
+// noteRequest emits the failure of a request to the controller, or clears its stuck condition if err is nil.
 func noteRequest(sink event.Sink, request string, err error) {
 	if e := (controllerRequestFailed{request, err}); err != nil {
 		sink.Emit(e)

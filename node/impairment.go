@@ -10,71 +10,83 @@ import (
 	"seedlog/node/internal/failure/watchdog"
 	"seedlog/node/internal/rpc/logreport"
 	"seedlog/node/meta"
+	"seedlog/node/peer"
 )
 
-func (l *life) partialFailureTimeout() time.Duration {
-	return time.Duration(l.cfg.PartialFailureTimeoutMs) * time.Millisecond
+// impairmentMonitor runs a broker's watchdog and reacts to the partial failures that it detects. Its
+// fields are immutable. If detection is off, watchdog and disconnect are nil.
+type impairmentMonitor struct {
+	env            *env
+	timeout        time.Duration // partial.failure.timeout.ms
+	dialController func(name string) *peer.Client
+	heartbeatNow   func()
+
+	watchdog   *watchdog.Watchdog
+	changed    *task.Signal // the watchdog's status has changed
+	disconnect *task.Signal // clients must be disconnected
 }
 
-// newWatchdog returns nil if partial failures are not to be detected.
-func (l *life) newWatchdog() *watchdog.Watchdog {
-	if l.partialFailureTimeout() == 0 {
-		return nil
+func newImpairmentMonitor(e *env, sec *security, diskCalls *watchdog.DiskCalls, heartbeatNow func()) *impairmentMonitor {
+	m := &impairmentMonitor{env: e, timeout: millis(e.cfg.PartialFailureTimeoutMs), dialController: sec.controllerClient, heartbeatNow: heartbeatNow}
+	if m.timeout == 0 {
+		return m
 	}
-	l.withdrew.Init(l.h.RT, "node.withdrew")
-	l.impaired.Init(l.h.RT, "node.impaired")
-	return watchdog.New(l.h.RT, watchdog.Env{
-		Self: l.cfg.NodeID, Listener: l.cfg.InterBrokerListener,
-		Timeout: l.partialFailureTimeout(), SessionTimeout: time.Duration(l.cfg.BrokerSessionTimeoutMs) * time.Millisecond,
-		HeartbeatInterval: time.Duration(l.cfg.BrokerHeartbeatMs) * time.Millisecond,
-		Image:             l.image.Load, Dial: l.peer, DiskCalls: &l.diskCalls, Events: l.h.Events, Changed: l.statusChanged,
+	m.disconnect, m.changed = task.NewSignal(e.RT, "node.withdrew"), task.NewSignal(e.RT, "node.impaired")
+	m.watchdog = watchdog.New(e.RT, watchdog.Env{
+		Self: e.cfg.NodeID, Listener: e.cfg.InterBrokerListener,
+		Timeout: m.timeout, SessionTimeout: millis(e.cfg.BrokerSessionTimeoutMs), HeartbeatInterval: millis(e.cfg.BrokerHeartbeatMs),
+		Image: e.image.Load, Dial: sec.brokerClient, DiskCalls: diskCalls, Events: e.Events, Changed: m.statusChanged,
 	})
+	return m
 }
 
-// watchImpairments starts detecting partial failures.
-func (l *life) watchImpairments() {
-	if l.watchdog != nil {
-		l.serving.Go("watchdog", l.watchdog.Run)
-		l.serving.Go("stalled heartbeats", l.heartbeatWhileStalled)
+// heartbeatBuilder returns a heartbeat with the broker's current state.
+type heartbeatBuilder func() *kmsg.BrokerHeartbeatRequest
+
+// start detects partial failures until g stops.
+func (m *impairmentMonitor) start(g *task.Group, build heartbeatBuilder) {
+	if m.watchdog != nil {
+		g.Go("watchdog", m.watchdog.Run)
+		g.Go("stalled heartbeats", func(t *task.T) { m.heartbeatWhileStalled(t, build) })
 	}
 }
 
-func (l *life) statusChanged(before, after watchdog.Status) {
-	l.broker.due.Raise()
-	l.impaired.Raise()
+func (m *impairmentMonitor) statusChanged(before, after watchdog.Status) {
+	m.heartbeatNow()
+	m.changed.Raise()
 	if after.Withdrawn && !before.Withdrawn {
-		l.withdrew.Raise() // waiting requests would otherwise end only when their clients time out
+		m.disconnect.Raise() // waiting requests would otherwise end only when their clients time out
 	}
 }
 
 // heartbeatWhileStalled sends heartbeats to every other controller while a disk hangs. A node learns of a new
 // active controller only after writing to its metadata directory, so the usual heartbeats may go to an old one.
-func (l *life) heartbeatWhileStalled(t *task.T) {
+func (m *impairmentMonitor) heartbeatWhileStalled(t *task.T, build heartbeatBuilder) {
 	for {
-		seen, next := l.impaired.Generation(), clock.Never
-		if l.watchdog.Status().DiskStalled {
-			next = t.Now().Add(min(l.partialFailureTimeout()/5, time.Duration(l.cfg.BrokerHeartbeatMs)*time.Millisecond))
-			for c := range l.image.Load().Controllers() {
-				if c.ControllerID != l.cfg.NodeID && !t.Stopping() && l.heartbeatTo(t, c) {
+		seen, next := m.changed.Generation(), clock.Never
+		if m.watchdog.Status().DiskStalled {
+			next = t.Now().Add(min(m.timeout/5, millis(m.env.cfg.BrokerHeartbeatMs)))
+			for c := range m.env.image.Load().Controllers() {
+				if c.ControllerID != m.env.cfg.NodeID && !t.Stopping() && m.heartbeatTo(t, c, build) {
 					break
 				}
 			}
 		}
-		if l.impaired.Wait(t, seen, next) == task.Stopping || t.Stopping() {
+		if m.changed.Wait(t, seen, next) == task.Stopping || t.Stopping() {
 			return
 		}
 	}
 }
 
-// heartbeatTo reports whether a controller has accepted a heartbeat.
-func (l *life) heartbeatTo(t *task.T, c *meta.RegisterControllerRecord) bool {
+// heartbeatTo sends a heartbeat to one controller, and reports whether it was accepted.
+func (m *impairmentMonitor) heartbeatTo(t *task.T, c *meta.RegisterControllerRecord, build heartbeatBuilder) bool {
 	for _, e := range c.Endpoints {
-		if len(l.cfg.ControllerListeners) == 0 || e.Name != l.cfg.ControllerListeners[0] {
+		if len(m.env.cfg.ControllerListeners) == 0 || e.Name != m.env.cfg.ControllerListeners[0] {
 			continue
 		}
-		req, client := l.broker.heartbeat(), l.client("stalled heartbeats", l.authn.ToControllers())
+		req, client := build(), m.dialController("stalled heartbeats")
 		logreport.Attach(req, nil)
-		resp, err := client.Do(t, e.Addr(), req, t.Now().Add(l.partialFailureTimeout()/5))
+		resp, err := client.Do(t, e.Addr(), req, t.Now().Add(m.timeout/5))
 		client.Close()
 		return err == nil && resp.(*kmsg.BrokerHeartbeatResponse).ErrorCode == 0
 	}

@@ -14,52 +14,50 @@ import (
 	"seedlog/node/replica"
 )
 
-// objectStore is what a broker with tiered storage runs for the store as a whole.
+// objectStore checks that the cluster may use the object store, and backs up metadata and group offsets to
+// it. A nil *objectStore means that tiered storage is off; its methods then do nothing.
 type objectStore struct {
 	guard  *bucket.Guard
 	backup *backup.Writer
 }
 
-// guardObjects returns the store that partitions may use, or nil if tiered storage is off.
-func (l *life) guardObjects() objstore.Store {
-	if l.h.Objects == nil || !l.cfg.ObjectStore().Enabled {
+// backupSource provides the offsets for a backup.
+type backupSource interface {
+	highWatermark(topic meta.UUID, partition int32) int64
+	groupOffsets(t *task.T, partition int32) (offsets []group.CommittedOffset, code int16)
+	shareOffsets(t *task.T, partition int32) (offsets []group.CommittedOffset, code int16)
+}
+
+func newObjectStore(e *env, dirs *logDirs, source backupSource) *objectStore {
+	if e.Objects == nil || !e.cfg.ObjectStore().Enabled {
 		return nil
 	}
 	guard := bucket.NewGuard(bucket.Env{
-		RT: l.h.RT, Objects: l.h.Objects, Events: l.h.Events, Rand: l.h.Rand("object store"), Entropy: l.h.Entropy,
-		ClusterID: l.identity.ClusterID, Self: l.cfg.NodeID, Image: l.image.Load, Disk: l.metadataDir().Disk(), Dir: l.cfg.MetadataLogDir,
+		RT: e.RT, Objects: e.Objects, Events: e.Events, Rand: e.Rand("object store"), Entropy: e.Entropy,
+		ClusterID: dirs.identity.ClusterID, Self: e.cfg.NodeID, Image: e.image.Load, Disk: dirs.metadataDir().Disk(), Dir: e.cfg.MetadataLogDir,
 	})
-	l.objects = &objectStore{guard, backup.New(backup.Env{
-		RT: l.h.RT, Guard: guard, Events: l.h.Events, Self: l.cfg.NodeID, Image: l.image.Load,
-		Interval: func() time.Duration {
-			return time.Duration(l.settings.Load().ObjectStore().BackupIntervalMs) * time.Millisecond
-		},
-		Retention:     func() *bucket.Retention { return bucket.DefaultRetention(l.settings.Load()) },
-		HighWatermark: l.highWatermark,
-		Offsets: func(t *task.T, partition int32) ([]group.CommittedOffset, int16) {
-			return l.groups.Export(t, partition)
-		},
-		ShareOffsets: l.shareOffsets,
+	return &objectStore{guard, backup.New(backup.Env{
+		RT: e.RT, Guard: guard, Events: e.Events, Self: e.cfg.NodeID, Image: e.image.Load,
+		Interval:      func() time.Duration { return millis(e.settings.Load().ObjectStore().BackupIntervalMs) },
+		Retention:     func() *bucket.Retention { return bucket.DefaultRetention(e.settings.Load()) },
+		HighWatermark: source.highWatermark, Offsets: source.groupOffsets, ShareOffsets: source.shareOffsets,
 	})}
-	return guard.Store()
 }
 
-// highWatermark is that of this broker's replica of a partition, or -1.
-func (l *life) highWatermark(topic meta.UUID, partition int32) int64 {
-	p, err := l.replicas.Partition(replica.Key{Topic: topic, Partition: partition})
-	if err != nil {
-		return -1
+// guarded returns the store that partitions may use.
+func (o *objectStore) guarded() objstore.Store {
+	if o == nil {
+		return nil
 	}
-	return p.Log().HighWatermark()
+	return o.guard.Store()
 }
 
-// useObjects starts checking the store and storing backups. It does not wait for the store.
-func (l *life) useObjects(*task.T) error {
-	if l.objects != nil {
-		l.brokering.Go("object store", l.objects.guard.Run)
-		l.brokering.Go("backup", l.objects.backup.Run)
+// start checks the store and writes backups until g stops. It does not wait for the store.
+func (o *objectStore) start(g *task.Group) {
+	if o != nil {
+		g.Go("object store", o.guard.Run)
+		g.Go("backup", o.backup.Run)
 	}
-	return nil
 }
 
 // ObjectStoreStats is the state of a broker's object store.
@@ -73,17 +71,16 @@ type ObjectStoreStats struct {
 	Totals        replica.TieringTotals
 }
 
-// objectStoreStats returns nil if tiered storage is off.
-func (l *life) objectStoreStats() *ObjectStoreStats {
-	if l.objects == nil {
+func (o *objectStore) stats(replicas *replica.Manager) *ObjectStoreStats {
+	if o == nil {
 		return nil
 	}
-	s := &ObjectStoreStats{Unusable: l.objects.guard.Err(), Totals: l.replicas.TieringTotals()}
-	s.BackupFailing, s.BackupErr = l.objects.backup.Failing()
+	s := &ObjectStoreStats{Unusable: o.guard.Err(), Totals: replicas.TieringTotals()}
+	s.BackupFailing, s.BackupErr = o.backup.Failing()
 	return s
 }
 
-// problem is what `cluster health` reports of the store, or nil.
+// problem returns the store's error for `cluster health`, or nil.
 func (o *objectStore) problem() error {
 	if o == nil {
 		return nil

@@ -5,7 +5,7 @@ import (
 	"seedlog/storage"
 )
 
-// observer passes what happens in the log directories on.
+// observer converts storage events to node events.
 type observer struct{ sink event.Sink }
 
 // Observe implements storage.Observer.

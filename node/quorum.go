@@ -2,39 +2,35 @@ package node
 
 import (
 	"slices"
-	"time"
 
 	"seedlog/node/config"
 	"seedlog/node/meta"
 	"seedlog/node/quorum"
 	"seedlog/node/raft"
+	"seedlog/storage"
 )
 
-// quorumConfig is what the settings say about the metadata quorum.
-func (l *life) quorumConfig() quorum.Config {
-	ms := func(n int64) time.Duration { return time.Duration(n) * time.Millisecond }
+// quorumConfig returns the settings of the metadata quorum, without the node's identity and endpoints.
+func quorumConfig(c *config.Config) quorum.Config {
 	cfg := quorum.Config{
-		NodeID: l.cfg.NodeID, Identity: l.identity, SnapshotBytes: l.cfg.MetadataSnapshotBytes,
-		Features: l.cfg.Features, Observer: !l.cfg.IsController, Bootstrap: l.cfg.BootstrapServers,
-		ElectionTimeout: ms(l.cfg.ControllerElectionTimeoutMs), ElectionBackoffMax: ms(l.cfg.ControllerElectionBackoffMs),
-		FetchTimeout: ms(l.cfg.ControllerFetchTimeoutMs), RequestTimeout: ms(l.cfg.ControllerRequestTimeoutMs),
-		EnforcesACLs: l.cfg.Authorizer.Enabled,
-		FastFailover: l.cfg.FastFailover,
-		RetryBackoff: ms(l.cfg.ControllerRetryBackoffMs),
+		NodeID: c.NodeID, SnapshotBytes: c.MetadataSnapshotBytes,
+		Features: c.Features, Observer: !c.IsController, Bootstrap: c.BootstrapServers,
+		ElectionTimeout: millis(c.ControllerElectionTimeoutMs), ElectionBackoffMax: millis(c.ControllerElectionBackoffMs),
+		FetchTimeout: millis(c.ControllerFetchTimeoutMs), RequestTimeout: millis(c.ControllerRequestTimeoutMs),
+		EnforcesACLs: c.Authorizer.Enabled,
+		FastFailover: c.FastFailover,
+		RetryBackoff: millis(c.ControllerRetryBackoffMs),
 	}
-	log := l.cfg.MetadataLog()
-	cfg.SnapshotInterval, cfg.FetchMaxBytes, cfg.FetchSnapshotMaxBytes = ms(log.SnapshotIntervalMs), log.FetchMaxBytes, log.FetchSnapshotMaxBytes
+	log := c.MetadataLog()
+	cfg.SnapshotInterval, cfg.FetchMaxBytes, cfg.FetchSnapshotMaxBytes = millis(log.SnapshotIntervalMs), log.FetchMaxBytes, log.FetchSnapshotMaxBytes
 	if log.RetentionSet {
 		cfg.Retention = &quorum.Retention{Bytes: log.RetentionBytes, Ms: log.RetentionMs}
 	}
-	if l.listeners != nil { // Check binds none
-		cfg.Endpoints = endpoints(l.advertised(l.cfg.AdvertisedControllers()))
-	}
-	cfg.Guessed = slices.ContainsFunc(l.cfg.AdvertisedControllers(), config.Listener.Everywhere)
-	if names := l.cfg.ControllerListeners; len(names) > 0 {
+	cfg.Guessed = slices.ContainsFunc(c.AdvertisedControllers(), config.Listener.Everywhere)
+	if names := c.ControllerListeners; len(names) > 0 {
 		cfg.Listener = names[0]
 	}
-	for _, v := range l.cfg.Voters {
+	for _, v := range c.Voters {
 		at := []config.Listener{{Name: cfg.Listener, Host: v.Host, Port: v.Port}}
 		cfg.StaticVoters = append(cfg.StaticVoters, raft.Voter{
 			Key: raft.ReplicaKey{ID: v.ID}, Endpoints: endpoints(at), MaxKRaftVersion: meta.KRaftVersion,
@@ -49,4 +45,31 @@ func endpoints(list []config.Listener) []raft.Endpoint {
 		out = append(out, raft.Endpoint{Name: l.Name, Host: l.Host, Port: uint16(l.Port)})
 	}
 	return out
+}
+
+// metadataLogConfig returns the log settings that Kafka uses for the metadata log.
+func metadataLogConfig(c config.MetadataLog) storage.Config {
+	return storage.Config{
+		SegmentBytes: int32(c.SegmentBytes), MaxMessageBytes: 8 << 20,
+		SegmentMs: c.SegmentMs, RetentionMs: -1, RetentionBytes: -1,
+	}
+}
+
+// Stopped describes a node for a recovery of the quorum.
+func Stopped(cfg *config.Config) quorum.StoppedNode {
+	n := quorum.StoppedNode{
+		NodeID: cfg.NodeID, LogDirs: cfg.LogDirs, MetadataLogDir: cfg.MetadataLogDir, Broker: cfg.IsBroker,
+		StaticVoters: quorumConfig(cfg).StaticVoters,
+	}
+	if !cfg.IsController {
+		return n
+	}
+	listeners := cfg.AdvertisedControllers()
+	for i := range listeners {
+		if listeners[i].Everywhere() {
+			listeners[i].Host = ""
+		}
+	}
+	n.Endpoints = endpoints(listeners)
+	return n
 }

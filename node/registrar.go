@@ -9,21 +9,26 @@ import (
 
 	"seedlog/clock"
 	"seedlog/clock/task"
+	"seedlog/node/control"
+	"seedlog/node/internal/retry"
 	"seedlog/node/meta"
+	"seedlog/node/quorum"
 )
 
-// registrar keeps this node's controller registered, so that all know its endpoints and the
-// features that it serves (KIP-919).
+// registrar keeps this node's controller registered, so that all nodes know its endpoints and
+// supported features (KIP-919). It belongs to one task.
 type registrar struct {
-	l           *life
+	env         *env
+	quorum      *quorum.Host
+	router      *control.Router
 	incarnation meta.UUID
 	// displaced is the pause before the registration of another process with this node.id is replaced.
 	displaced time.Duration
 }
 
-func newRegistrar(l *life) *registrar {
-	r := &registrar{l: l}
-	l.h.Entropy(r.incarnation[:])
+func newRegistrar(e *env, q *quorum.Host, router *control.Router) *registrar {
+	r := &registrar{env: e, quorum: q, router: router}
+	r.env.Entropy(r.incarnation[:])
 	return r
 }
 
@@ -34,21 +39,22 @@ const registerMax = 5 * time.Second
 
 // run registers whenever the metadata does not show this incarnation. It also starts auto join.
 func (r *registrar) run(t *task.T) {
-	if len(r.l.cfg.ControllerListeners) == 0 {
-		return // a quorum of one without a controller listener is nobody's to find
+	if len(r.env.cfg.ControllerListeners) == 0 {
+		return // a single node without a controller listener has no endpoint to register
 	}
-	if !r.l.quorum.AwaitCloneCheck(t) {
+	if !r.quorum.AwaitCloneCheck(t) {
 		return
 	}
-	if r.l.cfg.AutoJoin {
-		t.Go("quorum joiner", r.l.quorum.AutoJoin)
+	if r.env.cfg.AutoJoin {
+		t.Go("quorum joiner", r.quorum.AutoJoin)
 	}
 	registered := false
-	for pause := retryMin; !t.Stopping(); {
-		image := r.l.image.Load()
-		known := image.Controller(r.l.cfg.NodeID)
+	backoff := retry.Backoff{Min: retryMin, Max: retryMax}
+	for pause := backoff.Min; !t.Stopping(); {
+		image := r.env.image.Load()
+		known := image.Controller(r.env.cfg.NodeID)
 		if image.MetadataVersion() == 0 || known != nil && known.IncarnationID == r.incarnation {
-			r.l.quorum.WaitPublished(t, image.Offset+1, clock.Never)
+			r.quorum.WaitPublished(t, image.Offset+1, clock.Never)
 			continue
 		}
 		if registered && known != nil {
@@ -58,52 +64,52 @@ func (r *registrar) run(t *task.T) {
 			registered = false
 		}
 		if r.register(t) {
-			pause, registered = retryMin, true
+			pause, registered = backoff.Min, true
 			continue
 		}
 		t.Sleep(t.Now().Add(pause))
-		pause = min(2*pause, retryMax)
+		pause = backoff.Next(pause)
 	}
 }
 
 // reclaims waits, longer each time, and reports whether to replace another process's registration. Two
 // running processes would otherwise replace each other's without end. The one that is the voter wins.
 func (r *registrar) reclaims(t *task.T) bool {
-	r.displaced = min(max(2*r.displaced, retryMax), registerMax)
+	r.displaced = retry.Backoff{Min: retryMax, Max: registerMax}.Next(r.displaced)
 	if !t.Sleep(t.Now().Add(r.displaced)) {
 		return false
 	}
-	known := r.l.image.Load().Controller(r.l.cfg.NodeID)
+	known := r.env.image.Load().Controller(r.env.cfg.NodeID)
 	if known != nil && known.IncarnationID == r.incarnation {
 		return false
 	}
-	noteRequest(r.l.h.Events, "the registration of this controller", errDisplaced)
-	return !r.l.quorum.NamesakeVotes()
+	noteRequest(r.env.Events, "the registration of this controller", errDisplaced)
+	return !r.quorum.NamesakeVotes()
 }
 
-// register registers once. It reports whether the metadata shows it, or something newer.
+// register sends one registration. It reports whether it was accepted and the metadata has advanced since.
 func (r *registrar) register(t *task.T) bool {
 	req := kmsg.NewPtrControllerRegistrationRequest()
-	req.ControllerID, req.IncarnationID = r.l.cfg.NodeID, r.incarnation
-	for _, a := range r.l.quorum.Endpoints() {
+	req.ControllerID, req.IncarnationID = r.env.cfg.NodeID, r.incarnation
+	for _, a := range r.quorum.Endpoints() {
 		e := kmsg.NewControllerRegistrationRequestListener()
 		e.Name, e.Host, e.Port = a.Name, a.Host, a.Port
-		e.SecurityProtocol = int16(r.l.cfg.Protocol(a.Name))
+		e.SecurityProtocol = int16(r.env.cfg.Protocol(a.Name))
 		req.Listeners = append(req.Listeners, e)
 	}
-	for _, f := range r.l.cfg.Features {
+	for _, f := range r.env.cfg.Features {
 		rf := kmsg.NewControllerRegistrationRequestFeature()
 		rf.Name, rf.MinSupportedVersion, rf.MaxSupportedVersion = f.Name, f.Min, f.Max
 		req.Features = append(req.Features, rf)
 	}
 	until := t.Now().Add(registerMax)
-	seen := r.l.image.Load().Offset
-	resp, _, err := r.l.routes.lifecycle.Propose(t, req, until)
+	seen := r.env.image.Load().Offset
+	resp, _, err := r.router.Propose(t, req, until)
 	if err == nil {
 		err = kerr.ErrorForCode(resp.(*kmsg.ControllerRegistrationResponse).ErrorCode)
 	}
-	if noteRequest(r.l.h.Events, "ControllerRegistration", err); err != nil {
+	if noteRequest(r.env.Events, "ControllerRegistration", err); err != nil {
 		return false
 	}
-	return r.l.quorum.WaitPublished(t, seen+1, until) == task.Woken
+	return r.quorum.WaitPublished(t, seen+1, until) == task.Woken
 }

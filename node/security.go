@@ -5,61 +5,80 @@ import (
 	"slices"
 
 	"seedlog/clock/task"
-	"seedlog/node/internal/limits/throttle"
+	"seedlog/net"
 	"seedlog/node/internal/security/authn"
 	"seedlog/node/meta"
+	"seedlog/node/peer"
 	"seedlog/node/quorum"
+	"seedlog/node/replica"
 )
 
 // SecurityProvider gives a node what TLS and SASL need from outside: key stores, a JAAS file and an
 // OAuth identity provider.
 type SecurityProvider = authn.Provider
 
-// loadSecurity reads the certificates and SASL settings, so that a mistake in them stops the
-// node before it touches a directory.
-func (l *life) loadSecurity(t *task.T) (err error) {
-	l.authn, err = authn.New(t, authn.Env{
-		Provider: l.h.Security, Entropy: l.h.Entropy, Events: l.h.Events, Credentials: l.scramCredentials,
-	}, l.cfg)
+// security holds a node's credentials, and creates the clients that use them to reach other nodes. Its
+// fields are set before the node opens or accepts a connection.
+type security struct {
+	env               *env
+	authn             *authn.Manager
+	storedCredentials *meta.Image // see loadCredentials
+}
+
+// load reads the certificates and SASL settings.
+func (s *security) load(t *task.T) (err error) {
+	s.authn, err = authn.New(t, authn.Env{
+		Provider: s.env.Security, Entropy: s.env.Entropy, Events: s.env.Events, Credentials: s.scramCredentials,
+	}, s.env.cfg)
 	return err
 }
 
-// checkSecurity checks the listeners under the dynamic settings on disk. What only Kafka can use is
-// an obstacle only in a takeover: later, the metadata on disk may be older than its remedy.
-func (l *life) checkSecurity(t *task.T, in *quorum.Inspection) error {
-	if n := in.Image.NumDelegationTokens(); n > 0 && l.cfg.DelegationTokens().Secret == "" && in.Image.RegisteredByKafka(l.cfg.NodeID) {
+// check validates the listeners under the dynamic settings on disk. A setting that only Kafka supports is an
+// obstacle only in a takeover. Later, it may have been fixed in metadata that is not on this disk yet.
+func (s *security) check(t *task.T, in *quorum.Inspection) error {
+	if n := in.Image.NumDelegationTokens(); n > 0 && s.env.cfg.DelegationTokens().Secret == "" && in.Image.RegisteredByKafka(s.env.cfg.NodeID) {
 		in.Obstacles = append(in.Obstacles, fmt.Errorf("the metadata contains delegation tokens (%d): set delegation.token.secret.key as in Kafka, or run kafka-delegation-tokens --expire", n))
 	}
-	if !l.authn.Secures() {
+	if !s.authn.Secures() {
 		return nil
 	}
-	own := in.Image.Config(meta.BrokerResource, fmt.Sprint(l.cfg.NodeID)).Map()
-	obstacles, err := l.authn.CheckStart(t, l.cfg.WithDynamic(own, in.Image.Config(meta.BrokerResource, "").Map()))
-	if in.Image.RegisteredByKafka(l.cfg.NodeID) {
+	obstacles, err := s.authn.CheckStart(t, s.env.settingsIn(in.Image))
+	if in.Image.RegisteredByKafka(s.env.cfg.NodeID) {
 		in.Obstacles = append(in.Obstacles, obstacles...)
 	}
 	return err
 }
 
 // loadCredentials reads the SCRAM credentials that a controller listener uses until there is an image.
-func (l *life) loadCredentials(t *task.T) (err error) {
-	if slices.ContainsFunc(l.cfg.ControllerListeners, l.authn.AcceptsScram) {
-		l.storedCredentials, err = l.quorum.StoredCredentials(t)
+func (s *security) loadCredentials(t *task.T, q *quorum.Host) (err error) {
+	if slices.ContainsFunc(s.env.cfg.ControllerListeners, s.authn.AcceptsScram) {
+		s.storedCredentials, err = q.StoredCredentials(t)
 	}
 	return err
 }
 
-func (l *life) scramCredentials() *meta.Image {
-	image := l.image.Load()
-	if image.MetadataVersion() == 0 && l.storedCredentials != nil {
-		return l.storedCredentials
+func (s *security) scramCredentials() *meta.Image {
+	image := s.env.image.Load()
+	if image.MetadataVersion() == 0 && s.storedCredentials != nil {
+		return s.storedCredentials
 	}
 	return image
 }
 
-// loadQuotas sets up the quotas and connection limits that all listeners share.
-func (l *life) loadQuotas(t *task.T) error {
-	l.usage = throttle.NewUsage(l.h.RT, l.cfg.Quotas, l.h.Events)
-	l.connections = throttle.NewConnections(t, l.usage, l.h.Net, l.cfg)
-	return nil
+func (s *security) brokerClient(name string) *peer.Client {
+	return peer.NewClient(s.peerEnv(s.authn.ToBrokers()), name)
+}
+
+func (s *security) controllerClient(name string) *peer.Client {
+	return peer.NewClient(s.peerEnv(s.authn.ToControllers()), name)
+}
+
+func (s *security) fetcherClient(name string) replica.Remote {
+	env := s.peerEnv(s.authn.ToBrokers())
+	env.Buffers = net.Buffers(s.env.cfg.FetcherBuffers())
+	return peer.NewClient(env, name)
+}
+
+func (s *security) peerEnv(credentials peer.Credentials) peer.Env {
+	return peer.Env{RT: s.env.RT, Net: s.env.Net, ClientID: fmt.Sprintf("node-%d", s.env.cfg.NodeID), Events: s.env.Events, Credentials: credentials}
 }

@@ -8,68 +8,122 @@ import (
 
 	"seedlog/clock"
 	"seedlog/clock/task"
+	"seedlog/node/control"
 	"seedlog/node/coord"
 	"seedlog/node/event"
 	"seedlog/node/group"
 	"seedlog/node/internal/rpc/peerpool"
+	"seedlog/node/internal/share/deadletter"
+	"seedlog/node/internal/share/sharefetch"
 	"seedlog/node/internal/share/sharelag"
+	"seedlog/node/internal/share/sharerpc"
 	"seedlog/node/internal/share/sharestate"
 	"seedlog/node/meta"
+	"seedlog/node/peer"
+	"seedlog/node/replica"
 )
+
+// ShareStats describes the delivery of records to share groups on a broker.
+type ShareStats = sharefetch.Stats
+
+// RecordsAcquired reports to the simulator that a leader has locked offsets for a member of a share group.
+type RecordsAcquired = sharefetch.RecordsAcquired
 
 // shareStateTimeout bounds one attempt to reach the share coordinators.
 const shareStateTimeout = 10 * time.Second
 
-func (l *life) newShareLag() *sharelag.Reader {
-	return &sharelag.Reader{
-		Self: l.cfg.NodeID, Image: l.image.Load, Summarize: l.shareState.Summarize, HighWatermark: l.highWatermark,
-		Peers: peerpool.New(peerpool.Env{RT: l.h.RT, Config: l.settings.Load, Image: l.image.Load, Dial: l.peer}, "share lag"),
-	}
+// shareGroups holds a broker's parts for share groups (KIP-932), and runs the group coordinator's jobs on the
+// share coordinators. It is safe for concurrent use.
+type shareGroups struct {
+	env             *env
+	groups          *coord.Coordinator
+	state           *sharerpc.Broker
+	lag             *sharelag.Reader
+	fetches         *sharefetch.Manager
+	deadLetterPeers *peerpool.Pool
+	jobSequence     task.Int64 // the sequence number of the latest job
 }
 
-// runShareJob initializes or deletes share state for the group coordinator of a leader epoch.
-func (l *life) runShareJob(t *task.T, epoch int32, job group.ShareJob) []sharestate.Result {
+// shareDeps are the parts of a broker that share groups use.
+type shareDeps struct {
+	tasks            *task.Group
+	replicas         *replica.Manager
+	groups           *coord.Coordinator
+	forwarding       *control.Router
+	dial             func(name string) *peer.Client
+	highWatermark    func(topic meta.UUID, partition int32) int64
+	createStateTopic func(*task.T)
+}
+
+func newShareGroups(e *env, d shareDeps) *shareGroups {
+	s := &shareGroups{env: e, groups: d.groups}
+	s.state = sharerpc.New(sharerpc.Env{
+		RT: e.RT, Tasks: d.tasks, Events: e.Events, Config: e.settings.Load, Image: e.image.Load, Dial: d.dial, CreateTopic: d.createStateTopic,
+	})
+	peers := peerpool.Env{RT: e.RT, Config: e.settings.Load, Image: e.image.Load, Dial: d.dial}
+	s.lag = &sharelag.Reader{
+		Self: e.cfg.NodeID, Image: e.image.Load, Summarize: s.state.Summarize, HighWatermark: d.highWatermark, Peers: peerpool.New(peers, "share lag"),
+	}
+	s.deadLetterPeers = peerpool.New(peers, "dead letters")
+	writer := deadletter.New(deadletter.Env{
+		RT: e.RT, Config: e.settings.Load, Image: e.image.Load, Replicas: d.replicas, Peers: s.deadLetterPeers, Propose: d.forwarding.Propose,
+	})
+	s.fetches = sharefetch.New(sharefetch.Env{
+		RT: e.RT, Tasks: d.tasks, Events: e.Events, Config: e.settings.Load, Image: e.image.Load, Store: s.state, WriteDeadLetters: writer.Write,
+	})
+	return s
+}
+
+// close closes the connections to other brokers and fails the requests on them.
+func (s *shareGroups) close() {
+	s.state.Close()
+	s.lag.Peers.Close()
+	s.deadLetterPeers.Close()
+}
+
+// runJob initializes or deletes share state for the group coordinator of a leader epoch.
+func (s *shareGroups) runJob(t *task.T, epoch int32, job group.ShareJob) []sharestate.Result {
 	until, replaced := t.Now().Add(shareStateTimeout), sharestate.Result{Code: coord.CodeNotCoordinator}
-	stamp, ok := l.stampShareJob(job.Group, epoch)
+	stamp, ok := s.stampJob(job.Group, epoch)
 	switch {
 	case !ok:
 		return slices.Repeat([]sharestate.Result{replaced}, len(job.Inits)+len(job.Deletes))
 	case len(job.Checks) > 0:
-		l.replaceLostShareState(t, job.Checks, stamp, until)
+		s.replaceLostState(t, job.Checks, stamp, until)
 		return nil
 	}
-	results := append(l.shareState.Initialize(t, job.Inits, stamp, until), l.shareState.Delete(t, job.Deletes, stamp, until)...)
+	results := append(s.state.Initialize(t, job.Inits, stamp, until), s.state.Delete(t, job.Deletes, stamp, until)...)
 	for i, r := range results {
 		switch {
 		case r.Code == kerr.FencedLeaderEpoch.Code:
 			results[i] = replaced
 		case r.Code == kerr.FencedStateEpoch.Code && i < len(job.Inits):
-			results[i].StateEpoch = l.shareState.Summarize(t, []sharestate.Key{job.Inits[i].Key}, until)[0].StateEpoch
+			results[i].StateEpoch = s.state.Summarize(t, []sharestate.Key{job.Inits[i].Key}, until)[0].StateEpoch
 		}
 	}
 	return results
 }
 
-// stampShareJob returns a stamp above those of the group's earlier jobs, unless the epoch has ended.
-func (l *life) stampShareJob(id string, epoch int32) (stamp sharestate.Stamp, ok bool) {
-	image := l.image.Load()
+// stampJob returns a stamp above those of the group's earlier jobs, unless the epoch has ended.
+func (s *shareGroups) stampJob(id string, epoch int32) (stamp sharestate.Stamp, ok bool) {
+	image := s.env.image.Load()
 	p := image.Topic(coord.Topic).Partition(coord.GroupPartition(image, id))
-	stamp = sharestate.Stamp{MetadataOffset: image.Offset, Sequence: l.shareJobs.Add(1)}
-	return stamp, p != nil && p.Leader == l.cfg.NodeID && p.LeaderEpoch == epoch
+	stamp = sharestate.Stamp{MetadataOffset: image.Offset, Sequence: s.jobSequence.Add(1)}
+	return stamp, p != nil && p.Leader == s.env.cfg.NodeID && p.LeaderEpoch == epoch
 }
 
-// replaceLostShareState initializes the share-partitions that have no state. A summary may be stale, so it
+// replaceLostState initializes the share-partitions that have no state. A summary may be stale, so it
 // uses the first state epoch, which leaves any existing state alone.
-func (l *life) replaceLostShareState(t *task.T, keys []sharestate.Key, stamp sharestate.Stamp, until clock.Instant) {
+func (s *shareGroups) replaceLostState(t *task.T, keys []sharestate.Key, stamp sharestate.Stamp, until clock.Instant) {
 	var lost []sharestate.Init
-	for i, r := range l.shareState.Summarize(t, keys, until) {
+	for i, r := range s.state.Summarize(t, keys, until) {
 		if r.Code == 0 && r.StateEpoch == 0 && r.StartOffset == -1 {
 			lost = append(lost, sharestate.Init{Key: keys[i], StateEpoch: 1, StartOffset: -1})
 		}
 	}
-	for i, r := range l.shareState.Initialize(t, lost, stamp, until) {
-		if r.Code == 0 && l.h.Events != nil {
-			l.h.Events.Emit(shareStateLost{lost[i].Key})
+	for i, r := range s.state.Initialize(t, lost, stamp, until) {
+		if r.Code == 0 {
+			s.env.Events.Emit(shareStateLost{lost[i].Key})
 		}
 	}
 }
@@ -84,11 +138,11 @@ func (e shareStateLost) Fields(f *event.Fields) {
 	f.Int("partition", int64(e.key.Partition))
 }
 
-// shareOffsets returns the start offsets of the share groups in a partition of __consumer_offsets, for the backup.
-func (l *life) shareOffsets(t *task.T, partition int32) (offsets []group.CommittedOffset, code int16) {
-	keys, code := l.groups.SharePartitions(t, partition)
-	for i, r := range l.shareState.Summarize(t, keys, t.Now().Add(shareStateTimeout)) {
-		switch topic := l.image.Load().TopicByID(keys[i].Topic); {
+// startOffsets returns the start offsets of the share groups in a partition of __consumer_offsets, for the backup.
+func (s *shareGroups) startOffsets(t *task.T, partition int32) (offsets []group.CommittedOffset, code int16) {
+	keys, code := s.groups.SharePartitions(t, partition)
+	for i, r := range s.state.Summarize(t, keys, t.Now().Add(shareStateTimeout)) {
+		switch topic := s.env.image.Load().TopicByID(keys[i].Topic); {
 		case topic == nil:
 		case r.Code != 0:
 			return nil, r.Code
@@ -109,20 +163,23 @@ type SharePartitionLag struct {
 }
 
 // ShareLags returns the positions of the share groups that this node coordinates, at most limit of them.
-// It asks other brokers, and leaves out what it cannot read.
+// It queries other brokers, and omits the positions that it cannot read.
 func (n *Node) ShareLags(t *task.T, limit int) (lags []SharePartitionLag) {
-	if !n.running() || n.life.groups == nil {
+	if !n.env.state.running() || n.process.broker == nil {
 		return nil
 	}
-	l := n.life
-	lists, _ := l.groups.All(t, func(k group.Ticket) group.Command { return group.SharePartitions{Ticket: k, All: true} })
+	return n.process.broker.shares.lags(t, limit)
+}
+
+func (s *shareGroups) lags(t *task.T, limit int) (lags []SharePartitionLag) {
+	lists, _ := s.groups.All(t, func(k group.Ticket) group.Command { return group.SharePartitions{Ticket: k, All: true} })
 	var keys []sharestate.Key
 	for _, list := range lists {
 		keys = append(keys, list.([]sharestate.Key)...)
 	}
 	keys = keys[:min(len(keys), limit)]
-	for i, p := range l.shareLag.Read(t, keys, t.Now().Add(shareStateTimeout)) {
-		if topic := l.image.Load().TopicByID(keys[i].Topic); topic != nil && p.Code == 0 {
+	for i, p := range s.lag.Read(t, keys, t.Now().Add(shareStateTimeout)) {
+		if topic := s.env.image.Load().TopicByID(keys[i].Topic); topic != nil && p.Code == 0 {
 			lags = append(lags, SharePartitionLag{keys[i].Group, topic.Name, keys[i].Partition, p.StartOffset, p.Lag})
 		}
 	}

@@ -18,28 +18,28 @@ import (
 // without a controller, because its partitions still work, unless it is isolated.
 func (n *Node) CheckReady() error {
 	switch {
-	case n.stop.IsSet():
+	case n.env.state.stop.IsSet():
 		return errors.New("stopping")
-	case !n.ready.IsSet():
+	case !n.env.state.ready.IsSet():
 		return errors.New("starting")
-	case n.cfg.IsBroker:
-		if own := n.life.image.Load().Broker(n.cfg.NodeID); own == nil || own.Fenced {
+	case n.env.cfg.IsBroker:
+		if own := n.env.image.Load().Broker(n.env.cfg.NodeID); own == nil || own.Fenced {
 			return errors.New("fenced")
 		}
-		if s := n.life.watchdog.Status(); s.Isolated {
+		if s := n.process.broker.impairments.watchdog.Status(); s.Isolated {
 			return errors.New("isolated")
 		} else if s.Withdrawn {
 			return errors.New("disk stalled")
 		}
 	default:
-		if leader, _ := n.life.quorum.Leader(); leader < 0 {
+		if leader, _ := n.process.quorum.Leader(); leader < 0 {
 			return errors.New("no active controller")
 		}
 	}
 	return nil
 }
 
-// Stats is the state of a node, for monitoring. [Node.Replicas] has that of its partitions.
+// Stats is the state of a node, for monitoring. [Node.Replicas] returns the state of its partitions.
 type Stats struct {
 	Metadata         *meta.Image
 	ActiveController bool
@@ -51,7 +51,7 @@ type Stats struct {
 	ObjectStore *ObjectStoreStats
 	// Impairment is the partial failures that a broker has noticed.
 	Impairment partition.Impairment
-	// Shares is zero on a node that is no broker.
+	// Shares is zero on a node that is not a broker.
 	Shares ShareStats
 	// SetAside is from the last scan of the log directories.
 	SetAside []SetAsideItem
@@ -59,31 +59,29 @@ type Stats struct {
 
 // Stats returns the node's state without waiting. ok is false while the node starts or stops.
 func (n *Node) Stats() (s Stats, ok bool) {
-	if !n.running() {
+	if !n.env.state.running() {
 		return s, false
 	}
-	l := n.life
-	s = Stats{Metadata: l.image.Load(), ActiveController: l.quorum.Leads(), Certificates: l.authn.Certificates(), ObjectStore: l.objectStoreStats()}
-	s.Impairment, s.SetAside = l.watchdog.Status().Impairment, n.setAside.Items()
-	for _, d := range l.dirs {
-		s.Dirs = append(s.Dirs, d.Dir)
+	p := n.process
+	s = Stats{Metadata: n.env.image.Load(), ActiveController: p.quorum.Leads(), Certificates: p.security.authn.Certificates(), Dirs: p.dirs.storageDirs()}
+	if b := p.broker; b != nil {
+		s.ObjectStore, s.Impairment = b.objects.stats(b.replicas), b.impairments.watchdog.Status().Impairment
 	}
-	if l.replicas != nil {
-		s.Purgatory, s.Shares = l.replicas.Purgatory().Len(), l.shareFetches.Stats()
+	s.SetAside = n.health.setAside.Items()
+	if b := p.broker; b != nil {
+		s.Purgatory, s.Shares = b.replicas.Purgatory().Len(), b.shares.fetches.Stats()
 	}
 	return s, true
 }
-
-func (n *Node) running() bool { return n.ready.IsSet() && !n.stop.IsSet() }
 
 // CommittedOffsets yields the offsets of the groups that this node coordinates, or nothing while the
 // coordinator loads. Like OffsetFetch, it waits for pending commits.
 func (n *Node) CommittedOffsets(t *task.T) iter.Seq[kmsg.OffsetFetchResponseGroup] {
 	return func(yield func(kmsg.OffsetFetchResponseGroup) bool) {
-		if !n.running() || n.life.groups == nil {
+		if !n.env.state.running() || n.process.broker == nil {
 			return
 		}
-		groups := n.life.groups
+		groups := n.process.broker.groups
 		lists, _ := groups.All(t, func(k group.Ticket) group.Command {
 			return group.List{Ticket: k, Req: kmsg.NewPtrListGroupsRequest()}
 		})

@@ -11,7 +11,7 @@ import (
 	"seedlog/node/quorum"
 )
 
-// InspectTakeover adds to in.Obstacles what Kafka served on a node and Seedlog would not. It adds nothing
+// InspectTakeover adds to in.Obstacles the dynamic settings that only Kafka applies. It adds nothing
 // once Seedlog has registered the node, because the remedies need Kafka.
 func InspectTakeover(_ *task.T, _ disk.Disk, in *quorum.Inspection, nodeID int32, _ []string) error {
 	if !in.Image.RegisteredByKafka(nodeID) {
@@ -51,13 +51,10 @@ func refusedSettings(r meta.ConfigResource, set meta.Config) (list []error) {
 }
 
 // warnOfRefusedSettings logs the refused values that another controller, such as Kafka's, accepted.
-func (l *life) warnOfRefusedSettings(d *meta.Delta) {
-	if l.h.Events == nil {
-		return
-	}
+func warnOfRefusedSettings(events event.Sink, d *meta.Delta) {
 	for _, r := range d.Configs {
 		for _, err := range refusedSettings(r, d.To.Config(r.Type, r.Name)) {
-			l.h.Events.Emit(settingNotApplied{err})
+			events.Emit(settingNotApplied{err})
 		}
 	}
 }

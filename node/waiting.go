@@ -1,11 +1,11 @@
 package node
 
 import (
-	"fmt"
 	"time"
 
 	"seedlog/clock/task"
 	"seedlog/node/event"
+	"seedlog/node/quorum"
 )
 
 // A wait is first reported after waitReportMin, which is longer than an election takes. The pauses
@@ -16,7 +16,7 @@ const (
 	waitReportMax  = time.Minute
 )
 
-// nodeWaiting: the node has waited for something for a while.
+// nodeWaiting reports a long wait of the node.
 type nodeWaiting struct {
 	what, detail string
 	waited       time.Duration
@@ -40,61 +40,55 @@ func (e nodeWaiting) Fields(f *event.Fields) {
 	}
 }
 
-// reportWaits logs what the node waits for, until its group stops.
-func (l *life) reportWaits(t *task.T) {
+// waitReporter explains why a node is not ready, or is slow to shut down. It only reads the node's state.
+type waitReporter struct {
+	env    *env
+	quorum *quorum.Host
+	broker *brokerLifecycle // nil unless the node is a broker
+}
+
+// run logs what the node waits for, until its group stops.
+func (w *waitReporter) run(t *task.T) {
 	what, since, due := "", t.Now(), waitReportMin
 	for t.Sleep(t.Now().Add(waitCheckEvery)) {
-		e := l.currentWait(t)
+		e := w.current()
 		if e.what != what {
 			what, since, due = e.what, t.Now(), waitReportMin
 		}
 		if e.waited = t.Now().Sub(since); what != "" && e.waited >= due {
-			l.h.Events.Emit(e)
+			w.env.Events.Emit(e)
 			due = e.waited + min(e.waited, waitReportMax)
 		}
 	}
 }
 
-// currentWait returns the first thing that the node lacks. Its what is "" if there is none.
-func (l *life) currentWait(t *task.T) nodeWaiting {
-	if why := l.quorum.WithoutLeader(t.Now()); why != "" {
+// current returns the first thing that the node waits for, or the zero value.
+func (w *waitReporter) current() nodeWaiting {
+	if why := w.quorum.WithoutLeader(w.env.RT.Now()); why != "" {
 		return nodeWaiting{what: "a leader of the metadata quorum", detail: why}
 	}
-	b := l.broker
+	b := w.broker
 	switch {
 	case b != nil && !b.registered.IsSet():
 		return nodeWaiting{what: "the controller to register this broker", detail: b.lastFailure()}
-	case !l.hosted.IsSet():
+	case !w.env.state.loaded.IsSet():
 		return nodeWaiting{what: "the metadata and the logs to load", expected: true}
 	case b == nil:
 		return nodeWaiting{}
-	case l.n.stop.IsSet() && b.unfenced.IsSet() && !b.released.IsSet() && l.cfg.ControlledShutdown:
+	case w.env.state.stop.IsSet() && b.unfenced.IsSet() && !b.mayShutDown.IsSet() && w.env.cfg.ControlledShutdown:
 		return nodeWaiting{what: "the controller to move leadership away", detail: b.lastFailure()}
-	case l.n.stop.IsSet():
+	case w.env.state.stop.IsSet():
 		return nodeWaiting{}
 	}
-	if own := l.image.Load().Broker(l.cfg.NodeID); own == nil || own.Fenced {
+	if own := w.env.image.Load().Broker(w.env.cfg.NodeID); own == nil || own.Fenced {
 		return nodeWaiting{what: "the controller to unfence this broker", detail: b.lastFailure()}
 	}
 	return nodeWaiting{}
 }
 
-// noteOutcome keeps the error of a registration or a heartbeat, or nil.
-func (b *broker) noteOutcome(err error) {
-	if b.registered.IsSet() {
-		noteRequest(b.l.h.Events, "BrokerHeartbeat", err)
+// failures is a stuck.Probe that yields the current wait if it is unexpected.
+func (w *waitReporter) failures(yield func(event.Event) bool) {
+	if wait := w.current(); wait.what != "" && !wait.expected && !w.env.state.stop.IsSet() {
+		yield(wait)
 	}
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	b.failure = err
-}
-
-// lastFailure describes the last request to the controller if it failed.
-func (b *broker) lastFailure() string {
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	if b.failure == nil {
-		return ""
-	}
-	return fmt.Sprint("the last request failed: ", b.failure)
 }

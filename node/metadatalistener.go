@@ -6,8 +6,13 @@ import (
 	"seedlog/node/quorum"
 )
 
-// registeredListener holds the metadata back from a listener until it shows this start of the
-// broker. Earlier images may be older than the broker's logs, for example after the disk with the
+// listenerFunc adapts a function to quorum.Listener.
+type listenerFunc func(t *task.T, d *meta.Delta)
+
+func (f listenerFunc) MetadataChanged(t *task.T, d *meta.Delta) { f(t, d) }
+
+// registeredListener holds the metadata back from a listener until it shows the broker's current
+// incarnation. Earlier images may be older than the broker's logs, for example after the disk with the
 // metadata log was replaced. Acting on one would set live replicas aside as strays, and create an
 // empty log for a replica that the controller counts on.
 type registeredListener struct {
@@ -29,17 +34,4 @@ func (r *registeredListener) MetadataChanged(t *task.T, d *meta.Delta) {
 		d.Deleted, r.deleted, r.started = r.deleted, nil, true
 	}
 	r.next.MetadataChanged(t, d)
-}
-
-// subscribeOnceRegistered subscribes listeners that act on the broker's logs.
-func (l *life) subscribeOnceRegistered(listeners ...quorum.Listener) {
-	for _, next := range listeners {
-		l.quorum.Subscribe(&registeredListener{next: next, registered: l.broker.registeredIn})
-	}
-}
-
-// registeredIn reports whether the image has the registration of this start of the broker.
-func (b *broker) registeredIn(image *meta.Image) bool {
-	own := image.Broker(b.l.cfg.NodeID)
-	return own != nil && own.IncarnationID == b.incarnation
 }

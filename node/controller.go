@@ -1,0 +1,77 @@
+package node
+
+import (
+	"seedlog/clock/task"
+	"seedlog/node/api"
+	"seedlog/node/control"
+	"seedlog/node/internal/failure/failover"
+)
+
+// controllerRole is the part of a node that only a controller has. Its methods run on the task that calls
+// [Node.Run]. The tasks of watchBrokers and start share the quorum's group and stop with it.
+type controllerRole struct {
+	*services
+	host    *control.Host
+	serving *task.Group // connections of the controller listeners
+}
+
+func newControllerRole(s *services) *controllerRole {
+	host := control.New(s.env.RT, s.quorum, s.env.cfg, s.env.Rand("controller"))
+	host.Events = s.env.Events
+	return &controllerRole{services: s, host: host}
+}
+
+// watchBrokers starts detecting brokers whose process has died. It subscribes to the metadata, so it
+// must be called before the quorum runs.
+func (c *controllerRole) watchBrokers(g *task.Group) {
+	if !c.env.cfg.FastFailover {
+		return
+	}
+	d := failover.New(c.env.RT, failover.Env{
+		Net: c.env.Net, Self: c.env.cfg.NodeID, Listener: c.env.cfg.InterBrokerListener,
+		SessionTimeout: millis(c.env.cfg.BrokerSessionTimeoutMs),
+		Report:         c.host.BrokerRefused,
+	})
+	c.quorum.Subscribe(d)
+	g.Go("failure detector", d.Run)
+}
+
+// start runs the controller and keeps it registered.
+func (c *controllerRole) start(g *task.Group) {
+	c.env.state.goCritical(g, "controller", c.host.Run)
+	g.Go("controller registration", newRegistrar(c.env, c.quorum, c.routers.lifecycle).run)
+}
+
+// serve accepts connections on the controller listeners. It does not wait for metadata, because the quorum
+// needs these connections to elect a leader.
+func (c *controllerRole) serve() {
+	d := c.apiDeps("controllers' fetch sessions")
+	d.Control = c.host
+	c.serving = task.NewGroup(c.env.RT, "governing")
+	c.listeners.accept(c.serving, controllerListener, api.New(d, api.Controller), nil)
+}
+
+// resign gives up the quorum's leadership, so that the other voters need not wait for a timeout. It waits
+// up to one election timeout for a successor.
+func (c *controllerRole) resign(t *task.T) {
+	leads := func() bool { id, _ := c.quorum.Leader(); return id == c.env.cfg.NodeID }
+	others := false
+	for known := range c.env.image.Load().Controllers() {
+		others = others || known.ControllerID != c.env.cfg.NodeID
+	}
+	if !leads() || !others {
+		return
+	}
+	c.quorum.Resign(t)
+	until := t.Now().Add(millis(c.env.cfg.ControllerElectionTimeoutMs))
+	for t.Now() < until {
+		seen := c.env.state.changed.Generation()
+		if id, _ := c.quorum.Leader(); id >= 0 && id != c.env.cfg.NodeID {
+			return
+		}
+		c.env.state.changed.Wait(t, seen, until)
+	}
+}
+
+// stop closes the connections of the controller listeners.
+func (c *controllerRole) stop(t *task.T) { stopGroup(t, c.serving) }

@@ -1,0 +1,42 @@
+package node
+
+import (
+	"fmt"
+	"time"
+
+	"seedlog/clock/task"
+	"seedlog/node/config"
+	"seedlog/node/event"
+	"seedlog/node/meta"
+)
+
+// env is the context of every part of a node. It refers to none of them, and is safe for concurrent use.
+type env struct {
+	Host
+	cfg   *config.Config // the static settings
+	state runState
+
+	// Only the metadata listeners store these.
+	image    task.Published[meta.Image]    // the metadata that requests see
+	settings task.Published[config.Config] // cfg with the dynamic settings applied
+}
+
+func (e *env) init(h Host, cfg *config.Config) {
+	e.Host, e.cfg = h, cfg
+	e.state.init(h.RT)
+	e.image.Init(h.RT, meta.Empty())
+	e.settings.Init(h.RT, cfg)
+}
+
+// reportStage emits a step of the startup or shutdown.
+func (e *env) reportStage(stage string, number int64, text string) {
+	e.Events.Emit(event.NodeState{Stage: stage, Number: number, Text: text})
+}
+
+// settingsIn returns the static settings with the image's dynamic ones, for this broker and for all brokers.
+func (e *env) settingsIn(image *meta.Image) *config.Config {
+	own := image.Config(meta.BrokerResource, fmt.Sprint(e.cfg.NodeID)).Map()
+	return e.cfg.WithDynamic(own, image.Config(meta.BrokerResource, "").Map())
+}
+
+func millis(ms int64) time.Duration { return time.Duration(ms) * time.Millisecond }

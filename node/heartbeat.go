@@ -1,0 +1,110 @@
+package node
+
+import (
+	"errors"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"seedlog/clock/task"
+	"seedlog/node/internal/rpc/logreport"
+	"seedlog/node/meta"
+)
+
+var errNotRegistered = errors.New("the controller no longer has this broker's registration")
+
+// heartbeat sends one heartbeat, and returns the pause before the next.
+func (b *brokerLifecycle) heartbeat(t *task.T) (pause time.Duration, err error) {
+	req := b.heartbeatRequest()
+	reports, more := b.logReports(task.Knob(b.env.RT, "log-reports", 1, logreport.MaxPerHeartbeat))
+	logreport.Attach(req, reports)
+	resp, offset, err := b.router.Propose(t, req, t.Now().Add(b.requestTimeout()))
+	if err != nil {
+		return 0, err
+	}
+	r := resp.(*kmsg.BrokerHeartbeatResponse)
+	switch err := kerr.ErrorForCode(r.ErrorCode); err {
+	case nil:
+	case kerr.StaleBrokerEpoch, kerr.BrokerIDNotRegistered:
+		return 0, errNotRegistered
+	default:
+		return 0, err
+	}
+	b.mu.Lock()
+	b.lastResponse, b.offlineDirs = t.Now(), req.OfflineLogDirs
+	b.mu.Unlock()
+	b.watchdog.ControllerAnswered()
+	pause = millis(b.env.cfg.BrokerHeartbeatMs)
+	switch {
+	case req.WantShutdown && r.ShouldShutdown:
+		b.mayShutDown.Set()
+	case req.WantShutdown:
+		pause = min(pause, shutdownInterval)
+	case !r.IsFenced && !b.unfenced.IsSet():
+		if !b.awaitUnfenced(t, offset) {
+			pause = min(pause, urgentInterval)
+		}
+	case r.IsFenced && !req.WantFence && !b.watchdog.Status().DiskStalled, more:
+		pause = min(pause, urgentInterval)
+	}
+	return pause, nil
+}
+
+// awaitUnfenced waits until the local metadata shows this broker as unfenced and has reached offset, which
+// covers the resulting elections. Clients must not connect earlier. It returns false on a timeout or shutdown.
+func (b *brokerLifecycle) awaitUnfenced(t *task.T, offset int64) bool {
+	until := t.Now().Add(b.requestTimeout())
+	for {
+		image := b.env.image.Load()
+		own := image.Broker(b.env.cfg.NodeID)
+		if own != nil && own.Epoch == b.epoch.Load() && !own.Fenced && image.Offset >= offset {
+			b.unfenced.Set()
+			b.env.state.changed.Raise()
+			return true
+		}
+		if b.quorum.WaitPublished(t, image.Offset+1, until) != task.Woken {
+			return false
+		}
+	}
+}
+
+func (b *brokerLifecycle) heartbeatRequest() *kmsg.BrokerHeartbeatRequest {
+	req := kmsg.NewPtrBrokerHeartbeatRequest()
+	req.Version = 1
+	req.BrokerID, req.BrokerEpoch = b.env.cfg.NodeID, b.epoch.Load()
+	req.CurrentMetadataOffset = b.env.image.Load().Offset
+	b.mu.Lock()
+	req.WantFence, req.WantShutdown = !b.ready, b.shuttingDown
+	b.mu.Unlock()
+	for _, d := range b.dirs {
+		if d.failedSinceStart() {
+			req.OfflineLogDirs = append(req.OfflineLogDirs, d.id)
+		}
+	}
+	b.reportCordons(req)
+	if b.streamsServed.Load() != 0 && !b.env.image.Load().StreamsGroupsUsed() {
+		req.UnknownTags.Set(meta.StreamsUsedTag, nil)
+	}
+	b.watchdog.Status().Attach(&req.UnknownTags)
+	return req
+}
+
+// reportCordons adds the cordoned directories to a heartbeat (KIP-1066), unless there are none and the
+// registration shows none. A broker that is not ready may not have read its settings yet.
+func (b *brokerLifecycle) reportCordons(req *kmsg.BrokerHeartbeatRequest) {
+	image, settings := b.env.image.Load(), b.env.settings.Load()
+	own := image.Broker(req.BrokerID)
+	if req.WantFence || own == nil || image.MetadataVersion() < meta.MetadataVersion43IV0 {
+		return
+	}
+	cordoned := []meta.UUID{}
+	for _, d := range b.dirs {
+		if d.data && !d.lost && settings.Cordoned(d.Path()) {
+			cordoned = append(cordoned, d.id)
+		}
+	}
+	if len(cordoned)+len(own.CordonedLogDirs) > 0 {
+		req.Version, req.CordonedLogDirs = 2, cordoned
+	}
+}

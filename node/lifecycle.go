@@ -1,0 +1,243 @@
+package node
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"seedlog/clock"
+	"seedlog/clock/task"
+	"seedlog/node/config"
+	"seedlog/node/control"
+	"seedlog/node/internal/failure/watchdog"
+	"seedlog/node/internal/retry"
+	"seedlog/node/internal/rpc/logreport"
+	"seedlog/node/meta"
+	"seedlog/node/quorum"
+)
+
+const (
+	// retryMin and retryMax bound the back-off after a failed registration. retryMax also applies to heartbeats.
+	retryMin = 2 * time.Millisecond
+	retryMax = 200 * time.Millisecond
+	// urgentInterval is the heartbeat interval while the broker waits to be unfenced or has more log reports.
+	urgentInterval = 10 * time.Millisecond
+	// shutdownInterval is the heartbeat interval during a controlled shutdown.
+	shutdownInterval = 50 * time.Millisecond
+	// controlledShutdownMax bounds a controlled shutdown. After that, the broker stops anyway.
+	controlledShutdownMax = time.Minute
+)
+
+// lifecycleDeps are the immutable dependencies of a brokerLifecycle.
+type lifecycleDeps struct {
+	env        *env
+	quorum     *quorum.Host
+	router     *control.Router
+	watchdog   *watchdog.Watchdog // may be nil
+	clusterID  string
+	dirs       []*openDir
+	advertised []config.Listener
+	logReports func(limit int) (reports []logreport.Report, more bool)
+}
+
+// brokerLifecycle keeps a broker registered with the active controller and sends its heartbeats:
+//
+//	register --> heartbeats with WantFence --> heartbeats --> heartbeats with WantShutdown --> stop
+//	             until the logs are loaded
+//
+// One task sends the requests. Other tasks set the wanted state under mu and wait for the events.
+type brokerLifecycle struct {
+	lifecycleDeps
+	incarnation   meta.UUID
+	metadataEnd   int64       // end offset of the metadata log at startup
+	epoch         task.Int64  // the broker epoch, or -1 before the first registration
+	streamsServed task.Int64  // nonzero once a streams group has accepted a heartbeat
+	due           task.Signal // a heartbeat is due now
+	dirFailed     task.Signal
+
+	// Startup waits for these two, so runState.changed is raised after each is set.
+	registered task.Event
+	unfenced   task.Event // stays set if the broker is fenced again
+
+	mayShutDown task.Event // the controller has moved leadership away
+
+	mu           task.Mutex    // guards the fields below
+	ready        bool          // the partitions are loaded
+	shuttingDown bool          // a controlled shutdown has begun
+	lastResponse clock.Instant // when the controller last accepted a heartbeat
+	offlineDirs  []meta.UUID   // the failed directories that the controller has acknowledged
+	failure      error         // the result of the last registration or heartbeat
+}
+
+func newBrokerLifecycle(deps lifecycleDeps) *brokerLifecycle {
+	b := &brokerLifecycle{lifecycleDeps: deps}
+	b.env.Entropy(b.incarnation[:])
+	b.epoch.Store(-1)
+	b.mu.Init(b.env.RT, "node.broker")
+	b.due.Init(b.env.RT, "node.broker.due")
+	b.dirFailed.Init(b.env.RT, "node.broker.dirFailed")
+	for _, e := range []*task.Event{&b.registered, &b.unfenced, &b.mayShutDown} {
+		e.Init(b.env.RT, "node.broker.event")
+	}
+	for _, d := range b.dirs {
+		for _, log := range d.Logs() { // only the metadata log is open yet
+			b.metadataEnd = log.LogEndOffset()
+		}
+		d.OnOffline(func(error) { b.dirFailed.Raise() })
+		// If the metadata directory fails, the node is about to stop or is freeing space on a full disk.
+		// The controller's resulting writes can then wait for the next regular heartbeat.
+		if d.data && !d.metadata {
+			d.OnOffline(func(error) { b.due.Raise() })
+		}
+	}
+	return b
+}
+
+// start registers the broker and sends heartbeats until g stops.
+func (b *brokerLifecycle) start(g *task.Group) {
+	g.Go("lifecycle", b.run)
+	g.Go("failed directories", b.enforceDirFailureTimeout)
+}
+
+func (b *brokerLifecycle) run(t *task.T) {
+	if err := b.register(t); err != nil {
+		b.fail(t, err)
+		return
+	}
+	b.registered.Set()
+	b.env.state.changed.Raise()
+	backoff, failures := retry.Backoff{Min: urgentInterval, Max: retryMax}, 0
+	for {
+		seen := b.due.Generation()
+		pause, err := b.heartbeat(t)
+		b.noteOutcome(err)
+		switch {
+		case err == nil:
+			failures = 0
+		case errors.Is(err, errNotRegistered):
+			if err := b.register(t); err != nil {
+				b.fail(t, err)
+				return
+			}
+			continue
+		default:
+			// Retry soon: the session survives several failures, and a new controller waits for a heartbeat.
+			pause = backoff.After(failures)
+			failures++
+		}
+		if b.due.Wait(t, seen, t.Now().Add(pause)) == task.Stopping {
+			return
+		}
+	}
+}
+
+// fail stops the node with err, unless the node is already stopping.
+func (b *brokerLifecycle) fail(t *task.T, err error) {
+	if !t.Stopping() {
+		b.env.state.fail(err)
+	}
+}
+
+func (b *brokerLifecycle) heartbeatNow() { b.due.Raise() }
+
+func (b *brokerLifecycle) noteStreamsServed() { b.streamsServed.Store(1) }
+
+// becomeReady lets the controller unfence the broker.
+func (b *brokerLifecycle) becomeReady() {
+	b.mu.Lock()
+	b.ready = true
+	b.mu.Unlock()
+	b.due.Raise()
+}
+
+// metadataChanged triggers a heartbeat if the metadata shows this broker as fenced or unregistered, or one
+// of its partitions as leaderless. The heartbeat lets the controller end that state at once.
+func (b *brokerLifecycle) metadataChanged(d *meta.Delta) {
+	if lostLeader(d, b.env.cfg.NodeID) {
+		b.due.Raise()
+	}
+	if !slices.Contains(d.Brokers, b.env.cfg.NodeID) || !b.unfenced.IsSet() {
+		return
+	}
+	own := d.To.Broker(b.env.cfg.NodeID)
+	if own != nil && !own.Fenced && own.Epoch == b.epoch.Load() {
+		return
+	}
+	b.mu.Lock()
+	shuttingDown := b.shuttingDown
+	b.mu.Unlock()
+	if shuttingDown {
+		b.mayShutDown.Set() // a fenced broker leads nothing; the ShouldShutdown response may have been lost
+	}
+	b.due.Raise()
+}
+
+// lostLeader reports whether the delta leaves one of the broker's replicated partitions without a leader.
+// The controller may then need the broker's log report to elect one.
+func lostLeader(d *meta.Delta, broker int32) bool {
+	for i := range d.Topics {
+		for _, index := range d.Topics[i].Changed() {
+			p := d.To.Partition(d.Topics[i].ID, index)
+			if p != nil && p.Leader < 0 && len(p.Replicas) > 1 && slices.Contains(p.Replicas, broker) {
+				return true
+			}
+		}
+	}
+	return false
+}
+
+// controlledShutdown asks the controller to move leadership away, and waits until it has. It gives up
+// if no response arrives within the time that electing another controller would take.
+func (b *brokerLifecycle) controlledShutdown(t *task.T) {
+	if !b.unfenced.IsSet() {
+		return
+	}
+	began := t.Now()
+	b.mu.Lock()
+	b.shuttingDown, b.lastResponse = true, began
+	b.mu.Unlock()
+	b.due.Raise()
+	cfg := b.env.cfg
+	silence := time.Duration(cfg.ControllerFetchTimeoutMs+2*cfg.ControllerElectionTimeoutMs) * time.Millisecond
+	for {
+		b.mu.Lock()
+		until := min(began.Add(controlledShutdownMax), b.lastResponse.Add(silence))
+		b.mu.Unlock()
+		took := int64(time.Duration(t.Now()-began) / time.Millisecond)
+		switch {
+		case b.mayShutDown.IsSet():
+			b.env.reportStage("leadership moved", took, "")
+			return
+		case t.Now() >= until:
+			b.env.reportStage("leadership not moved", took, "controlled shutdown timed out")
+			return
+		}
+		b.mayShutDown.Wait(t, until)
+	}
+}
+
+// requestTimeout bounds one request to the controller. Half a session leaves time for a retry.
+func (b *brokerLifecycle) requestTimeout() time.Duration {
+	return millis(b.env.cfg.BrokerSessionTimeoutMs) / 2
+}
+
+// noteOutcome records the result of a registration or a heartbeat.
+func (b *brokerLifecycle) noteOutcome(err error) {
+	if b.registered.IsSet() {
+		noteRequest(b.env.Events, "BrokerHeartbeat", err)
+	}
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	b.failure = err
+}
+
+// lastFailure describes the last request to the controller if it failed.
+func (b *brokerLifecycle) lastFailure() string {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	if b.failure == nil {
+		return ""
+	}
+	return fmt.Sprint("the last request failed: ", b.failure)
+}

@@ -1,0 +1,121 @@
+package node
+
+import (
+	"fmt"
+	"strconv"
+	"strings"
+
+	"seedlog/clock/task"
+	"seedlog/net"
+	"seedlog/node/api"
+	"seedlog/node/config"
+	"seedlog/node/conn"
+	"seedlog/node/internal/limits/throttle"
+	"seedlog/node/internal/security/authn"
+)
+
+// listenerKind is the role that a listener serves.
+type listenerKind uint8
+
+const (
+	brokerListener listenerKind = iota
+	controllerListener
+)
+
+// listeners owns a node's listening sockets and the limits that they share. Its fields do not change after bind.
+type listeners struct {
+	env         *env
+	handles     *handles
+	authn       *authn.Manager
+	descriptors descriptorBudget
+	usage       *throttle.Usage
+	connections *throttle.Connections
+	bound       []net.Listener // in the order of cfg.Listeners
+}
+
+// bind sets up the quotas and binds the sockets, without accepting connections yet.
+func (l *listeners) bind(t *task.T, auth *authn.Manager, descriptors descriptorBudget) error {
+	l.authn, l.descriptors = auth, descriptors
+	l.usage = throttle.NewUsage(l.env.RT, l.env.cfg.Quotas, l.env.Events)
+	l.connections = throttle.NewConnections(t, l.usage, l.env.Net, l.env.cfg)
+	var addrs []string
+	for _, c := range l.env.cfg.Listeners {
+		ln, err := l.env.Net.Listen(t, c.Addr())
+		if err != nil {
+			return fmt.Errorf("listener %s: %w", c, err)
+		}
+		l.bound = append(l.bound, ln)
+		addrs = append(addrs, ln.Addr())
+	}
+	l.handles.setAddrs(addrs)
+	return nil
+}
+
+func (l *listeners) kind(i int) listenerKind {
+	if l.env.cfg.IsControllerListener(l.env.cfg.Listeners[i].Name) {
+		return controllerListener
+	}
+	return brokerListener
+}
+
+// accept serves the listeners of one kind in g. Raising disconnect, which may be nil, disconnects their clients.
+func (l *listeners) accept(g *task.Group, kind listenerKind, svc *api.Service, disconnect *task.Signal) {
+	budget, nodeBudget := conn.NewBudget(l.env.RT, l.env.cfg.QueuedMaxRequestBytes), conn.NewBudget(l.env.RT, l.env.cfg.QueuedMaxRequestBytes)
+	l.handles.addBudgets(budget, nodeBudget)
+	for i, ln := range l.bound {
+		if l.kind(i) != kind {
+			continue
+		}
+		cfg := conn.Config{
+			Name: l.env.cfg.Listeners[i].Name, FrameMaxBytes: l.env.cfg.SocketRequestMaxBytes, Buffers: net.Buffers(l.env.cfg.ListenerBuffers()),
+			IdleMaxMs: l.env.cfg.ConnectionsMaxIdleMs, MaxConnections: func() int { return l.descriptors.connections(int(l.env.settings.Load().MaxConnections), kind) },
+			Limiter: l.connections, Budget: budget, Events: l.env.Events, Security: l.authn.Listener(l.env.cfg.Listeners[i].Name),
+			SpareConnections: l.descriptors.spareConnections(), Disconnect: disconnect,
+		}
+		if kind == controllerListener || cfg.Name == l.env.cfg.InterBrokerListener {
+			cfg.Origin, cfg.NodeBudget = svc.Origin, nodeBudget
+		}
+		if l.env.Meter != nil {
+			cfg.Meter = l.env.Meter(cfg.Name)
+		}
+		g.Go("accept "+cfg.Name, func(t *task.T) { conn.Serve(t, cfg, ln, svc) })
+	}
+}
+
+// close closes the listening sockets of one kind.
+func (l *listeners) close(kind listenerKind) {
+	for i, ln := range l.bound {
+		if l.kind(i) == kind {
+			ln.Close()
+		}
+	}
+}
+
+// advertised completes advertised listeners. A wildcard host becomes localhost, and port 0 becomes the bound port.
+func (l *listeners) advertised(list []config.Listener) []config.Listener {
+	var out []config.Listener
+	for _, adv := range list {
+		if adv.Everywhere() {
+			adv.Host = "localhost"
+		}
+		if adv.Port == 0 {
+			for i, c := range l.env.cfg.Listeners {
+				if c.Name == adv.Name {
+					adv.Port = portOf(l.bound[i])
+				}
+			}
+		}
+		out = append(out, adv)
+	}
+	return out
+}
+
+// portOf is the port that a listener is bound to.
+func portOf(ln net.Listener) int32 {
+	addr := ln.Addr()
+	port, err := strconv.ParseUint(addr[strings.LastIndexByte(addr, ':')+1:], 10, 16)
+	if err != nil {
+		return 0
+	}
+	return int32(port)
+}

@@ -1,0 +1,95 @@
+package node
+
+import (
+	"errors"
+	"slices"
+
+	"seedlog/clock/task"
+	"seedlog/node/event"
+	"seedlog/node/meta"
+	"seedlog/node/replica"
+	"seedlog/storage"
+)
+
+// load recovers the logs of all data directories in parallel, with the topic settings in image.
+func (l *logDirs) load(t *task.T, image *meta.Image) error {
+	loaders := task.NewGroup(l.env.RT, "loading")
+	failures := make([]error, len(l.all))
+	for i, dir := range l.all {
+		if dir.data && !dir.lost {
+			loaders.Go("load "+dir.Path(), func(t *task.T) { failures[i] = l.loadDir(t, dir, image) })
+		}
+	}
+	loaders.Wait(t)
+	l.storedTopics = nil
+	return l.checkLoaded(failures)
+}
+
+// checkLoaded takes each directory's load error. It fails if the metadata directory or all data directories
+// have failed, and only logs other failures.
+func (l *logDirs) checkLoaded(failures []error) error {
+	online := 0
+	for i, d := range l.all {
+		switch {
+		case failures[i] != nil && d.metadata:
+			return failures[i]
+		case failures[i] != nil:
+			l.env.Events.Emit(event.PartitionFailed{Topic: d.Path(), Partition: -1, Err: failures[i]})
+		case d.data && !d.lost:
+			online++
+		}
+	}
+	if online == 0 {
+		return errors.Join(failures...)
+	}
+	return nil
+}
+
+func (l *logDirs) loadDir(t *task.T, d *openDir, image *meta.Image) error {
+	cfg := l.env.settings.Load()
+	d.SetRecoveryThreads(cfg.NumRecoveryThreads)
+	d.SetCatalog(newCatalog(l.storedTopics, image))
+	defer d.SetCatalog(nil) // lets the old metadata be collected
+	logs, err := d.Load(t, func(topic string, _ [16]byte) storage.Config {
+		settings := cfg.Topic(image.Config(meta.TopicResource, topic).Map())
+		return replica.LogConfig(cfg, &settings)
+	}, func(p storage.Progress) {
+		l.env.Events.Emit(event.Loading{Dir: d.Path(), LogsDone: p.LogsDone, Logs: p.LogsTotal, SegmentsDone: p.SegmentsDone, Segments: p.SegmentsTotal})
+	})
+	if err != nil {
+		return err
+	}
+	l.env.reportStage("loaded", int64(len(logs)), d.Path())
+	return nil
+}
+
+// catalog implements storage.Catalog.
+type catalog struct {
+	byID       map[meta.UUID]*meta.Topic
+	partitions map[string]int // the highest partition count of any topic with the name
+}
+
+// newCatalog lists the topics of the image and those that the node knew before its start.
+func newCatalog(stored []*meta.Topic, image *meta.Image) catalog {
+	c := catalog{map[meta.UUID]*meta.Topic{}, map[string]int{}}
+	for _, topic := range slices.AppendSeq(slices.Clip(stored), image.Topics()) {
+		c.byID[topic.ID] = topic
+		c.partitions[topic.Name] = max(c.partitions[topic.Name], len(topic.Partitions))
+	}
+	return c
+}
+
+func (c catalog) HasName(topic string, partition int32) bool {
+	return int(partition) < c.partitions[topic]
+}
+
+// Replicated reports whether another replica can repair the partition.
+func (c catalog) Replicated(id [16]byte, partition int32) bool {
+	p := c.byID[id].Partition(partition)
+	return p != nil && len(p.Replicas) > 1
+}
+
+func (c catalog) Contradicts(id [16]byte, topic string, partition int32) bool {
+	known := c.byID[id]
+	return known != nil && (known.Name != topic || !c.HasName(topic, partition))
+}

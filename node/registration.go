@@ -1,0 +1,161 @@
+package node
+
+import (
+	"errors"
+	"fmt"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"seedlog/clock"
+	"seedlog/clock/task"
+	"seedlog/node/controller"
+	"seedlog/node/internal/retry"
+	"seedlog/node/internal/rpc/logreport"
+	"seedlog/node/meta"
+)
+
+// ErrRefused means that the controller rejects this broker's registration. The error that wraps it gives
+// the reason.
+var ErrRefused = errors.New("the controller refuses this broker")
+
+// register retries until the broker is registered or the controller rejects it permanently. It keeps
+// trying while no controller is reachable, because the controllers may still be starting.
+func (b *brokerLifecycle) register(t *task.T) error {
+	giveUpAt := t.Now().Add(millis(b.env.cfg.InitialRegistrationTimeoutMs))
+	pauses := retry.Backoff{Min: retryMin, Max: retryMax}
+	timeouts := retry.Backoff{Min: b.requestTimeout(), Max: 8 * b.requestTimeout()}
+	timeout := timeouts.Min
+	for pause := pauses.Min; ; pause = pauses.Next(pause) {
+		until := t.Now().Add(timeout)
+		err := b.tryRegister(t, b.previousEpoch(), until)
+		if b.noteOutcome(err); t.Now() >= until {
+			// The controller still handles the abandoned request. At a fixed rate, retries could keep it behind.
+			timeout = timeouts.Next(timeout)
+		}
+		switch {
+		case err == nil:
+			return nil
+		case errors.Is(err, kerr.UnsupportedVersion) && !t.Sleep(t.Now().Add(b.requestTimeout())):
+			return errStopped // replaying the metadata has failed meanwhile, with an error that names the level
+		case errors.Is(err, ErrRefused) && (!errors.Is(err, kerr.DuplicateBrokerRegistration) || t.Now() >= giveUpAt):
+			return err
+		case !t.Sleep(t.Now().Add(pause)):
+			return errStopped
+		}
+	}
+}
+
+// tryRegister sends a registration that replaces the one with the epoch predecessor. If the controller
+// names another epoch to replace, tryRegister repeats the request with that epoch.
+func (b *brokerLifecycle) tryRegister(t *task.T, predecessor int64, until clock.Instant) error {
+	req := b.registrationRequest()
+	controller.SetPredecessor(req, predecessor)
+	logreport.SetMetadataEnd(req, b.metadataEnd)
+	resp, _, err := b.router.Propose(t, req, until)
+	if err != nil {
+		return err
+	}
+	r := resp.(*kmsg.BrokerRegistrationResponse)
+	if r.ErrorCode == kerr.DuplicateBrokerRegistration.Code && r.BrokerEpoch >= 0 && r.BrokerEpoch != predecessor {
+		return b.tryRegister(t, r.BrokerEpoch, until)
+	}
+	if err := kerr.ErrorForCode(r.ErrorCode); kerr.IsRetriable(err) {
+		return err
+	} else if err != nil {
+		return b.refused(err)
+	}
+	b.epoch.Store(r.BrokerEpoch)
+	return nil
+}
+
+func (b *brokerLifecycle) registrationRequest() *kmsg.BrokerRegistrationRequest {
+	req := kmsg.NewPtrBrokerRegistrationRequest()
+	req.Version = 4
+	req.BrokerID, req.ClusterID, req.IncarnationID = b.env.cfg.NodeID, b.clusterID, b.incarnation
+	for _, a := range b.advertised {
+		e := kmsg.NewBrokerRegistrationRequestListener()
+		e.Name, e.Host, e.Port = a.Name, a.Host, uint16(a.Port)
+		e.SecurityProtocol = int16(b.env.cfg.Protocol(a.Name))
+		req.Listeners = append(req.Listeners, e)
+	}
+	for _, f := range b.env.cfg.Features.WithGroupTypes().WithMoves() {
+		rf := kmsg.NewBrokerRegistrationRequestFeature()
+		rf.Name, rf.MinSupportedVersion, rf.MaxSupportedVersion = f.Name, f.Min, f.Max
+		req.Features = append(req.Features, rf)
+	}
+	if b.env.cfg.Rack != "" {
+		req.Rack = &b.env.cfg.Rack
+	}
+	for _, d := range b.dirs {
+		if d.data && !d.lost {
+			req.LogDirs = append(req.LogDirs, d.id)
+		}
+	}
+	req.PreviousBrokerEpoch = b.previousEpoch()
+	return req
+}
+
+// previousEpoch returns the broker epoch since which no data was lost, or -1. That is the current epoch if
+// the broker has registered. Otherwise it is the epoch of the last clean shutdown, if every data
+// directory is readable and records the same one.
+func (b *brokerLifecycle) previousEpoch() int64 {
+	if epoch := b.epoch.Load(); epoch >= 0 {
+		return epoch
+	}
+	previous, first := int64(-1), true
+	for _, d := range b.dirs {
+		if !d.data {
+			continue
+		}
+		e := d.PreviousBrokerEpoch()
+		if d.lost || !first && e != previous {
+			return -1
+		}
+		previous, first = e, false
+	}
+	return previous
+}
+
+// registeredIn reports whether the image has the registration of this incarnation.
+func (b *brokerLifecycle) registeredIn(image *meta.Image) bool {
+	own := image.Broker(b.env.cfg.NodeID)
+	return own != nil && own.IncarnationID == b.incarnation
+}
+
+// refused adds an explanation and a remedy to a permanent registration error.
+func (b *brokerLifecycle) refused(err error) error {
+	why := err.Error()
+	switch err {
+	case kerr.DuplicateBrokerRegistration:
+		why = "another running broker is registered with this node.id: give each node a node.id of its own"
+	case kerr.InconsistentClusterID:
+		why = fmt.Sprintf("this node has cluster.id %s, but the controller has a different cluster.id; check the quorum's addresses and log.dirs", b.clusterID)
+	case kerr.ClusterAuthorizationFailed:
+		why = "the principal of this node lacks CLUSTER_ACTION: add it to super.users on the controllers"
+	case kerr.InvalidRegistration:
+		why = "another broker has registered one of this node's directory IDs, or it has no valid one: check for a copied log directory"
+	case kerr.UnsupportedVersion:
+		why = fmt.Sprintf("a feature is finalized at a level that this node does not serve (%v)", b.env.cfg.Features)
+	}
+	return &refusal{broker: b.env.cfg.NodeID, code: err, why: why}
+}
+
+// refusal is a registration error that a retry would not change.
+type refusal struct {
+	broker int32
+	code   error // a *kerr.Error
+	why    string
+}
+
+func (r *refusal) Error() string {
+	name := r.code.Error()
+	var k *kerr.Error
+	if errors.As(r.code, &k) {
+		name = k.Message
+	}
+	return fmt.Sprintf("%v: broker %d: %s: %s", ErrRefused, r.broker, name, r.why)
+}
+
+// Unwrap returns ErrRefused and the Kafka error.
+func (r *refusal) Unwrap() []error { return []error{ErrRefused, r.code} }

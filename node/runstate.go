@@ -1,0 +1,79 @@
+package node
+
+import (
+	"errors"
+
+	"seedlog/clock"
+	"seedlog/clock/task"
+)
+
+// errStopped means that Stop was called during startup.
+var errStopped = errors.New("stopped while starting")
+
+// runState tracks whether a node is starting, serving or stopping. Any task may use it.
+type runState struct {
+	loaded  task.Event  // the first metadata is applied; a broker hosts its partitions
+	ready   task.Event  // the node serves requests
+	stop    task.Event  // Stop was called, or the node has failed
+	changed task.Signal // raised after every change that startup or shutdown may wait for
+
+	mu     task.Mutex
+	failed error // the first fatal error
+}
+
+func (s *runState) init(rt task.Runtime) {
+	s.loaded.Init(rt, "node.hosted")
+	s.ready.Init(rt, "node.ready")
+	s.stop.Init(rt, "node.stop")
+	s.changed.Init(rt, "node.moved")
+	s.mu.Init(rt, "node.Node")
+}
+
+func (s *runState) running() bool { return s.ready.IsSet() && !s.stop.IsSet() }
+
+func (s *runState) requestStop() {
+	s.stop.Set()
+	s.changed.Raise()
+}
+
+// fail stops the node. Run returns the first error passed to fail.
+func (s *runState) fail(err error) {
+	s.mu.Lock()
+	if s.failed == nil {
+		s.failed = err
+	}
+	s.mu.Unlock()
+	s.requestStop()
+}
+
+func (s *runState) failure() error {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.failed
+}
+
+// await waits for a condition, which it tests whenever s.changed is raised. If the node fails or is
+// stopped first, await returns the failure or errStopped.
+func (s *runState) await(t *task.T, holds func() bool) error {
+	for {
+		seen := s.changed.Generation()
+		switch {
+		case s.failure() != nil:
+			return s.failure()
+		case s.stop.IsSet():
+			return errStopped
+		case holds():
+			return nil
+		}
+		s.changed.Wait(t, seen, clock.Never)
+	}
+}
+
+// goCritical starts a task whose error stops the node.
+func (s *runState) goCritical(g *task.Group, name string, run func(*task.T) error) {
+	g.Go(name, func(t *task.T) {
+		if err := run(t); err != nil {
+			s.fail(err)
+		}
+	})
+}
