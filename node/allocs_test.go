@@ -30,7 +30,7 @@ func (w *raw) exchange(frame, buf []byte) int {
 	return n
 }
 
-// allocations is the number of allocations in the process for each of n exchanges.
+// allocations returns the process's average number of allocations over n exchanges.
 func (w *raw) allocations(n int, frame, buf []byte) float64 {
 	for range 200 {
 		w.exchange(frame, buf)

@@ -80,7 +80,7 @@ func TestEveryAPIDeniesAClientWithoutACLs(t *testing.T) {
 			}
 		}
 	}
-	if c.events.said("authorization-denied") == 0 {
+	if c.events.count("authorization-denied") == 0 {
 		t.Error("no denial was logged")
 	}
 }
@@ -89,7 +89,7 @@ func TestAnACLChangeReachesAnIdleFetchSessionAndSurvivesARestart(t *testing.T) {
 	dir := t.TempDir()
 	r := start(t, dir, openAuthorizer, nil)
 	r.createTopic("orders", 1, nil)
-	w, req := r.raw(), fetches(12, "orders", [16]byte{}, 0)
+	w, req := r.raw(), fetchRequest(12, "orders", [16]byte{}, 0)
 	req.SessionEpoch, req.MaxWaitMillis = 0, 0
 	req.SessionID, req.SessionEpoch, req.Topics = w.ask(req).(*kmsg.FetchResponse).SessionID, 1, nil
 	w.createACLs(topicACL("orders", "other"))
@@ -99,7 +99,7 @@ func TestAnACLChangeReachesAnIdleFetchSessionAndSurvivesARestart(t *testing.T) {
 	r.stop()
 	r = start(t, dir, openAuthorizer, nil)
 	defer r.stop()
-	if got := r.raw().fetched(fetches(12, "orders", [16]byte{}, 0)).ErrorCode; got != kerr.TopicAuthorizationFailed.Code {
+	if got := r.raw().fetched(fetchRequest(12, "orders", [16]byte{}, 0)).ErrorCode; got != kerr.TopicAuthorizationFailed.Code {
 		t.Errorf("the first fetch after the restart returned %v", kerr.ErrorForCode(got))
 	}
 }
@@ -165,7 +165,7 @@ func TestACLsAndQuotasAddNoAllocations(t *testing.T) {
 		secured.setDefaultQuota("user", name, 1e12)
 	}
 	plain.produceOf(100)
-	for _, req := range []kmsg.Request{fetches(12, "orders", [16]byte{}, 0), secured.produceOf(100)} {
+	for _, req := range []kmsg.Request{fetchRequest(12, "orders", [16]byte{}, 0), secured.produceOf(100)} {
 		without, with := plain.allocations(1000, plain.frame(req), buf), secured.allocations(1000, secured.frame(req), buf)
 		t.Logf("%s: %.2f allocations without, %.2f with", kmsg.NameForKey(req.Key()), without, with)
 		if with > without+0.5 {

@@ -50,7 +50,7 @@ func writeWithParents(t *testing.T, path, content string) {
 	}
 }
 
-// expectRefusal starts a node on dir, which must end with the error and change nothing.
+// expectRefusal starts a node on dir, which must fail with the error and change nothing.
 func expectRefusal(t *testing.T, dir string, want error, text string) {
 	t.Helper()
 	before := readTree(t, dir)
@@ -164,7 +164,7 @@ func TestForeignFilesSurvive(t *testing.T) {
 			t.Errorf("%s was not deleted", path)
 		}
 	}
-	if left != 7+2*2 { // each copy has two
+	if left != 7+2*2 { // each copied folder has two foreign files
 		t.Errorf("%d of 11 foreign files are left", left)
 	}
 }

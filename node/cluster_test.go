@@ -30,7 +30,7 @@ import (
 	"seedlog/storage/record"
 )
 
-// cluster is some nodes in this process, each with its own runtime, directory and network.
+// cluster is a set of nodes in this process, each with its own runtime, directory and network.
 type cluster struct {
 	t       *testing.T
 	members []*member
@@ -51,18 +51,17 @@ type member struct {
 	done     chan error
 }
 
-// loopback is an address of the loopback interface that is this process's own: a node that
-// is down finds its port free when it comes back, for no other process draws ports here, and
-// connections leave from 127.0.0.1.
+// loopback is a random loopback address for this process. A restarted node finds its port still free, because
+// other processes listen on other addresses and outgoing connections use 127.0.0.1.
 var loopback = net.IPv4(127, byte(1+mathrand.IntN(254)), byte(mathrand.IntN(256)), byte(1+mathrand.IntN(254)))
 
-// drawn are the ports of it that a test has had.
+// drawn holds the addresses that freePorts has returned.
 var drawn = struct {
 	mu    sync.Mutex
 	ports map[string]bool
 }{ports: map[string]bool{}}
 
-// freePorts are addresses that nobody listens on, and that no test was given before.
+// freePorts returns n unused addresses that no test was given before.
 func freePorts(t testing.TB, n int) (out []string) {
 	t.Helper()
 	drawn.mu.Lock()
@@ -82,8 +81,8 @@ func freePorts(t testing.TB, n int) (out []string) {
 	return out
 }
 
-// newCluster formats n nodes that are brokers and voters. static has the settings name the
-// voters (kraft.version 0). The test runs beside others: it waits more than it works.
+// newCluster formats n nodes that are both brokers and voters. If static is set, the settings name the voters
+// (kraft.version 0). It marks the test as parallel, because cluster tests mostly wait.
 func newCluster(t *testing.T, n int, static bool, settings map[string]string) *cluster {
 	t.Helper()
 	t.Parallel()
@@ -104,10 +103,9 @@ func newCluster(t *testing.T, n int, static bool, settings map[string]string) *c
 			"listeners":                 fmt.Sprintf("PLAINTEXT://%s,CONTROLLER://%s", m.broker, m.control),
 			"controller.listener.names": "CONTROLLER", "default.replication.factor": fmt.Sprint(min(n, 3)),
 			"offsets.topic.num.partitions": "4", "group.initial.rebalance.delay.ms": "0", "num.partitions": "3",
-			// The tests wait for these; nothing else depends on them.
+			// These are short only to speed up the tests.
 			"broker.heartbeat.interval.ms": "400", "controller.quorum.election.timeout.ms": "500",
-			// No test waits for a session to end, and one that ends because the machine stood
-			// still is not what they are about.
+			// No test needs a session to expire, so a stalled machine must not expire one.
 			"broker.session.timeout.ms": fmt.Sprint(patience.Milliseconds()),
 		}
 		dirs := []string{m.dir}
@@ -141,7 +139,7 @@ func newCluster(t *testing.T, n int, static bool, settings map[string]string) *c
 	return c
 }
 
-// addBroker formats a node that is a broker only, and finds the quorum as the others do.
+// addBroker formats a broker-only node with the same quorum settings as the others.
 func (c *cluster) addBroker(id int32, addr string) *member {
 	c.t.Helper()
 	m := &member{c: c, id: id, dir: filepath.Join(c.t.TempDir(), fmt.Sprint("node-", id)), broker: addr, settings: map[string]string{}}
@@ -155,7 +153,8 @@ func (c *cluster) addBroker(id int32, addr string) *member {
 	return m
 }
 
-// subdirs is a setting of newCluster alone: the log directories below a node's own.
+// subdirs is a pseudo-setting for newCluster. It lists the log directories to create below each node's
+// directory.
 const subdirs = "subdirs"
 
 const clusterID = "AAAAAAAAQACAAAAAAAAAAA"
@@ -199,7 +198,7 @@ func (c *cluster) brokers() []string {
 	return all
 }
 
-// run starts the process; ready waits for it.
+// run starts the node. Call ready to wait until it serves.
 func (m *member) run() {
 	t := m.c.t
 	t.Helper()
@@ -222,14 +221,14 @@ func (m *member) run() {
 	go live.Main(rt, func(tk *task.T) { done <- n.Run(tk) })
 }
 
-// memberEvents keeps what all nodes say, and shows it if the test fails.
+// memberEvents collects the events of all nodes, which are printed if the test fails.
 type memberEvents struct {
 	mu    sync.Mutex
 	began time.Time
 	text  bytes.Buffer
 }
 
-// sink is one node's.
+// sink is one node's event sink.
 type sink struct {
 	id  int32
 	all *memberEvents
@@ -251,8 +250,8 @@ func (s sink) Emit(e event.Event) {
 	s.all.text.WriteByte('\n')
 }
 
-// said counts the events of a name that have all the words in their text.
-func (s *memberEvents) said(name string, words ...string) int {
+// count returns the number of events with the name whose text contains all the words.
+func (s *memberEvents) count(name string, words ...string) int {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	n := 0
@@ -289,7 +288,7 @@ func (m *member) isBroker() bool { return strings.Contains(m.settings["process.r
 
 func (m *member) isReady() bool { return m.n.Ready().IsSet() }
 
-// stop stops the node cleanly and returns how it ended.
+// stop stops the node cleanly and returns the result of Run.
 func (m *member) stop() error {
 	if m.n == nil {
 		return nil
@@ -338,7 +337,7 @@ func (c *cluster) stop() {
 
 func (c *cluster) client(opts ...kgo.Opt) *kgo.Client {
 	c.t.Helper()
-	// A broker may not have heard yet of a topic that another has.
+	// A broker may not yet know a topic that another broker has created.
 	cl, err := kgo.NewClient(append([]kgo.Opt{kgo.SeedBrokers(c.brokers()...), kgo.RetryTimeout(patience), kgo.UnknownTopicRetries(-1)}, opts...)...)
 	if err != nil {
 		c.t.Fatal(err)
@@ -346,13 +345,13 @@ func (c *cluster) client(opts ...kgo.Opt) *kgo.Client {
 	return cl
 }
 
-// admin's metadata is of now: by itself a client takes it from a cache that is 5 s old.
+// admin returns an admin client with fresh metadata. By default, a client caches metadata for 5 s.
 func (c *cluster) admin() *kadm.Client {
 	return kadm.NewClient(c.client(kgo.MetadataMinAge(10 * time.Millisecond)))
 }
 
-// createTopic creates a topic as soon as there are brokers for it. One that is there
-// already was made by an attempt whose answer got lost with the controller that gave it.
+// createTopic creates a topic as soon as there are enough brokers. It accepts TOPIC_ALREADY_EXISTS, because a
+// controller failover can lose the response to an earlier attempt.
 func (c *cluster) createTopic(topic string, partitions int32, replicas int16, configs map[string]*string) {
 	c.t.Helper()
 	adm := c.admin()

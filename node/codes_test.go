@@ -10,7 +10,7 @@ import (
 	"seedlog/storage/record"
 )
 
-// batch is one batch of records with the options changed by change.
+// batch encodes the records as one batch. change, if not nil, adjusts the options.
 func batch(t *testing.T, change func(*record.Options), records ...record.Record) []byte {
 	t.Helper()
 	opts := record.NewOptions(0)
@@ -28,7 +28,7 @@ func value(s string) record.Record {
 	return record.Record{Value: []byte(s), Timestamp: time.Now().UnixMilli()}
 }
 
-// produced asks for one partition's append and returns its answer.
+// produced sends a Produce request for one partition and returns that partition's response.
 func (w *raw) produced(version int16, acks int16, topic string, id [16]byte, partition int32, b []byte) kmsg.ProduceResponseTopicPartition {
 	w.t.Helper()
 	req := kmsg.NewPtrProduceRequest()
@@ -42,8 +42,8 @@ func (w *raw) produced(version int16, acks int16, topic string, id [16]byte, par
 	return w.ask(req).(*kmsg.ProduceResponse).Topics[0].Partitions[0]
 }
 
-// fetches is a request for one partition of a topic.
-func fetches(version int16, topic string, id [16]byte, offset int64) *kmsg.FetchRequest {
+// fetchRequest returns a Fetch request for partition 0 of a topic.
+func fetchRequest(version int16, topic string, id [16]byte, offset int64) *kmsg.FetchRequest {
 	req := kmsg.NewPtrFetchRequest()
 	req.Version, req.ReplicaID, req.MaxBytes, req.MinBytes = version, -1, 1<<20, 1
 	req.SessionEpoch = -1
@@ -126,7 +126,7 @@ func TestProduceAnswersWithKafkasCodes(t *testing.T) {
 	}
 }
 
-func TestIdempotentProducersAreAnsweredAsBefore(t *testing.T) {
+func TestIdempotentRetriesGetTheOriginalResponse(t *testing.T) {
 	r := start(t, t.TempDir(), nil, nil)
 	defer r.stop()
 	r.createTopic("orders", 1, nil)
@@ -193,7 +193,7 @@ func TestTopicsRestampAndRecompress(t *testing.T) {
 	if got := w.produced(9, -1, "zipped", [16]byte{}, 0, batch(t, func(o *record.Options) { o.Codec = record.Lz4 }, value("a"), value("b"))); got.ErrorCode != 0 {
 		t.Fatalf("code %d", got.ErrorCode)
 	}
-	stored := w.fetched(fetches(11, "zipped", [16]byte{}, 0))
+	stored := w.fetched(fetchRequest(11, "zipped", [16]byte{}, 0))
 	h, err := record.ParseHeader(stored.RecordBatches)
 	if err != nil || h.Codec() != record.Gzip || h.Count != 2 {
 		t.Errorf("stored as %v with %d records, %v", h.Codec(), h.Count, err)
@@ -218,13 +218,13 @@ func TestFetchAnswersWithKafkasCodes(t *testing.T) {
 		change func(*kmsg.FetchRequest)
 		want   int16
 	}{
-		{"what there is", fetches(13, "", id, 0), nil, 0},
-		{"the end", fetches(13, "", id, 3), nil, 0},
-		{"past the end", fetches(13, "", id, 4), nil, kerr.OffsetOutOfRange.Code},
-		{"a negative offset", fetches(13, "", id, -5), nil, kerr.OffsetOutOfRange.Code},
-		{"an unknown id", fetches(13, "", [16]byte{9}, 0), nil, kerr.UnknownTopicID.Code},
-		{"an unknown name", fetches(11, "nothing", id, 0), nil, kerr.UnknownTopicOrPartition.Code},
-		{"an epoch to come", fetches(11, "orders", id, 0), epoch(1000), kerr.UnknownLeaderEpoch.Code},
+		{"what there is", fetchRequest(13, "", id, 0), nil, 0},
+		{"the end", fetchRequest(13, "", id, 3), nil, 0},
+		{"past the end", fetchRequest(13, "", id, 4), nil, kerr.OffsetOutOfRange.Code},
+		{"a negative offset", fetchRequest(13, "", id, -5), nil, kerr.OffsetOutOfRange.Code},
+		{"an unknown id", fetchRequest(13, "", [16]byte{9}, 0), nil, kerr.UnknownTopicID.Code},
+		{"an unknown name", fetchRequest(11, "nothing", id, 0), nil, kerr.UnknownTopicOrPartition.Code},
+		{"an epoch to come", fetchRequest(11, "orders", id, 0), epoch(1000), kerr.UnknownLeaderEpoch.Code},
 	} {
 		if c.change != nil {
 			c.change(c.req)
@@ -237,8 +237,8 @@ func TestFetchAnswersWithKafkasCodes(t *testing.T) {
 			t.Errorf("%s: high watermark %d with an error", c.what, got.HighWatermark)
 		}
 	}
-	// The first batch comes whole even if the limits are smaller; nothing else does.
-	small := fetches(11, "orders", id, 0)
+	// Only the first batch may exceed the limits, and it is returned whole.
+	small := fetchRequest(11, "orders", id, 0)
 	small.MaxBytes, small.Topics[0].Partitions[0].PartitionMaxBytes = 1, 1
 	h, err := record.ParseHeader(w.fetched(small).RecordBatches)
 	if err != nil || h.BaseOffset != 0 {
@@ -251,7 +251,7 @@ func TestAFetchWaitsForBytesOrForItsTime(t *testing.T) {
 	defer r.stop()
 	r.createTopic("orders", 1, nil)
 	w, other := r.raw(), r.raw()
-	empty := fetches(11, "orders", [16]byte{}, 0)
+	empty := fetchRequest(11, "orders", [16]byte{}, 0)
 	empty.MaxWaitMillis = 300
 	began := time.Now()
 	if got := w.fetched(empty); got.ErrorCode != 0 || len(got.RecordBatches) != 0 {
@@ -261,8 +261,8 @@ func TestAFetchWaitsForBytesOrForItsTime(t *testing.T) {
 		t.Errorf("answered after %v, with nothing, before its time", took)
 	}
 	size := len(batch(t, nil, value("v")))
-	late := fetches(11, "orders", [16]byte{}, 0)
-	late.MaxWaitMillis, late.MinBytes = 1<<31-1, int32(2*size) // the test would give up first
+	late := fetchRequest(11, "orders", [16]byte{}, 0)
+	late.MaxWaitMillis, late.MinBytes = 1<<31-1, int32(2*size) // the wait is longer than the test's timeout
 	w.send(w.frame(late))
 	for range 2 {
 		other.produced(9, -1, "orders", [16]byte{}, 0, batch(t, nil, value("v")))
@@ -282,7 +282,7 @@ func TestAFetchSessionOmitsWhatDidNotChange(t *testing.T) {
 	r.createTopic("orders", 2, nil)
 	w := r.raw()
 	id := w.topicID("orders")
-	req := fetches(13, "", id, 0)
+	req := fetchRequest(13, "", id, 0)
 	req.MinBytes, req.SessionEpoch = 0, 0
 	second := req.Topics[0].Partitions[0]
 	second.Partition = 1
@@ -360,7 +360,7 @@ func TestListOffsetsAndDeleteRecords(t *testing.T) {
 	if got := at(11, -2); got.Offset != 3 {
 		t.Errorf("the log begins at %d", got.Offset)
 	}
-	if got := w.fetched(fetches(11, "orders", [16]byte{}, 2)); got.ErrorCode != kerr.OffsetOutOfRange.Code {
+	if got := w.fetched(fetchRequest(11, "orders", [16]byte{}, 2)); got.ErrorCode != kerr.OffsetOutOfRange.Code {
 		t.Errorf("a deleted record: code %d", got.ErrorCode)
 	}
 	del.Topics[0].Partitions[0].Offset = 9
@@ -373,7 +373,7 @@ func TestListOffsetsAndDeleteRecords(t *testing.T) {
 	}
 }
 
-// A restart begins a new leader epoch; who believes in the old one is told.
+// A restart begins a new leader epoch. Requests with the old epoch are fenced.
 func TestARestartFencesTheOldLeaderEpoch(t *testing.T) {
 	dir := t.TempDir()
 	r := start(t, dir, nil, nil)
@@ -407,7 +407,7 @@ func TestARestartFencesTheOldLeaderEpoch(t *testing.T) {
 	if got := ends(first, first); got.ErrorCode != kerr.FencedLeaderEpoch.Code {
 		t.Errorf("believing in epoch %d: code %d", first, got.ErrorCode)
 	}
-	stale := fetches(11, "orders", [16]byte{}, 0)
+	stale := fetchRequest(11, "orders", [16]byte{}, 0)
 	stale.Topics[0].Partitions[0].CurrentLeaderEpoch = first
 	if got := w.fetched(stale); got.ErrorCode != kerr.FencedLeaderEpoch.Code {
 		t.Errorf("fetching in epoch %d: code %d", first, got.ErrorCode)

@@ -33,8 +33,8 @@ func (c *cluster) in(m *member, sub, topic string) (ids []int32) {
 	return ids
 }
 
-// A directory that fails takes its partitions out of leadership, and no others: the
-// controller knows which are in it, though the broker chose the directory.
+// Only the partitions in a failed directory lose their leader. The controller knows which they are, although
+// the broker chose their directory.
 func TestAFailedDirectoryLosesItsLeadershipAndNothingElse(t *testing.T) {
 	c := newCluster(t, 3, false, map[string]string{subdirs: "meta,a,b", "min.insync.replicas": "2"})
 	c.start()
@@ -69,15 +69,14 @@ func TestAFailedDirectoryLosesItsLeadershipAndNothingElse(t *testing.T) {
 		}
 		return true
 	})
-	if !m.isReady() || c.events.said("node-state", fmt.Sprintf("node %d ", m.id), "stage=stopping") > 0 {
+	if !m.isReady() || c.events.count("node-state", fmt.Sprintf("node %d ", m.id), "stage=stopping") > 0 {
 		t.Error("the node did not stay up")
 	}
 	c.finish(w)
 }
 
-// moves asks for the replicas of a topic that a node has in one of its directories to be moved
-// to another, and returns which.
-func (c *cluster) moves(m *member, topic, from, to string) []int32 {
+// moveReplicas moves a node's replicas of a topic from one directory to another, and returns their partitions.
+func (c *cluster) moveReplicas(m *member, topic, from, to string) []int32 {
 	c.t.Helper()
 	adm := c.admin()
 	defer adm.Close()
@@ -103,8 +102,8 @@ func (c *cluster) moves(m *member, topic, from, to string) []int32 {
 	return ids
 }
 
-// Replicas move between the directories of their broker while they are written to, leaders and
-// followers; nobody leaves the ISR, the controller knows where they are, and a start finds them.
+// Leaders and followers move between directories while a producer writes. No replica leaves the ISR, the
+// controller learns the new directories, and a restart finds the replicas.
 func TestReplicasMoveBetweenDirectories(t *testing.T) {
 	c := newCluster(t, 3, false, map[string]string{subdirs: "meta,a,b", "min.insync.replicas": "2"})
 	c.start()
@@ -115,7 +114,7 @@ func TestReplicasMoveBetweenDirectories(t *testing.T) {
 		t.Fatal(err)
 	}
 	c.await("in sync", func() bool { return c.inSync("t", 3) })
-	c.await("hosted", func() bool { // the metadata is there before the replicas are
+	c.await("hosted", func() bool { // the metadata shows the topic before its replicas exist
 		n := 0
 		for _, m := range c.members {
 			n += len(c.in(m, "meta", "t")) + len(c.in(m, "a", "t")) + len(c.in(m, "b", "t"))
@@ -125,7 +124,7 @@ func TestReplicasMoveBetweenDirectories(t *testing.T) {
 	w := c.writer("t")
 	moved := map[int32][]int32{}
 	for _, m := range c.members {
-		moved[m.id] = c.moves(m, "t", "a", "b")
+		moved[m.id] = c.moveReplicas(m, "t", "a", "b")
 	}
 	c.await("moved", func() bool {
 		for _, m := range c.members {
@@ -133,12 +132,12 @@ func TestReplicasMoveBetweenDirectories(t *testing.T) {
 				return false
 			}
 		}
-		return c.events.said("move-done", "topic=t") == len(moved[1])+len(moved[2])+len(moved[3])
+		return c.events.count("move-done", "topic=t") == len(moved[1])+len(moved[2])+len(moved[3])
 	})
-	if n := c.events.said("isr-shrunk", "topic=t"); n > 0 {
+	if n := c.events.count("isr-shrunk", "topic=t"); n > 0 {
 		t.Errorf("the ISR shrank %d times", n)
 	}
-	// Where the controller believes the replicas to be is what fails with their directory.
+	// The moves survive a restart.
 	m := c.members[0]
 	if err := m.stop(); err != nil {
 		t.Fatal(err)

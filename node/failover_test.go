@@ -71,7 +71,7 @@ func (c *cluster) finish(w *writer) {
 	adm := c.admin()
 	defer adm.Close()
 	var total int64
-	// A new leader does not say where a log ends before it knows (OFFSET_NOT_AVAILABLE).
+	// A new leader returns OFFSET_NOT_AVAILABLE until its high watermark has caught up.
 	c.await("all ends known", func() bool {
 		ends, err := adm.ListEndOffsets(timeout(c.t), w.topic)
 		if err != nil || ends.Error() != nil {
@@ -123,8 +123,8 @@ func TestARollingRestartLosesNothing(t *testing.T) {
 	c.finish(w)
 }
 
-// inSync reports whether all partitions have so many replicas in sync. All brokers that run
-// must say so: one that is behind says how it was before the last stop.
+// inSync reports whether all partitions have n replicas in sync. All running brokers must agree, because a
+// lagging broker still reports the ISR from before the last shutdown.
 func (c *cluster) inSync(topic string, n int) bool {
 	for _, m := range c.members {
 		if m.n == nil || !m.isBroker() {
@@ -138,7 +138,7 @@ func (c *cluster) inSync(topic string, n int) bool {
 	return true
 }
 
-// partitions are those of a topic, as the member knows them.
+// partitions returns a topic's partitions from the member's metadata.
 func (m *member) partitions(topic string) []kmsg.MetadataResponseTopicPartition {
 	cl := m.c.client(kgo.SeedBrokers(m.broker))
 	defer cl.Close()
@@ -165,14 +165,14 @@ func TestARunningBrokerThatIsUnregisteredRegistersAgain(t *testing.T) {
 	if err != nil || resp.ErrorCode != 0 {
 		t.Fatalf("%v %v", resp, err)
 	}
-	c.await("registered twice", func() bool { return c.events.said("broker-registered", "broker=2 ") >= 2 })
+	c.await("registered twice", func() bool { return c.events.count("broker-registered", "broker=2 ") >= 2 })
 	c.await("in sync again", func() bool { return c.inSync("t", 3) })
 	if !c.members[1].isReady() {
 		t.Error("node 2 is not ready any more")
 	}
 }
 
-// A group goes on when the broker that coordinates it stops.
+// A group keeps working when its coordinator stops.
 func TestAGroupOutlivesItsCoordinator(t *testing.T) {
 	c := newCluster(t, 3, false, map[string]string{"offsets.topic.replication.factor": "3"})
 	c.start()

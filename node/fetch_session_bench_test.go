@@ -15,7 +15,7 @@ func BenchmarkFetchSessionWithIdlePartitions(b *testing.B) {
 			defer r.stop()
 			r.createTopic("idle", partitions, nil)
 			w := r.raw()
-			req := fetches(12, "idle", [16]byte{}, 0)
+			req := fetchRequest(12, "idle", [16]byte{}, 0)
 			req.SessionEpoch, req.MaxWaitMillis = 0, 0
 			topic := &req.Topics[0]
 			for p := topic.Partitions[0]; p.Partition < partitions-1; {

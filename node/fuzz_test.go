@@ -14,9 +14,8 @@ import (
 	"seedlog/node/event"
 )
 
-// FuzzRequest sends a body under a listed key and version to a running node. It is answered
-// with something that decodes, or its connection ends; and the node has nothing to complain
-// of about itself.
+// FuzzRequest sends an arbitrary body with a supported key and version to a running node. The node must send a
+// valid response or close the connection, and must not report an internal error.
 func FuzzRequest(f *testing.F) {
 	for _, k := range listed {
 		for version := k[1]; version <= k[2]; version++ {
@@ -79,7 +78,7 @@ func withVersion(req kmsg.Request, version int16) kmsg.Request {
 	return req
 }
 
-// requestFrame is a frame with the header that req has, and the body.
+// requestFrame returns a frame with the header of req and the given body.
 func requestFrame(req kmsg.Request, body []byte) []byte {
 	b := make([]byte, 4, 32+len(body))
 	b = binary.BigEndian.AppendUint16(b, uint16(req.Key()))
@@ -93,15 +92,14 @@ func requestFrame(req kmsg.Request, body []byte) []byte {
 	return b
 }
 
-// checkAnswer wants a reply, the end of the connection, or, of a request that may wait,
-// neither.
+// checkAnswer expects a response or a closed connection. A request that can wait may also get neither.
 func checkAnswer(t *testing.T, c net.Conn, req kmsg.Request) {
 	waits := req.Key() == int16(kmsg.Fetch) || req.Key() == int16(kmsg.JoinGroup) || req.Key() == int16(kmsg.SyncGroup)
 	within := patience
 	switch {
 	case waits:
 		within = 20 * time.Millisecond
-	case req.Key() == int16(kmsg.Produce): // with acks=0 there is no answer
+	case req.Key() == int16(kmsg.Produce): // acks=0 has no response
 		within = time.Second
 	}
 	_ = c.SetReadDeadline(time.Now().Add(within))

@@ -2,11 +2,8 @@ package node_test
 
 import (
 	"context"
-	"encoding/binary"
 	"errors"
 	"fmt"
-	"io"
-	"net"
 	"slices"
 	"testing"
 	"time"
@@ -16,81 +13,34 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// wire is a connection that speaks every version of a request, not only a client's choice.
-type wire struct {
-	t    testing.TB
-	conn net.Conn
-	corr int32
-	fmt  *kmsg.RequestFormatter
-}
-
-func (r *running) wire() *wire {
-	r.t.Helper()
-	c, err := net.Dial("tcp", r.addr)
-	if err != nil {
-		r.t.Fatal(err)
-	}
-	r.t.Cleanup(func() { c.Close() })
-	return &wire{t: r.t, conn: c, fmt: kmsg.NewRequestFormatter(kmsg.FormatterClientID("raw"))}
-}
-
-func (w *wire) do(req kmsg.Request) kmsg.Response {
-	w.t.Helper()
-	w.corr++
-	if _, err := w.conn.Write(w.fmt.AppendRequest(nil, req, w.corr)); err != nil {
-		w.t.Fatal(err)
-	}
-	w.conn.SetReadDeadline(time.Now().Add(patience))
-	var size [4]byte
-	if _, err := io.ReadFull(w.conn, size[:]); err != nil {
-		w.t.Fatalf("%s version %d: %v", kmsg.NameForKey(req.Key()), req.GetVersion(), err)
-	}
-	body := make([]byte, binary.BigEndian.Uint32(size[:]))
-	if _, err := io.ReadFull(w.conn, body); err != nil {
-		w.t.Fatal(err)
-	}
-	if got := int32(binary.BigEndian.Uint32(body)); got != w.corr {
-		w.t.Fatalf("correlation id %d, want %d", got, w.corr)
-	}
-	body = body[4:]
-	if req.IsFlexible() {
-		body = body[1:]
-	}
-	resp := req.ResponseKind()
-	if err := resp.ReadFrom(body); err != nil {
-		w.t.Fatalf("%s version %d: the answer does not decode: %v", kmsg.NameForKey(req.Key()), req.GetVersion(), err)
-	}
-	return resp
-}
-
 // find waits until the group's coordinator serves.
-func (w *wire) find(group string) {
+func (w *raw) find(group string) {
 	w.t.Helper()
 	for until := time.Now().Add(patience); time.Now().Before(until); <-time.After(10 * time.Millisecond) {
 		req := kmsg.NewPtrListGroupsRequest()
 		fc := kmsg.NewPtrFindCoordinatorRequest()
 		fc.Version, fc.CoordinatorKeys = 6, []string{group}
-		c := w.do(fc).(*kmsg.FindCoordinatorResponse).Coordinators[0]
-		if c.ErrorCode == 0 && w.do(req).(*kmsg.ListGroupsResponse).ErrorCode == 0 && w.fetchOne(group, 5, [16]byte{}) != kerr.CoordinatorLoadInProgress.Code {
+		c := w.ask(fc).(*kmsg.FindCoordinatorResponse).Coordinators[0]
+		if c.ErrorCode == 0 && w.ask(req).(*kmsg.ListGroupsResponse).ErrorCode == 0 && w.fetchOne(group, 5, [16]byte{}) != kerr.CoordinatorLoadInProgress.Code {
 			return
 		}
 	}
 	w.t.Fatal("no coordinator")
 }
 
-func (w *wire) fetchOne(group string, version int16, id [16]byte) int16 {
+func (w *raw) fetchOne(group string, version int16, id [16]byte) int16 {
 	_, code := w.offset(group, version, id)
 	return code
 }
 
-// offset fetches the offset of partition 0 of "t", with the version's way of asking.
-func (w *wire) offset(group string, version int16, id [16]byte) (int64, int16) {
+// offset fetches the committed offset of t-0 with the given OffsetFetch version.
+func (w *raw) offset(group string, version int16, id [16]byte) (int64, int16) {
 	w.t.Helper()
 	req := kmsg.NewPtrOffsetFetchRequest()
 	req.Version, req.Group = version, group
 	if version < 8 {
 		req.Topics = []kmsg.OffsetFetchRequestTopic{{Topic: "t", Partitions: []int32{0}}}
-		r := w.do(req).(*kmsg.OffsetFetchResponse)
+		r := w.ask(req).(*kmsg.OffsetFetchResponse)
 		if r.ErrorCode != 0 {
 			return -1, r.ErrorCode
 		}
@@ -100,7 +50,7 @@ func (w *wire) offset(group string, version int16, id [16]byte) (int64, int16) {
 	g := kmsg.NewOffsetFetchRequestGroup()
 	g.Group, g.Topics = group, []kmsg.OffsetFetchRequestGroupTopic{{Topic: "t", TopicID: id, Partitions: []int32{0}}}
 	req.Groups = []kmsg.OffsetFetchRequestGroup{g}
-	rg := w.do(req).(*kmsg.OffsetFetchResponse).Groups[0]
+	rg := w.ask(req).(*kmsg.OffsetFetchResponse).Groups[0]
 	if rg.ErrorCode != 0 {
 		return -1, rg.ErrorCode
 	}
@@ -108,11 +58,11 @@ func (w *wire) offset(group string, version int16, id [16]byte) (int64, int16) {
 	return p.Offset, p.ErrorCode
 }
 
-func (r *running) topicID(w *wire, name string) [16]byte {
+func (r *running) topicID(w *raw, name string) [16]byte {
 	req := kmsg.NewPtrMetadataRequest()
 	req.Version = 12
 	req.Topics = []kmsg.MetadataRequestTopic{{Topic: kmsg.StringPtr(name)}}
-	return w.do(req).(*kmsg.MetadataResponse).Topics[0].TopicID
+	return w.ask(req).(*kmsg.MetadataResponse).Topics[0].TopicID
 }
 
 func wantCode(t testing.TB, what string, got int16, want *kerr.Error) {
@@ -125,7 +75,7 @@ func wantCode(t testing.TB, what string, got int16, want *kerr.Error) {
 func TestFindCoordinatorInEveryVersion(t *testing.T) {
 	r := start(t, t.TempDir(), nil, nil)
 	defer r.stop()
-	w := r.wire()
+	w := r.raw()
 	w.find("g")
 	for v := int16(0); v <= 6; v++ {
 		for kind, want := range map[int8]*kerr.Error{0: nil, 1: kerr.CoordinatorNotAvailable, 2: kerr.InvalidRequest, 9: kerr.InvalidRequest} {
@@ -134,7 +84,7 @@ func TestFindCoordinatorInEveryVersion(t *testing.T) {
 			}
 			req := kmsg.NewPtrFindCoordinatorRequest()
 			req.Version, req.CoordinatorType, req.CoordinatorKey, req.CoordinatorKeys = v, kind, "g", []string{"g", "h"}
-			resp := w.do(req).(*kmsg.FindCoordinatorResponse)
+			resp := w.ask(req).(*kmsg.FindCoordinatorResponse)
 			if v < 4 {
 				wantCode(t, fmt.Sprintf("version %d type %d", v, kind), resp.ErrorCode, want)
 				continue
@@ -153,7 +103,7 @@ func TestOffsetsInEveryVersion(t *testing.T) {
 	r := start(t, t.TempDir(), nil, nil)
 	defer r.stop()
 	r.createTopic("t", 1, nil)
-	w := r.wire()
+	w := r.raw()
 	w.find("g")
 	id := r.topicID(w, "t")
 	for v := int16(2); v <= 10; v++ {
@@ -163,7 +113,7 @@ func TestOffsetsInEveryVersion(t *testing.T) {
 			{Topic: "t", TopicID: id, Partitions: []kmsg.OffsetCommitRequestTopicPartition{{Partition: 0, Offset: int64(v), LeaderEpoch: -1}, {Partition: 7, Offset: 1}}},
 			{Topic: "missing", TopicID: [16]byte{1}, Partitions: []kmsg.OffsetCommitRequestTopicPartition{{Partition: 0, Offset: 1}}},
 		}
-		resp := w.do(req).(*kmsg.OffsetCommitResponse)
+		resp := w.ask(req).(*kmsg.OffsetCommitResponse)
 		missing := kerr.UnknownTopicOrPartition
 		if v >= 10 {
 			missing = kerr.UnknownTopicID
@@ -184,14 +134,14 @@ func TestOffsetsInEveryVersion(t *testing.T) {
 	w.staleCommit(id)
 }
 
-// allOffsets asks for whatever a group has.
-func (w *wire) allOffsets(id [16]byte) {
+// allOffsets checks fetching all offsets of a group, in every version.
+func (w *raw) allOffsets(id [16]byte) {
 	for v := int16(2); v <= 10; v++ {
 		req := kmsg.NewPtrOffsetFetchRequest()
 		req.Version, req.Group, req.Topics = v, "g", nil
 		req.Groups = []kmsg.OffsetFetchRequestGroup{kmsg.NewOffsetFetchRequestGroup(), kmsg.NewOffsetFetchRequestGroup()}
 		req.Groups[0].Group, req.Groups[1].Group = "g", "nobody"
-		resp := w.do(req).(*kmsg.OffsetFetchResponse)
+		resp := w.ask(req).(*kmsg.OffsetFetchResponse)
 		switch {
 		case v < 8:
 			if len(resp.Topics) != 1 || resp.Topics[0].Topic != "t" {
@@ -205,21 +155,21 @@ func (w *wire) allOffsets(id [16]byte) {
 	}
 }
 
-// staleCommit claims a generation of a group that never had one.
-func (w *wire) staleCommit(id [16]byte) {
+// staleCommit commits with a generation for a group that does not exist.
+func (w *raw) staleCommit(id [16]byte) {
 	for v, want := range map[int16]*kerr.Error{8: kerr.IllegalGeneration, 9: kerr.GroupIDNotFound} {
 		req := kmsg.NewPtrOffsetCommitRequest()
 		req.Version, req.Group, req.Generation, req.MemberID = v, "unheard", 3, "m"
 		req.Topics = []kmsg.OffsetCommitRequestTopic{{Topic: "t", TopicID: id, Partitions: []kmsg.OffsetCommitRequestTopicPartition{{Offset: 1, LeaderEpoch: -1}}}}
-		wantCode(w.t, fmt.Sprintf("stale commit version %d", v), w.do(req).(*kmsg.OffsetCommitResponse).Topics[0].Partitions[0].ErrorCode, want)
+		wantCode(w.t, fmt.Sprintf("stale commit version %d", v), w.ask(req).(*kmsg.OffsetCommitResponse).Topics[0].Partitions[0].ErrorCode, want)
 	}
 }
 
-// A lone member goes through a group's life in every version of every request.
+// A single member joins, syncs and leaves a group, in every version of each request.
 func TestMembershipInEveryVersion(t *testing.T) {
 	r := start(t, t.TempDir(), nil, nil)
 	defer r.stop()
-	w := r.wire()
+	w := r.raw()
 	w.find("g")
 	for v := int16(0); v <= 9; v++ {
 		group := fmt.Sprintf("g%d", v)
@@ -236,7 +186,7 @@ func TestMembershipInEveryVersion(t *testing.T) {
 		for hv := int16(0); hv <= 4; hv++ {
 			hb := kmsg.NewPtrHeartbeatRequest()
 			hb.Version, hb.Group, hb.MemberID, hb.Generation = hv, group, join.MemberID, 1
-			wantCode(t, fmt.Sprintf("heartbeat version %d", hv), w.do(hb).(*kmsg.HeartbeatResponse).ErrorCode, nil)
+			wantCode(t, fmt.Sprintf("heartbeat version %d", hv), w.ask(hb).(*kmsg.HeartbeatResponse).ErrorCode, nil)
 		}
 		w.describeAlone(group, join.MemberID)
 		w.listAll(group)
@@ -244,45 +194,45 @@ func TestMembershipInEveryVersion(t *testing.T) {
 	}
 }
 
-func (w *wire) joinAlone(group string, v int16) *kmsg.JoinGroupResponse {
+func (w *raw) joinAlone(group string, v int16) *kmsg.JoinGroupResponse {
 	w.t.Helper()
 	req := kmsg.NewPtrJoinGroupRequest()
 	req.Version, req.Group, req.SessionTimeoutMillis, req.RebalanceTimeoutMillis, req.ProtocolType = v, group, int32(patience.Milliseconds()), int32(patience.Milliseconds()), "consumer"
 	req.Protocols = []kmsg.JoinGroupRequestProtocol{{Name: "range", Metadata: []byte("sub")}}
-	resp := w.do(req).(*kmsg.JoinGroupResponse)
+	resp := w.ask(req).(*kmsg.JoinGroupResponse)
 	if v >= 4 {
 		wantCode(w.t, fmt.Sprintf("first join version %d", v), resp.ErrorCode, kerr.MemberIDRequired)
 		req.MemberID = resp.MemberID
-		resp = w.do(req).(*kmsg.JoinGroupResponse)
+		resp = w.ask(req).(*kmsg.JoinGroupResponse)
 	}
 	wantCode(w.t, fmt.Sprintf("join version %d", v), resp.ErrorCode, nil)
 	return resp
 }
 
-func (w *wire) syncAlone(group, member string, v int16) {
+func (w *raw) syncAlone(group, member string, v int16) {
 	req := kmsg.NewPtrSyncGroupRequest()
 	req.Version, req.Group, req.MemberID, req.Generation = v, group, member, 1
 	req.ProtocolType, req.Protocol = kmsg.StringPtr("consumer"), kmsg.StringPtr("range")
 	req.GroupAssignment = []kmsg.SyncGroupRequestGroupAssignment{{MemberID: member, MemberAssignment: []byte("all of it")}}
-	resp := w.do(req).(*kmsg.SyncGroupResponse)
+	resp := w.ask(req).(*kmsg.SyncGroupResponse)
 	wantCode(w.t, fmt.Sprintf("sync version %d", v), resp.ErrorCode, nil)
 	if string(resp.MemberAssignment) != "all of it" {
 		w.t.Errorf("sync version %d: %q", v, resp.MemberAssignment)
 	}
 	if v >= 5 {
 		req.Protocol = nil
-		wantCode(w.t, "sync without a protocol", w.do(req).(*kmsg.SyncGroupResponse).ErrorCode, kerr.InconsistentGroupProtocol)
+		wantCode(w.t, "sync without a protocol", w.ask(req).(*kmsg.SyncGroupResponse).ErrorCode, kerr.InconsistentGroupProtocol)
 	}
 }
 
-func (w *wire) describeAlone(group, member string) {
+func (w *raw) describeAlone(group, member string) {
 	for v := int16(0); v <= 6; v++ {
 		req := kmsg.NewPtrDescribeGroupsRequest()
 		req.Version, req.Groups, req.IncludeAuthorizedOperations = v, []string{group, "no such group"}, true
-		gs := w.do(req).(*kmsg.DescribeGroupsResponse).Groups
+		gs := w.ask(req).(*kmsg.DescribeGroupsResponse).Groups
 		g := gs[0]
 		if g.State != "Stable" || g.Protocol != "range" || len(g.Members) != 1 || g.Members[0].MemberID != member ||
-			g.Members[0].ClientHost != "/127.0.0.1" || g.Members[0].ClientID != "raw" || string(g.Members[0].MemberAssignment) != "all of it" {
+			g.Members[0].ClientHost != "/127.0.0.1" || g.Members[0].ClientID != "wire-test" || string(g.Members[0].MemberAssignment) != "all of it" {
 			w.t.Errorf("describe version %d: %+v", v, g)
 		}
 		if v >= 3 && g.AuthorizedOperations != 3400 {
@@ -302,40 +252,40 @@ func (w *wire) describeAlone(group, member string) {
 	}
 }
 
-func (w *wire) listAll(group string) {
+func (w *raw) listAll(group string) {
 	for v := int16(0); v <= 5; v++ {
 		req := kmsg.NewPtrListGroupsRequest()
 		req.Version, req.StatesFilter, req.TypesFilter = v, []string{"stable"}, []string{"classic"}
-		i := slices.IndexFunc(w.do(req).(*kmsg.ListGroupsResponse).Groups, func(g kmsg.ListGroupsResponseGroup) bool { return g.Group == group })
+		i := slices.IndexFunc(w.ask(req).(*kmsg.ListGroupsResponse).Groups, func(g kmsg.ListGroupsResponseGroup) bool { return g.Group == group })
 		if i < 0 {
 			w.t.Errorf("list version %d: %s is not there", v, group)
 		}
 		req.StatesFilter = []string{"Empty"}
-		if v >= 4 && slices.ContainsFunc(w.do(req).(*kmsg.ListGroupsResponse).Groups, func(g kmsg.ListGroupsResponseGroup) bool { return g.Group == group }) {
+		if v >= 4 && slices.ContainsFunc(w.ask(req).(*kmsg.ListGroupsResponse).Groups, func(g kmsg.ListGroupsResponseGroup) bool { return g.Group == group }) {
 			w.t.Errorf("list version %d: %s is among the empty", v, group)
 		}
 	}
 }
 
-func (w *wire) leaveAlone(group, member string, v int16) {
+func (w *raw) leaveAlone(group, member string, v int16) {
 	req := kmsg.NewPtrLeaveGroupRequest()
 	req.Version, req.Group, req.MemberID = v, group, member
 	req.Members = []kmsg.LeaveGroupRequestMember{{MemberID: member, Reason: kmsg.StringPtr("done")}, {MemberID: "nobody"}}
-	resp := w.do(req).(*kmsg.LeaveGroupResponse)
+	resp := w.ask(req).(*kmsg.LeaveGroupResponse)
 	wantCode(w.t, fmt.Sprintf("leave version %d", v), resp.ErrorCode, nil)
 	if v >= 3 {
 		wantCode(w.t, "the member", resp.Members[0].ErrorCode, nil)
 		wantCode(w.t, "nobody", resp.Members[1].ErrorCode, kerr.UnknownMemberID)
 	}
-	again := w.do(req).(*kmsg.LeaveGroupResponse)
+	again := w.ask(req).(*kmsg.LeaveGroupResponse)
 	if v < 3 {
 		wantCode(w.t, "leaving twice", again.ErrorCode, kerr.UnknownMemberID)
 	}
 }
 
-// Two consumers share a topic, one of them static; every record is read; one leaves, and the
-// other goes on alone where both had committed.
-func TestTwoConsumersShareAndInherit(t *testing.T) {
+// Two consumers, one of them static, read every record of a topic. When one leaves, the other continues from
+// the offsets that both have committed.
+func TestAConsumerTakesOverFromOneThatLeaves(t *testing.T) {
 	r := start(t, t.TempDir(), nil, nil)
 	defer r.stop()
 	r.createTopic("t", 6, nil)
@@ -384,7 +334,7 @@ func TestTwoConsumersShareAndInherit(t *testing.T) {
 	}
 	for _, c := range []*kgo.Client{a, b} {
 		err := c.CommitMarkedOffsets(ctx)
-		for errors.Is(err, kerr.RebalanceInProgress) { // one of them may have read it all while the other joined
+		for errors.Is(err, kerr.RebalanceInProgress) { // one consumer may have read everything while the other was joining
 			err = c.CommitMarkedOffsets(ctx)
 		}
 		if err != nil {

@@ -18,8 +18,8 @@ import (
 	"seedlog/storage/record"
 )
 
-// bomb is a batch of one record whose value is n zeros, compressed as well as it can be. A
-// lying one has its count of headers missing: it is read to its end for nothing.
+// bomb returns a highly compressed batch with one record whose value is n zeros. If lying is set, the record
+// lacks its header count, so it proves invalid only after it is fully decompressed.
 func bomb(t *testing.T, codec record.Codec, n int, lying bool) []byte {
 	t.Helper()
 	var body bytes.Buffer
@@ -86,8 +86,8 @@ func (s *bareSnappy) Close() error {
 	return err
 }
 
-// Small batches that inflate to gigabytes, of many clients at once, take the memory of some
-// windows.
+// Many clients send small batches that decompress to gigabytes. The node needs only the memory of a few
+// decompression windows.
 func TestBombsTakeABoundedAmountOfMemory(t *testing.T) {
 	r := start(t, t.TempDir(), nil, nil)
 	defer r.stop()
@@ -103,7 +103,7 @@ func TestBombsTakeABoundedAmountOfMemory(t *testing.T) {
 		code    int16
 		clients int
 	}{
-		{record.Zstd, "plain", 2<<30 - 1<<10, false, large, 2}, // the limit of the work is a gigabyte
+		{record.Zstd, "plain", 2<<30 - 1<<10, false, large, 2}, // decompression stops after 1 GiB
 		{record.Zstd, "plain", 64 << 20, false, 0, 12},
 		{record.Zstd, "plain", 64 << 20, true, invalid, 12},
 		{record.Gzip, "plain", 64 << 20, true, invalid, 12},

@@ -13,8 +13,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// governed is a node with a controller listener, and what is listed there.
-func governed(t *testing.T) (c *cluster, r *running, listed [][3]int16) {
+// startController starts a node with a controller listener, and returns the API versions that it lists there.
+func startController(t *testing.T) (c *cluster, r *running, listed [][3]int16) {
 	c = newCluster(t, 1, false, nil)
 	c.start()
 	r = &running{t: t, addr: c.members[0].control}
@@ -24,7 +24,7 @@ func governed(t *testing.T) (c *cluster, r *running, listed [][3]int16) {
 	return c, r, listed
 }
 
-// unharmed reports whether the cluster still decides.
+// unharmed checks that the controller can still create a topic.
 func (c *cluster) unharmed(topic string) {
 	c.t.Helper()
 	adm := kadm.NewClient(c.client())
@@ -35,7 +35,7 @@ func (c *cluster) unharmed(topic string) {
 }
 
 func TestControllersListOnlyWhatIsServedThere(t *testing.T) {
-	c, _, got := governed(t)
+	c, _, got := startController(t)
 	want := [][3]int16{
 		{1, 4, 18}, {17, 0, 1}, {18, 0, 5}, {19, 2, 7}, {20, 1, 6}, {29, 1, 3}, {30, 1, 3}, {31, 1, 3}, {32, 1, 4}, {33, 0, 2}, {36, 0, 2},
 		{37, 0, 3}, {38, 1, 3}, {39, 1, 2}, {40, 1, 2}, {41, 1, 3}, {43, 0, 2}, {44, 0, 1}, {45, 0, 1}, {46, 0, 0}, {49, 0, 1}, {50, 0, 0}, {51, 0, 0},
@@ -50,7 +50,7 @@ func TestControllersListOnlyWhatIsServedThere(t *testing.T) {
 			t.Errorf("listed %v, want %v", got[i], want[i])
 		}
 	}
-	// A key of the other listener ends the connection, on either.
+	// Each listener closes the connection on an API key that only the other serves.
 	for addr, req := range map[string]kmsg.Request{c.members[0].control: kmsg.NewPtrMetadataRequest(), c.members[0].broker: kmsg.NewPtrVoteRequest()} {
 		r := &running{t: t, addr: addr}
 		w := r.raw()
@@ -63,9 +63,9 @@ func TestControllersListOnlyWhatIsServedThere(t *testing.T) {
 	}
 }
 
-// Every prefix of every request of the quorum and of brokers ends its connection.
+// A controller listener closes the connection on every truncated request.
 func TestEveryPrefixAtAControllerIsRefused(t *testing.T) {
-	c, r, listed := governed(t)
+	c, r, listed := startController(t)
 	sent := 0
 	for _, k := range listed {
 		for version := k[1]; version <= k[2]; version++ {
@@ -94,10 +94,9 @@ func TestEveryPrefixAtAControllerIsRefused(t *testing.T) {
 	c.unharmed("after-prefixes")
 }
 
-// Random bytes behind the header of a real request, and real requests with bytes changed, end
-// neither the node nor its quorum.
+// Neither random bytes after a valid header nor corrupted requests stop the node or its quorum.
 func TestRandomBytesAtAControllerAreRefused(t *testing.T) {
-	c, r, listed := governed(t)
+	c, r, listed := startController(t)
 	rnd := rand.New(rand.NewPCG(5, 11))
 	for i := range 1500 {
 		k := listed[rnd.IntN(len(listed))]

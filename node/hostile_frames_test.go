@@ -12,15 +12,15 @@ import (
 	"seedlog/storage/record"
 )
 
-// A fetch of thousands of partitions that waits for news holds nothing that a producer waits for:
-// the memory of requests is as large as the frame of one of the two.
+// A waiting fetch of thousands of partitions releases its request memory, so it does not block a producer. The
+// memory fits only one of the two requests.
 func TestAFetchThatWaitsHoldsNoFrame(t *testing.T) {
 	r := start(t, t.TempDir(), map[string]string{"queued.max.request.bytes": "65536"}, nil)
 	defer r.stop()
 	r.createTopic("x", 1, nil)
 	r.createTopic("y", 1, nil)
 	for _, version := range []int16{4, 11, 12} {
-		wide := fetches(version, "x", [16]byte{}, 0)
+		wide := fetchRequest(version, "x", [16]byte{}, 0)
 		wide.Rack, wide.MaxWaitMillis = "a", int32(2*patience/time.Millisecond)
 		p := wide.Topics[0].Partitions[0]
 		for range 2500 {
@@ -29,7 +29,7 @@ func TestAFetchThatWaitsHoldsNoFrame(t *testing.T) {
 		slow := r.raw()
 		slow.send(slow.frame(wide))
 		w := r.raw()
-		for range 3 { // the first may overtake the fetch
+		for range 3 { // the first produce may arrive before the fetch
 			b := batch(t, nil, record.Record{Value: make([]byte, 40_000), Timestamp: time.Now().UnixMilli()})
 			if p := w.produced(9, -1, "y", [16]byte{}, 0, b); p.ErrorCode != 0 {
 				t.Fatalf("fetch version %d: produce is answered with %d", version, p.ErrorCode)
@@ -38,12 +38,12 @@ func TestAFetchThatWaitsHoldsNoFrame(t *testing.T) {
 	}
 }
 
-// So does a member with a large subscription that waits for its group.
+// A waiting JoinGroup with a large subscription releases its request memory.
 func TestAJoinThatWaitsHoldsNoFrame(t *testing.T) {
 	r := start(t, t.TempDir(), map[string]string{"queued.max.request.bytes": "65536", "group.initial.rebalance.delay.ms": "600000"}, nil)
 	defer r.stop()
 	r.createTopic("y", 1, nil)
-	r.wire().find("g")
+	r.raw().find("g")
 	join := kmsg.NewPtrJoinGroupRequest()
 	join.Version, join.Group, join.ProtocolType = 3, "g", "consumer"
 	join.SessionTimeoutMillis, join.RebalanceTimeoutMillis = 60_000, 60_000
@@ -51,7 +51,7 @@ func TestAJoinThatWaitsHoldsNoFrame(t *testing.T) {
 	member := r.raw()
 	member.send(member.frame(join))
 	w := r.raw()
-	for range 3 { // the first may overtake the member
+	for range 3 { // the first produce may arrive before the JoinGroup
 		b := batch(t, nil, record.Record{Value: make([]byte, 40_000), Timestamp: time.Now().UnixMilli()})
 		if p := w.produced(9, -1, "y", [16]byte{}, 0, b); p.ErrorCode != 0 {
 			t.Fatalf("produce is answered with %d", p.ErrorCode)
@@ -59,8 +59,8 @@ func TestAJoinThatWaitsHoldsNoFrame(t *testing.T) {
 	}
 }
 
-// One address takes no more connections than it may; those that it has are served on.
-func TestOneAddressHasSoManyConnections(t *testing.T) {
+// An address cannot exceed max.connections.per.ip, and its existing connections keep working.
+func TestConnectionsPerAddressAreLimited(t *testing.T) {
 	sink := newComplaints(t)
 	sink.on = func(e event.Event) bool { _, ok := e.(event.AcceptFailed); return ok }
 	r := start(t, t.TempDir(), map[string]string{"max.connections.per.ip": "2"}, &sink.events)

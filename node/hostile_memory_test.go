@@ -45,7 +45,7 @@ func peak(fn func()) int64 {
 	return int64(top) - int64(base)
 }
 
-// long tells whether the tests that take minutes are wanted.
+// long skips the test unless SEEDLOG_LONG is set.
 func long(t *testing.T) {
 	t.Helper()
 	if os.Getenv("SEEDLOG_LONG") == "" {
@@ -53,8 +53,8 @@ func long(t *testing.T) {
 	}
 }
 
-// As many elements as a frame holds, in each array of each request: what the request and
-// its answer take stays within what all requests may take together.
+// Each array of each request is filled with as many elements as fit in a frame. The request and its response
+// must stay within the memory budget of all requests.
 func TestWideRequestsStayWithinTheBudget(t *testing.T) {
 	long(t)
 	r := start(t, t.TempDir(), nil, nil)
@@ -64,7 +64,7 @@ func TestWideRequestsStayWithinTheBudget(t *testing.T) {
 		size := 2<<20 - 4096
 		switch k[0] {
 		case 0, 1:
-			continue // decoded by hand, and counted
+			continue // these have hand-written decoders, which account for their memory
 		case 12, 16, 18, 22, 48, 55, 57, 60, 64, 74, 80, 81:
 			size = 60 << 10
 		case 32:
@@ -91,7 +91,7 @@ func (r *running) wide(req kmsg.Request) {
 		reply, err = w.receive()
 	})
 	what := fmt.Sprintf("%s %d: %d bytes, answer %d (%v), %d MB in %v", kmsg.NameForKey(req.Key()), req.GetVersion(), len(b), len(reply), err, grew>>20, time.Since(began))
-	if grew > 300<<20 { // 256 MiB and the frame, its answer and garbage
+	if grew > 300<<20 { // 256 MiB plus the frame, its response and garbage
 		r.t.Error(what)
 	} else {
 		r.t.Log(what)

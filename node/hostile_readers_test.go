@@ -10,8 +10,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// Clients that ask for a lot and never read hold their connection, not the node's memory,
-// and are sent away when they have been idle for long enough.
+// Clients that fetch a lot and never read do not pin the node's memory. The idle timeout closes their
+// connections.
 func TestClientsThatNeverRead(t *testing.T) {
 	const clients, each = 60, 50
 	sink := newComplaints(t)
@@ -30,7 +30,7 @@ func TestClientsThatNeverRead(t *testing.T) {
 	grew := peak(func() {
 		for i := range clients {
 			w := r.raw()
-			var req kmsg.Request = fetches(12, "x", [16]byte{}, 0)
+			var req kmsg.Request = fetchRequest(12, "x", [16]byte{}, 0)
 			if i%3 == 0 {
 				req = metadata
 			}
@@ -43,7 +43,7 @@ func TestClientsThatNeverRead(t *testing.T) {
 				}
 			}
 		}
-		// The others are served meanwhile.
+		// Other clients are served meanwhile.
 		r.produce("orders", "v", 10)
 		values(t, r.consume("orders", 10), "v", 10)
 	})
@@ -51,7 +51,7 @@ func TestClientsThatNeverRead(t *testing.T) {
 	if grew > 64<<20 {
 		t.Errorf("%d clients that do not read take %d MB", clients, grew>>20)
 	}
-	// Whether the answers fit into the kernel's buffers or not.
+	// All connections are closed, whether or not their responses fit into the kernel's buffers.
 	deadline := time.Now().Add(patience)
 	for gone := 0; gone < clients; {
 		if time.Now().After(deadline) {
@@ -64,14 +64,13 @@ func TestClientsThatNeverRead(t *testing.T) {
 	}
 }
 
-// A fetch that nobody waits for any more ends with the time that a connection may be idle,
-// however long it wanted to wait.
+// connections.max.idle.ms caps the wait of a fetch, so an abandoned fetch does not stay forever.
 func TestAFetchWaitsNoLongerThanAConnectionMayBeIdle(t *testing.T) {
 	r := start(t, t.TempDir(), map[string]string{"connections.max.idle.ms": "700"}, nil)
 	defer r.stop()
 	r.createTopic("x", 1, nil)
 	w := r.raw()
-	req := fetches(12, "x", [16]byte{}, 0)
+	req := fetchRequest(12, "x", [16]byte{}, 0)
 	req.MaxWaitMillis, req.MinBytes = 1<<31-1, 1<<20
 	began := time.Now()
 	if p := w.fetched(req); p.ErrorCode != 0 || len(p.RecordBatches) > 0 {
@@ -87,20 +86,20 @@ func TestALargeFrameThatTricklesInHoldsNoMoreThanItself(t *testing.T) {
 	r := start(t, t.TempDir(), map[string]string{"queued.max.request.bytes": "8388608", "connections.max.idle.ms": "2000"}, nil)
 	defer r.stop()
 	r.createTopic("x", 1, nil)
-	// Seven announce a megabyte each, send a little, and fill the budget; one waits.
+	// The clients announce a megabyte each and send only a few bytes. Together they exceed the budget.
 	for range 9 {
 		w := r.raw()
 		w.send([]byte{0, 0x0f, 0xff, 0xff, 0, 0, 0, 9, 0, 0, 0, 1, 0xff, 0xff, 0})
 	}
-	// Small requests do not need it, and a produce of a few records neither.
+	// Small requests, including a produce of a few records, do not need the budget.
 	w := r.raw()
 	if p := w.produced(9, 1, "x", [16]byte{}, 0, batch(t, nil, value("small"))); p.ErrorCode != 0 {
 		t.Errorf("produce: code %d", p.ErrorCode)
 	}
 }
 
-// A request of a hundred bytes can have an answer of many megabytes. However many clients leave
-// theirs unread, the node holds 256 MiB of them, and who reads gets the whole answer.
+// A request of a hundred bytes can have a response of many megabytes. The node holds at most 256 MiB of unread
+// responses, and a client that reads still gets its whole response.
 func TestLargeAnswersThatNobodyReadsAreBoundedInSum(t *testing.T) {
 	const clients, groups, each = 50, 16, 900 << 10
 	r := start(t, t.TempDir(), map[string]string{"offsets.topic.num.partitions": "1"}, nil)
@@ -116,13 +115,13 @@ func TestLargeAnswersThatNobodyReadsAreBoundedInSum(t *testing.T) {
 	for range clients {
 		w := r.raw()
 		w.send(w.frame(describe))
-		if _, err := w.c.Read(make([]byte, 1)); err != nil { // the answer is there
+		if _, err := w.c.Read(make([]byte, 1)); err != nil { // waits until the response is ready
 			t.Fatal(err)
 		}
 	}
 	held := liveHeap() - before
 	t.Logf("%d unread answers of %d MB: %d MB", clients, groups*each>>20, held>>20)
-	if held > 320<<20 { // and what connections that were just closed have not let go of yet
+	if held > 320<<20 { // allows for memory that just-closed connections have not released yet
 		t.Error("that is more than the bound")
 	}
 	w := r.raw()
@@ -132,7 +131,7 @@ func TestLargeAnswersThatNobodyReadsAreBoundedInSum(t *testing.T) {
 	}
 }
 
-// groupOfOne makes a stable group whose member has the assignment.
+// groupOfOne creates a stable group with one member, which has the given assignment.
 func groupOfOne(t *testing.T, c *kgo.Client, group string, assignment []byte) {
 	t.Helper()
 	join := kmsg.NewPtrJoinGroupRequest()

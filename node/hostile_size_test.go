@@ -10,8 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// Requests of the largest size that is read, made to cost as much as they can. Each is
-// answered, and with what it should be.
+// The most expensive requests of the maximum size each get the right response.
 func TestTheLargestRequestsAreAnswered(t *testing.T) {
 	r := start(t, t.TempDir(), nil, nil)
 	defer r.stop()
@@ -34,7 +33,7 @@ func TestTheLargestRequestsAreAnswered(t *testing.T) {
 	values(t, r.consume("orders", 10), "v", 10)
 }
 
-// large is a request with the number of its answers and the code of the last one.
+// large is a request, with the expected number of results and the error code of the last result.
 type large struct {
 	name    string
 	req     kmsg.Request
@@ -76,7 +75,7 @@ func largest() []large {
 		mt.Topic = kmsg.StringPtr("x")
 		metadata.Topics = append(metadata.Topics, mt)
 		groups.Groups = append(groups.Groups, "g")
-		if i < 50_000 { // more are refused: they could be as many topics
+		if i < 50_000 { // a request with more is rejected, because each could be a different topic
 			dr := kmsg.NewDescribeConfigsRequestResource()
 			dr.ResourceType, dr.ResourceName = kmsg.ConfigResourceTypeBroker, "1"
 			describe.Resources = append(describe.Resources, dr)

@@ -26,7 +26,7 @@ func TestAnnouncedRequestsTakeNoMemoryFromOthers(t *testing.T) {
 	}
 }
 
-// Only a principal with CLUSTER_ACTION passes for a node.
+// Only a principal with CLUSTER_ACTION is treated as a node.
 func TestAFullListenerServesOnlyAuthorizedNodes(t *testing.T) {
 	for superUser, served := range map[string]bool{"User:ANONYMOUS": true, "User:other": false} {
 		r := start(t, t.TempDir(), map[string]string{
@@ -35,7 +35,7 @@ func TestAFullListenerServesOnlyAuthorizedNodes(t *testing.T) {
 		r.raw().ask(kmsg.NewPtrApiVersionsRequest())
 		follower := r.raw()
 		follower.send(kmsg.NewRequestFormatter(kmsg.FormatterClientID("node-2")).AppendRequest(nil, kmsg.NewPtrApiVersionsRequest(), 1))
-		if !served { // waiting clients push it out
+		if !served { // waiting clients displace the connection
 			for range 300 {
 				w := r.raw()
 				w.send(w.frame(kmsg.NewPtrApiVersionsRequest()))

@@ -17,7 +17,7 @@ import (
 	"seedlog/node/event"
 )
 
-// complaints counts the events that tell an operator of a bad client.
+// complaints counts the events that report a misbehaving client.
 type complaints struct {
 	events
 	malformed, closed, timedOut int
@@ -41,17 +41,16 @@ func newComplaints(t *testing.T) *complaints {
 	return c
 }
 
-// filled is a valid request with something in every field. Where waiting is asked for, it is
-// for a millisecond.
+// filled returns a valid request with every field set. Its timeouts are one millisecond.
 func filled(key, version int16) kmsg.Request {
 	req := apitest.Filled(key, version, 1)
 	if q, ok := req.(*kmsg.JoinGroupRequest); ok {
-		q.Group = "" // refused at once: nobody else would come
+		q.Group = "" // rejected at once; a valid join would wait for other members
 	}
 	return req
 }
 
-// abrupt is a connection whose end is no news: nothing is left behind in the kernel.
+// abrupt returns a connection that closes with a reset, so it leaves no socket in TIME_WAIT.
 func (r *running) abrupt() *net.TCPConn {
 	r.t.Helper()
 	c, err := net.Dial("tcp", r.addr)
@@ -63,8 +62,8 @@ func (r *running) abrupt() *net.TCPConn {
 	return tc
 }
 
-// Every prefix of every listed request, in a frame of its own length, ends its connection
-// with an event, or is an answerable request of its own.
+// Every truncation of every supported request is sent as a frame. The node must close the connection and emit
+// an event, unless the prefix is itself a valid request.
 func TestEveryPrefixOfEveryRequestIsRefused(t *testing.T) {
 	sink := newComplaints(t)
 	r := start(t, t.TempDir(), nil, &sink.events)
@@ -97,7 +96,7 @@ func TestEveryPrefixOfEveryRequestIsRefused(t *testing.T) {
 	for what, n := range answered {
 		t.Errorf("%s bytes: answered with %d", what, n)
 	}
-	r.stop() // an event may come after the end that it tells of
+	r.stop() // an event may be emitted after its connection has closed
 	sink.mu.Lock()
 	defer sink.mu.Unlock()
 	if sink.closed < sent {
@@ -105,7 +104,7 @@ func TestEveryPrefixOfEveryRequestIsRefused(t *testing.T) {
 	}
 }
 
-// Random bytes, bare and behind the header of a real request, never end the node.
+// Random bytes, alone or after a valid header, never stop the node.
 func TestRandomBytesAreRefused(t *testing.T) {
 	r := start(t, t.TempDir(), nil, nil)
 	defer r.stop()
@@ -147,8 +146,7 @@ func TestRandomBytesAreRefused(t *testing.T) {
 		}
 		c.Close()
 	}
-	// A topic that no request above could name: one with a few bytes changed may be a good one
-	// that deletes those of before.
+	// Use a new topic, because a corrupted request above may have been a valid deletion of an existing one.
 	r.createTopic("afterwards", 1, nil)
 	r.produce("afterwards", "v", 10)
 	values(t, r.consume("afterwards", 10), "v", 10)

@@ -11,7 +11,7 @@ import (
 
 // wideFetch asks for partition 0 of "x" 65,536 times.
 func wideFetch(wait time.Duration) *kmsg.FetchRequest {
-	req := fetches(11, "x", [16]byte{}, 0)
+	req := fetchRequest(11, "x", [16]byte{}, 0)
 	req.MaxWaitMillis = int32(wait.Milliseconds())
 	parts := &req.Topics[0].Partitions
 	for len(*parts) < 1<<16 {
@@ -20,8 +20,8 @@ func wideFetch(wait time.Duration) *kmsg.FetchRequest {
 	return req
 }
 
-// Clients that ask for thousands of partitions and wait share what there is for them: each gets its
-// answer, and others are answered meanwhile.
+// Waiting fetches of thousands of partitions share one memory budget. Each gets its response, and other
+// clients are served meanwhile.
 func TestWideFetchesThatWaitShareTheirMemory(t *testing.T) {
 	r := start(t, t.TempDir(), nil, nil)
 	defer r.stop()
@@ -47,7 +47,8 @@ func TestWideFetchesThatWaitShareTheirMemory(t *testing.T) {
 	}
 }
 
-// What wide requests hold is given back, be they answered or refused: the sixth would wait for ever.
+// Requests with many partitions release their memory whether they succeed or are rejected. With a leak, the
+// sixth would wait forever.
 func TestWideRequestsGiveBackWhatTheyHeld(t *testing.T) {
 	r := start(t, t.TempDir(), nil, nil)
 	defer r.stop()
@@ -79,15 +80,15 @@ func TestWideRequestsGiveBackWhatTheyHeld(t *testing.T) {
 	}
 }
 
-// A long name in front of thousands of partitions is kept once, not for each of them.
+// A long topic name is stored once, not for each of thousands of partitions.
 func TestALongNameIsNotMultiplied(t *testing.T) {
 	r := start(t, t.TempDir(), nil, nil)
 	defer r.stop()
 	r.createTopic("x", 1, nil)
-	r.wire().find("g")
+	r.raw().find("g")
 	long := strings.Repeat("a", 32_000)
-	fetch := fetches(7, long, [16]byte{}, 0)
-	fetch.SessionEpoch, fetch.MaxWaitMillis = 0, 0 // it asks for a session, and gets none: that would keep the name
+	fetch := fetchRequest(7, long, [16]byte{}, 0)
+	fetch.SessionEpoch, fetch.MaxWaitMillis = 0, 0 // requests a session, which is denied because it would retain the name
 	one := fetch.Topics[0].Partitions[0]
 	commit := kmsg.NewPtrOffsetCommitRequest()
 	commit.Version, commit.Group, commit.Generation = 2, long, -1

@@ -9,7 +9,7 @@ import (
 	"seedlog/node/meta"
 )
 
-// finalize asks a member for a level of metadata.version and returns the error's text.
+// finalize requests a level of metadata.version through a member, and returns the error's text.
 func (m *member) finalize(level int16) string {
 	m.c.t.Helper()
 	req := kmsg.NewPtrUpdateFeaturesRequest()
@@ -24,7 +24,7 @@ func (m *member) finalize(level int16) string {
 	return *resp.ErrorMessage
 }
 
-// served is what a member says that it serves of metadata.version.
+// served returns the range of metadata.version that a member supports.
 func (m *member) served() (out [2]int16) {
 	m.c.t.Helper()
 	req := kmsg.NewPtrApiVersionsRequest()
@@ -37,8 +37,8 @@ func (m *member) served() (out [2]int16) {
 	return out
 }
 
-// A cluster of nodes of several builds finalizes only what all of them serve, and a node that
-// does not serve what is finalized ends, with one line that says so.
+// A cluster of mixed builds finalizes only levels that all nodes support. A node that does not support a
+// finalized level exits with a one-line error.
 func TestFeatureLevelsOfAMixedCluster(t *testing.T) {
 	c := newCluster(t, 1, false, nil)
 	c.start()
@@ -67,14 +67,14 @@ func TestFeatureLevelsOfAMixedCluster(t *testing.T) {
 	}
 	line := "feature metadata.version is finalized at level 26; this node serves 21 to 25"
 	old.settings["internal.metadata.version.max"] = "25"
-	c.refusedToStart(old, line) // by its own log
+	c.refusedToStart(old, line) // finds the level in its own log
 	fresh := c.addBroker(3, freePorts(t, 1)[0])
 	c.members = c.members[:2]
 	fresh.settings["internal.metadata.version.max"] = "25"
-	c.refusedToStart(fresh, line) // by what it fetches
+	c.refusedToStart(fresh, line) // finds the level in the fetched log
 	if err := lead.stop(); err != nil {
 		t.Fatal(err)
 	}
 	lead.settings["internal.metadata.version.max"] = "25"
-	c.refusedToStart(lead, line) // the quorum itself
+	c.refusedToStart(lead, line) // the only voter refuses too
 }

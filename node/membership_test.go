@@ -17,7 +17,8 @@ import (
 	"seedlog/node/quorum"
 )
 
-// A node that serves has seen itself in the metadata, and the others may have not yet.
+// await polls a condition until it holds, and fails the test after patience. Tests need it because nodes see
+// metadata changes at different times.
 func (c *cluster) await(what string, holds func() bool) {
 	c.t.Helper()
 	for deadline := time.Now().Add(patience); !holds(); <-time.After(20 * time.Millisecond) {
@@ -36,7 +37,7 @@ func TestThreeNodesComeUp(t *testing.T) {
 				c.await(fmt.Sprint("all brokers known to ", m.id), func() bool {
 					req := kmsg.NewPtrMetadataRequest()
 					req.Topics = []kmsg.MetadataRequestTopic{}
-					md := m.request(req).(*kmsg.MetadataResponse) // the admin client's may be of a minute ago
+					md := m.request(req).(*kmsg.MetadataResponse) // the admin client's cached metadata may be a minute old
 					return len(md.Brokers) == 3 && md.ClusterID != nil && *md.ClusterID == clusterID
 				})
 			}
@@ -59,7 +60,7 @@ func (c *cluster) leaders(topic string) (ids []int32) {
 	return ids
 }
 
-// Any broker takes what is for the controller, and shows at once what it answered.
+// Any broker forwards CreateTopics, and its own metadata shows the topic as soon as it has responded.
 func TestAnyBrokerCreatesTopicsAndShowsThem(t *testing.T) {
 	c := newCluster(t, 3, false, nil)
 	c.start()
@@ -143,8 +144,7 @@ func TestControllersDescribeThemselves(t *testing.T) {
 	}
 }
 
-// A broker that stops has its leadership moved first, and comes back within the session of
-// its former life.
+// A stopping broker has its leadership moved first. It can register again before its old session would expire.
 func TestACleanStopMovesLeadershipFirst(t *testing.T) {
 	c := newCluster(t, 3, false, nil)
 	c.start()
@@ -155,7 +155,7 @@ func TestACleanStopMovesLeadershipFirst(t *testing.T) {
 			t.Fatalf("node %d: %v", m.id, err)
 		}
 		stopped := time.Since(began)
-		if n := c.events.said("node-state", fmt.Sprintf("node %d ", m.id), "stage=leadership moved"); n != 1 {
+		if n := c.events.count("node-state", fmt.Sprintf("node %d ", m.id), "stage=leadership moved"); n != 1 {
 			t.Errorf("node %d moved its leadership %d times", m.id, n)
 		}
 		c.await("led by the others", func() bool {
@@ -165,13 +165,13 @@ func TestACleanStopMovesLeadershipFirst(t *testing.T) {
 		began = time.Now()
 		m.run()
 		m.ready()
-		// Whoever stops next leaves its partitions to those who are in sync by then.
+		// The next broker to stop needs in-sync replicas to take over its partitions.
 		c.await("all in sync", func() bool { return c.inSync("t", 3) })
 		t.Logf("node %d stopped within %v and was in sync again within %v", m.id, stopped, time.Since(began))
 	}
 }
 
-func TestBrokersAndControllersApart(t *testing.T) {
+func TestSeparateBrokersAndControllers(t *testing.T) {
 	for _, static := range []bool{false, true} {
 		t.Run(fmt.Sprint("static=", static), func(t *testing.T) {
 			c := newCluster(t, 3, static, map[string]string{"process.roles": "controller"})
@@ -184,7 +184,7 @@ func TestBrokersAndControllersApart(t *testing.T) {
 			c.start()
 			c.createTopic("t", 4, 2, nil)
 			c.await("led", func() bool { ids := c.leaders("t"); return len(ids) == 4 && !slices.Contains(ids, -1) })
-			// A controller goes and comes back; brokers do not care.
+			// Restarting a controller does not disturb the brokers.
 			if err := c.members[0].stop(); err != nil {
 				t.Error(err)
 			}
@@ -195,8 +195,7 @@ func TestBrokersAndControllersApart(t *testing.T) {
 	}
 }
 
-// refusedToStart runs a node that must end by itself, with an error that has the words in it,
-// in one line.
+// refusedToStart runs a node that must exit with a one-line error that contains the words.
 func (c *cluster) refusedToStart(m *member, words ...string) {
 	c.t.Helper()
 	m.run()
@@ -215,18 +214,18 @@ func (c *cluster) refusedToStart(m *member, words ...string) {
 	c.t.Log(err)
 }
 
-func TestWhoDoesNotBelongIsRefused(t *testing.T) {
+func TestDuplicateAndForeignNodesAreRefused(t *testing.T) {
 	c := newCluster(t, 3, false, nil)
 	c.start()
 	outsider := func(id int32) *member {
 		m := c.addBroker(id, freePorts(t, 1)[0])
 		c.members = c.members[:3]
-		// It loses patience sooner; the cluster does not.
+		// Only this node gets short timeouts.
 		m.settings["initial.broker.registration.timeout.ms"], m.settings["controller.quorum.fetch.timeout.ms"] = "500", "700"
 		return m
 	}
-	// The twin of a node that leads the quorum hears of a leader with its own id, the others'
-	// twins are told by the controller.
+	// A duplicate of the quorum's leader finds a leader with its own ID. The controller rejects the other
+	// duplicates.
 	for _, m := range c.members {
 		c.refusedToStart(outsider(m.id), fmt.Sprint(m.id), "give each node a node.id of its own")
 	}
@@ -256,7 +255,7 @@ func TestWhoDoesNotBelongIsRefused(t *testing.T) {
 	empty.settings["log.dirs"] = filepath.Join(t.TempDir(), "unmounted")
 	c.refusedToStart(empty, "not formatted", "unmounted")
 
-	for _, m := range c.members { // nobody was harmed
+	for _, m := range c.members { // the real members are unaffected
 		if !m.isReady() {
 			t.Errorf("node %d is not ready any more", m.id)
 		}

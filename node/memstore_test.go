@@ -21,7 +21,7 @@ type memStore struct {
 
 	mu       sync.Mutex
 	objects  map[string]memObject
-	requests map[string]int // for partitions, by method
+	requests map[string]int // requests for partitions' objects, by method
 }
 
 type memObject struct {

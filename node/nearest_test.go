@@ -8,8 +8,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// fetchBeyond asks a broker for records after an offset, as a consumer that has read up to
-// there in an epoch (KIP-320, KIP-392), and returns the answer for the partition.
+// fetchBeyond fetches from a broker as a consumer that has read up to offset in the epoch (KIP-320, KIP-392).
+// It returns the partition's response.
 func fetchBeyond(ctx context.Context, t *testing.T, cl *kgo.Client, broker int32, topic string, id [16]byte, offset int64, epoch int32) kmsg.FetchResponseTopicPartition {
 	t.Helper()
 	req := kmsg.NewPtrFetchRequest()
@@ -31,9 +31,9 @@ func fetchBeyond(ctx context.Context, t *testing.T, cl *kgo.Client, broker int32
 	return r.Topics[0].Partitions[0]
 }
 
-// A consumer that reads from the nearest replica may have read further, elsewhere, than that
-// one has copied. The leader knows that what lies beyond its end is gone; a follower does not.
-func TestAFollowerThatLagsDoesNotSayThatLogsPart(t *testing.T) {
+// A consumer may have read further on another replica than a follower has replicated. Only the leader may
+// conclude that an offset beyond its log end has diverged.
+func TestALaggingFollowerReportsNoDivergence(t *testing.T) {
 	c := newCluster(t, 3, false, nil)
 	c.start()
 	adm := c.admin()

@@ -31,13 +31,13 @@ import (
 	"seedlog/node/event"
 )
 
-// patience is for how long a test waits for what takes milliseconds on an idle machine. It
-// only says when to give up: no test that passes takes longer for it.
+// patience is the timeout for steps that take milliseconds on an idle machine. It does not slow a passing
+// test.
 const patience = 2 * time.Minute
 
-// A goroutine that is about to end needs a processor for it, and others may have them.
+// TestMain checks for leaked goroutines. It retries, because an exiting goroutine may have to wait for a CPU.
 func TestMain(m *testing.M) {
-	// What runs side by side are clusters that mostly wait.
+	// The parallel tests run clusters, which mostly wait.
 	_ = flag.Set("test.parallel", "4")
 	code := m.Run()
 	if code == 0 {
@@ -52,7 +52,7 @@ func TestMain(m *testing.M) {
 	os.Exit(code)
 }
 
-// running is a node in production's world.
+// running is a node on the real clock, disk and network.
 type running struct {
 	t    testing.TB
 	n    *node.Node
@@ -89,7 +89,7 @@ func (s *events) Emit(e event.Event) {
 	s.t.Errorf("event %s: %+v", e.Name(), f.List)
 }
 
-// wallClock is a setting of the tests alone: the time, in RFC 3339, that a node's clock shows at its start.
+// wallClock is a pseudo-setting for tests. It gives a node's wall-clock time at startup, in RFC 3339.
 const wallClock = "wall-clock"
 
 // runtimeFor returns a node's runtime, and its settings without wallClock.
@@ -246,7 +246,7 @@ func (r *running) poll(c *kgo.Client, n int) []*kgo.Record {
 	return got
 }
 
-// values checks that the records are prefix-0 ... in order, one partition.
+// values checks that the records of one partition have the values prefix-0, prefix-1 and so on.
 func values(t *testing.T, got []*kgo.Record, prefix string, n int) {
 	t.Helper()
 	if len(got) != n {
@@ -313,8 +313,8 @@ func TestARestartServesTheSameOffsets(t *testing.T) {
 	}
 }
 
-// A copy of the directory taken while the node runs is what a kill would leave: the files
-// without the marker. It comes up by itself, with everything that was acknowledged.
+// A copy of a running node's directory lacks the clean-shutdown marker, as after a kill. A node recovers from
+// it with all acknowledged records.
 func TestAKilledNodeComesUpByItself(t *testing.T) {
 	dir, copied := t.TempDir(), filepath.Join(t.TempDir(), "copy")
 	r := start(t, dir, nil, nil)
@@ -337,7 +337,7 @@ func TestFlushedMessagesAreAcknowledgedWhenSynced(t *testing.T) {
 	values(t, r.consume("safe", 200), "v", 200)
 }
 
-func TestAGroupGoesOnWhereItCommitted(t *testing.T) {
+func TestAGroupResumesAtItsCommittedOffsets(t *testing.T) {
 	dir := t.TempDir()
 	r := start(t, dir, nil, nil)
 	r.createTopic("orders", 3, nil)
@@ -414,7 +414,7 @@ func TestATakenPortAndALockedDirectoryAreErrors(t *testing.T) {
 	}
 }
 
-// lostDirs are log directories on disks of their own: the metadata's is the first.
+// lostDirs returns the paths and settings of a metadata directory and two data directories, in that order.
 func lostDirs(t *testing.T) (paths []string, settings map[string]string) {
 	root := t.TempDir()
 	for _, sub := range []string{"meta", "a", "b"} {
@@ -423,7 +423,7 @@ func lostDirs(t *testing.T) (paths []string, settings map[string]string) {
 	return paths, map[string]string{"metadata.log.dir": paths[0], "log.dirs": paths[1] + "," + paths[2]}
 }
 
-// breakDir makes a directory one that cannot be read: it is a file.
+// breakDir makes a directory unreadable by replacing it with a file.
 func breakDir(t *testing.T, path string) {
 	t.Helper()
 	if err := errors.Join(os.Rename(path, path+".away"), os.WriteFile(path, nil, 0o600)); err != nil {
@@ -431,8 +431,8 @@ func breakDir(t *testing.T, path string) {
 	}
 }
 
-// A directory that cannot be read when the node starts is offline, with one line, and the
-// others serve; it is back with the next start.
+// A directory that is unreadable at startup is reported once and stays offline while the others serve. The
+// next startup brings it back.
 func TestADirectoryThatCannotBeReadIsOfflineFromTheStart(t *testing.T) {
 	dirs, settings := lostDirs(t)
 	r := start(t, "", settings, nil)
@@ -443,7 +443,7 @@ func TestADirectoryThatCannotBeReadIsOfflineFromTheStart(t *testing.T) {
 	var lines []string
 	sink := &events{t: t, on: func(e event.Event) bool {
 		if e.Name() == "partition-failed" {
-			return true // those that it has
+			return true // expected for the partitions in the offline directory
 		}
 		if e.Name() != "dir-offline" {
 			return false
@@ -460,7 +460,7 @@ func TestADirectoryThatCannotBeReadIsOfflineFromTheStart(t *testing.T) {
 	if err != nil || online[dirs[1]].Err != nil || !errors.Is(online[dirs[2]].Err, kerr.KafkaStorageError) {
 		t.Errorf("directories: %+v %v", online, err)
 	}
-	r.produce("t", "more", 8, kgo.RecordPartitioner(kgo.RoundRobinPartitioner())) // to those with a leader
+	r.produce("t", "more", 8, kgo.RecordPartitioner(kgo.RoundRobinPartitioner())) // reaches only the partitions with a leader
 	r.stop()
 	if len(lines) != 1 || !strings.Contains(lines[0], dirs[2]) {
 		t.Errorf("lines of the directory: %q", lines)
@@ -473,7 +473,7 @@ func TestADirectoryThatCannotBeReadIsOfflineFromTheStart(t *testing.T) {
 	r.stop()
 }
 
-// Without the metadata's directory, or without any for data, there is no node.
+// A node needs its metadata directory and at least one data directory.
 func TestANodeDoesNotStartWithoutItsMetadataOrAnyData(t *testing.T) {
 	for _, lost := range [][]int{{0}, {1, 2}} {
 		dirs, settings := lostDirs(t)

@@ -39,7 +39,7 @@ func TestReconnectingDoesNotAvoidAFetchQuota(t *testing.T) {
 	r.raw().produceOf(10_000)
 	r.raw().setDefaultQuota("user", "consumer_byte_rate", 1)
 	for _, want := range []bool{true, false} {
-		resp := r.raw().ask(fetches(12, "orders", [16]byte{}, 0)).(*kmsg.FetchResponse)
+		resp := r.raw().ask(fetchRequest(12, "orders", [16]byte{}, 0)).(*kmsg.FetchResponse)
 		if got := len(resp.Topics[0].Partitions[0].RecordBatches) > 0; got != want || resp.ThrottleMillis == 0 {
 			t.Errorf("records: %t, want %t; throttled for %d ms", got, want, resp.ThrottleMillis)
 		}

@@ -24,7 +24,7 @@ func (m *member) request(req kmsg.Request) kmsg.Response {
 	return resp
 }
 
-// reassignment asks for replicas of t-0; none cancels.
+// reassignment returns a request that reassigns t-0. Without replicas, it cancels the reassignment.
 func reassignment(replicas ...int32) *kmsg.AlterPartitionAssignmentsRequest {
 	req := kmsg.NewPtrAlterPartitionAssignmentsRequest()
 	req.TimeoutMillis = int32(patience.Milliseconds())
@@ -34,8 +34,8 @@ func reassignment(replicas ...int32) *kmsg.AlterPartitionAssignmentsRequest {
 	return req
 }
 
-// A partition moves to other brokers with all that is in it, through any broker, and who
-// asks another broker right after finds the reassignment there.
+// A partition moves to other brokers with all its records. Any broker accepts the request, and any other lists
+// the reassignment immediately.
 func TestAPartitionMovesToOtherBrokers(t *testing.T) {
 	c := newCluster(t, 3, false, nil)
 	c.start()
@@ -57,7 +57,7 @@ func TestAPartitionMovesToOtherBrokers(t *testing.T) {
 		return got["t"].Partitions[0]
 	}
 
-	// One that is away is waited for, and can be given up.
+	// A reassignment to a stopped broker waits, and can be cancelled.
 	if err := c.members[2].stop(); err != nil {
 		t.Fatal(err)
 	}
@@ -108,7 +108,7 @@ func TestAPartitionMovesToOtherBrokers(t *testing.T) {
 		})
 	}
 	for _, what := range []string{"reassignment-begun", "reassignment-cancelled", "reassignment-completed"} {
-		if c.events.said(what, "topic=t") == 0 {
+		if c.events.count(what, "topic=t") == 0 {
 			t.Errorf("nobody told %s", what)
 		}
 	}
@@ -132,7 +132,7 @@ func (c *cluster) createOn(topic string, replicas ...int32) {
 		x.ReplicaAssignment = []kmsg.CreateTopicsRequestTopicReplicaAssignment{{Replicas: replicas}}
 		req.Topics = append(req.Topics, x)
 		code := c.members[0].request(req).(*kmsg.CreateTopicsResponse).Topics[0].ErrorCode
-		return code == 0 || code == kerr.TopicAlreadyExists.Code // by an attempt whose answer got lost
+		return code == 0 || code == kerr.TopicAlreadyExists.Code // the response to an earlier attempt may have been lost
 	})
 }
 
@@ -160,7 +160,7 @@ func TestFeaturesAreRaisedWhereAllServeThem(t *testing.T) {
 		return -1
 	}
 	before := finalized()
-	// Controllers register in their own time.
+	// Controllers register asynchronously.
 	c.await("every controller is known", func() bool { return update(27, true).ErrorCode == 0 })
 	if now := finalized(); now != before {
 		t.Errorf("a dry run raised %d to %d", before, now)

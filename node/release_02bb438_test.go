@@ -19,7 +19,7 @@ import (
 	"github.com/twmb/franz-go/pkg/sasl/scram"
 )
 
-// What the archives in secondData hold besides the contents of those in releaseData.
+// The contents that the archives in secondData have in addition to those in releaseData.
 // TestWriteSecondReleaseData produces them.
 const (
 	secondData = "../testdata/release-02bb438"
@@ -37,7 +37,7 @@ const (
 	consumerGroup    = "consumer-members"
 	consumerMember   = "member-of-consumer-group"
 	consumerOffset   = 11
-	secondUserSecret = "-secret" // follows the user's name
+	secondUserSecret = "-secret" // a password is the user's name with this suffix
 )
 
 // ledger is the topic "ledger": each transaction writes its id twice.
@@ -54,7 +54,7 @@ var secondACLs = []kmsg.CreateACLsRequestCreation{
 		Principal: "User:bob", Host: "192.0.2.1", Operation: kmsg.ACLOperationRead, PermissionType: kmsg.ACLPermissionTypeDeny},
 }
 
-// secondSettings are those of both the writer and the test.
+// secondSettings returns the settings for both writing and opening the archives.
 func secondSettings() map[string]string {
 	return map[string]string{
 		"authorizer.class.name": "org.apache.kafka.metadata.authorizer.StandardAuthorizer", "super.users": "User:ANONYMOUS",
@@ -73,7 +73,7 @@ func TestOpensDataOfTheSecondRelease(t *testing.T) {
 		requireNoError(t, err, os.Remove(filepath.Join(dir, "written-at")))
 		settings[wallClock] = string(written) // or the transaction would have timed out
 		settings["sasl.enabled.mechanisms"] = "SCRAM-SHA-256,SCRAM-SHA-512"
-		settings["log.cleaner.enable"] = "false" // what is compacted was compacted by the release
+		settings["log.cleaner.enable"] = "false" // so that all compaction is the old release's
 		return dir, settings
 	}
 	for _, name := range []string{"single", "single-killed"} {

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"maps"
 	"reflect"
+	"runtime/pprof"
 	"slices"
 	"strings"
 	"testing"
@@ -117,7 +118,26 @@ func (w *worker) request(wait time.Duration) *kmsg.ShareFetchRequest {
 
 func (w *worker) fetch(req *kmsg.ShareFetchRequest) *kmsg.ShareFetchResponseTopicPartition {
 	w.t.Helper()
-	resp := w.ask(req).(*kmsg.ShareFetchResponse)
+	w.send(w.frame(req))
+	return w.finishFetch(req)
+}
+
+// parkFetch sends a fetch and returns once it waits in the broker. No statistic shows that, so it searches
+// the goroutine stacks. The test must therefore not run in parallel with others.
+func (w *worker) parkFetch(req *kmsg.ShareFetchRequest) {
+	w.t.Helper()
+	w.send(w.frame(req))
+	w.q.await("fetch in sharefetch's session.park", func() bool {
+		var stacks strings.Builder
+		_ = pprof.Lookup("goroutine").WriteTo(&stacks, 1) // a Builder cannot fail
+		return strings.Contains(stacks.String(), "sharefetch.(*session).park")
+	})
+}
+
+// finishFetch reads the response to a fetch, and returns its first partition.
+func (w *worker) finishFetch(req *kmsg.ShareFetchRequest) *kmsg.ShareFetchResponseTopicPartition {
+	w.t.Helper()
+	resp := w.response(req).(*kmsg.ShareFetchResponse)
 	if resp.ErrorCode != 0 {
 		w.t.Fatal(kerr.ErrorForCode(resp.ErrorCode))
 	}
@@ -133,7 +153,7 @@ func acquired(p *kmsg.ShareFetchResponseTopicPartition) string {
 	return strings.Join(ranges, " ")
 }
 
-// expect waits for records, which must be these.
+// expect waits for records, and checks the acquired ranges.
 func (w *worker) expect(want string) {
 	w.t.Helper()
 	if p := w.fetch(w.request(patience / 2)); acquired(p) != want {
@@ -231,21 +251,15 @@ func TestAShareFetchWaitsForItsMinimumBytes(t *testing.T) {
 	q.initialize(1, 0)
 	q.write(1)
 	a := q.worker("a")
+	a.expect("0-0:1") // loads the state, so that the next fetch can only wait for bytes
+	q.write(1)
 	req := a.request(patience / 2)
 	req.MinBytes = 1000
-	writer, written := q.raw(), make(chan struct{})
-	go func() {
-		defer close(written)
-		for q.stats().Partitions == 0 {
-			time.Sleep(time.Millisecond)
-		}
-		time.Sleep(100 * time.Millisecond)
-		writer.produceOf(1000)
-	}()
-	if got := acquired(a.fetch(req)); got != "0-1:1" {
+	a.parkFetch(req)
+	q.admin.produceOf(1000)
+	if got := acquired(a.finishFetch(req)); got != "1-2:1" {
 		t.Errorf("acquired %s", got)
 	}
-	<-written
 }
 
 func TestADeadLetterIsKeptUntilItsTopicTakesIt(t *testing.T) {
@@ -364,7 +378,7 @@ func TestAShareGroupReadsCommittedRecordsFromBothTiers(t *testing.T) {
 	}
 }
 
-// Only the first partition of a response may exceed the bytes that a read asks for, so each must get that place.
+// Only the first partition of a response may exceed MaxBytes, so each partition must get its turn to be first.
 func TestASteadyPartitionDoesNotStarveOneWithALargeBatch(t *testing.T) {
 	q := newWorkQueue(t, t.TempDir(), nil)
 	defer q.stop()
@@ -434,18 +448,15 @@ func TestAHigherLockLimitWakesAWaitingFetch(t *testing.T) {
 	q.configureGroup("share.partition.max.record.locks=100", "share.record.lock.duration.ms=60000")
 	q.initialize(1, 0)
 	q.write(101)
-	q.worker("a").expect("0-99:1")
-	b := q.worker("b")
-	b.fetch(b.request(200 * time.Millisecond))
-	raised := make(chan struct{})
-	go func() {
-		defer close(raised)
-		time.Sleep(100 * time.Millisecond)
-		q.configureGroup("share.partition.max.record.locks=200")
-	}()
-	began := time.Now()
-	if b.expect("100-100:1"); time.Since(began) >= patience/2 {
+	a := q.worker("a")
+	a.expect("0-99:1")
+	req, began := a.request(patience/2), time.Now()
+	a.parkFetch(req)
+	q.configureGroup("share.partition.max.record.locks=200")
+	if got := acquired(a.finishFetch(req)); got != "100-100:1" {
+		t.Errorf("acquired %s", got)
+	}
+	if time.Since(began) >= patience/2 {
 		t.Error("the fetch has waited until its deadline")
 	}
-	<-raised
 }

@@ -11,8 +11,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// relay passes connections on to another address until it is cut off: then they stay open
-// and nothing comes through any more, as behind a network that drops everything.
+// relay forwards connections to another address until it is cut. After that they stay open but carry no data,
+// as if the network dropped all packets.
 type relay struct {
 	ln    net.Listener
 	to    string
@@ -79,8 +79,8 @@ func (r *relay) copy(to, from net.Conn) {
 	}
 }
 
-// A broker that hears nothing from the controller any more can be stopped, although clients
-// wait for what the controller would decide: their patience is not the broker's.
+// A broker that cannot reach the controller still stops promptly, even while forwarded requests with long
+// timeouts are pending.
 func TestABrokerStopsWhileTheControllerIsSilent(t *testing.T) {
 	c := newCluster(t, 1, false, nil)
 	at := freePorts(t, 2)
@@ -105,7 +105,7 @@ func TestABrokerStopsWhileTheControllerIsSilent(t *testing.T) {
 		defer close(answered)
 		_, _ = cl.SeedBrokers()[0].Request(ctx, create)
 	}()
-	c.await("on its way", func() bool { return c.events.said("peer-connected", "node 2", "client=forwarding") > 0 })
+	c.await("on its way", func() bool { return c.events.count("peer-connected", "node 2", "client=forwarding") > 0 })
 	if err := b.stop(); err != nil {
 		t.Errorf("the broker ended with %v", err)
 	}

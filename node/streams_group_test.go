@@ -15,7 +15,7 @@ func TestStreamsTopicsAreNotCreatedAgainRightAfterAFailure(t *testing.T) {
 	dir := t.TempDir()
 	q := newWorkQueue(t, dir, map[string]string{"group.streams.max.heartbeat.interval.ms": "40000", "group.streams.heartbeat.interval.ms": "40000"})
 	defer q.stop()
-	// status is that of a new group whose changelog topic has so many replicas.
+	// status returns the heartbeat status of a new group whose changelog topic has the given replication factor.
 	status := func(group string, replicas int16) (detail string) {
 		req := kmsg.NewPtrStreamsGroupHeartbeatRequest()
 		req.Group, req.MemberID, req.RebalanceTimeoutMillis, req.ProcessID = group, "m", 1000, kmsg.StringPtr("p")

@@ -75,8 +75,8 @@ func (c *tiered) replica(id int32) *replica.Partition {
 	return nil
 }
 
-// write produces n batches of a record. The first of all has the largest timestamp, and the others ascend.
-// All lie ahead of the markers.
+// write produces n batches of one record. The topic's first record has the largest timestamp, and the others
+// ascend. All are later than the timestamps of transaction markers.
 func (c *tiered) write(cl *kgo.Client, n int) (records []*kgo.Record) {
 	c.t.Helper()
 	for range n {
@@ -203,7 +203,7 @@ func TestATieredLogIsReadAndSearchedAcrossBothTiers(t *testing.T) {
 	for timestamp, want := range map[int64]int64{-2: 0, -3: 0, -4: local, -5: local - 1, -6: local, c.visible[5].Timestamp.UnixMilli(): 0} {
 		c.expectOffset(1, timestamp, want)
 	}
-	// The record with the largest timestamp goes, and the rest of its segment stays.
+	// Delete the record with the largest timestamp, but not the rest of its segment.
 	c.deleteRecords(1)
 	c.expectOffset(1, -3, c.visible[len(c.visible)-1].Offset)
 	for _, r := range []*kgo.Record{c.visible[0], c.visible[25], c.visible[len(c.visible)-1]} {
@@ -384,7 +384,7 @@ func TestATieredLogMovesBetweenDirectories(t *testing.T) {
 	if len(c.in(m, from, "t")) == 0 {
 		from, to = to, from
 	}
-	c.moves(m, "t", from, to)
+	c.moveReplicas(m, "t", from, to)
 	c.await("the move", func() bool { return strings.HasSuffix(c.replica(1).Log().Dir().Path(), to) })
 	c.restart(m, func() {})
 	c.expectOffset(1, -2, 0)
@@ -467,8 +467,8 @@ func TestALostObjectIsReportedUntilItsRecordsAreDeleted(t *testing.T) {
 		return err != nil && strings.Contains(err.Error(), "delete the records below offset 7")
 	})
 	c.deleteRecords(7)
-	if stats := c.replica(1).Tiering(); stats.Err != nil || c.events.said("remote-object-lost") != 1 {
-		t.Errorf("%+v after %d events", stats, c.events.said("remote-object-lost"))
+	if stats := c.replica(1).Tiering(); stats.Err != nil || c.events.count("remote-object-lost") != 1 {
+		t.Errorf("%+v after %d events", stats, c.events.count("remote-object-lost"))
 	}
 	c.readBack()
 }

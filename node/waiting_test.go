@@ -9,11 +9,11 @@ func TestNodesWithoutAQuorumSayWhatTheyWaitFor(t *testing.T) {
 	c.members[0].run()
 	broker.run()
 	c.await("the voter names the others", func() bool {
-		return c.events.said("node-waiting", "node 1 ", "needs 2 of the voters", "cannot reach "+c.members[1].control, "cannot reach "+c.members[2].control) > 0
+		return c.events.count("node-waiting", "node 1 ", "needs 2 of the voters", "cannot reach "+c.members[1].control, "cannot reach "+c.members[2].control) > 0
 	})
 	const key = "controller.quorum.bootstrap.servers"
 	c.await("the broker names its bootstrap servers", func() bool {
-		return c.events.said("node-waiting", "node 4 ", key+"="+broker.settings[key]) > 0
+		return c.events.count("node-waiting", "node 4 ", key+"="+broker.settings[key]) > 0
 	})
 	c.members[1].run()
 	c.members[2].run()

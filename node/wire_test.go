@@ -15,7 +15,7 @@ import (
 	"seedlog/storage/record"
 )
 
-// raw is a connection on which a test says exactly what it wants.
+// raw is a minimal Kafka client that sends exactly the bytes or request versions that a test chooses.
 type raw struct {
 	t    testing.TB
 	c    net.Conn
@@ -57,10 +57,16 @@ func (w *raw) receive() ([]byte, error) {
 	return b, err
 }
 
-// ask sends a request and decodes the reply, which must be exactly what kmsg would encode.
+// ask sends a request and returns its response.
 func (w *raw) ask(req kmsg.Request) kmsg.Response {
 	w.t.Helper()
 	w.send(w.frame(req))
+	return w.response(req)
+}
+
+// response reads the response to req, the last request sent. It must be exactly what kmsg would encode.
+func (w *raw) response(req kmsg.Request) kmsg.Response {
+	w.t.Helper()
 	b, err := w.receive()
 	if err != nil {
 		w.t.Fatalf("%s %d: %v", kmsg.NameForKey(req.Key()), req.GetVersion(), err)
@@ -82,7 +88,7 @@ func (w *raw) ask(req kmsg.Request) kmsg.Response {
 	return resp
 }
 
-// closed checks that the node ends the connection without an answer.
+// closed checks that the node closes the connection without a response.
 func (w *raw) closed(what string) {
 	w.t.Helper()
 	b, err := w.receive()
@@ -102,7 +108,7 @@ func apiVersions(w *raw, version int16) *kmsg.ApiVersionsResponse {
 	return w.ask(req).(*kmsg.ApiVersionsResponse)
 }
 
-// listed is what a broker serves: key, lowest and highest version.
+// listed holds the APIs that a broker serves: key, lowest version and highest version.
 var listed = [][3]int16{
 	{0, 0, 13}, {1, 4, 18}, {2, 1, 11}, {3, 0, 13}, {8, 2, 10}, {9, 1, 10}, {10, 0, 6}, {11, 0, 9}, {12, 0, 4}, {13, 0, 5},
 	{14, 0, 5}, {15, 0, 6}, {16, 0, 5}, {17, 0, 1}, {18, 0, 5}, {19, 2, 7}, {20, 1, 6}, {21, 0, 2}, {22, 0, 5}, {23, 2, 4},
@@ -175,7 +181,7 @@ func TestAMisroutedClientIsToldToBootstrapAgain(t *testing.T) {
 	}
 }
 
-// An ApiVersions from the future is answered in version 0, so that the client can ask again.
+// An unknown ApiVersions version gets a version 0 response, so that the client can retry.
 func TestAnUnknownApiVersionsIsAnsweredInVersionZero(t *testing.T) {
 	r := start(t, t.TempDir(), nil, nil)
 	defer r.stop()
@@ -192,7 +198,7 @@ func TestAnUnknownApiVersionsIsAnsweredInVersionZero(t *testing.T) {
 	apiVersions(w, 3)
 }
 
-// samples are requests with something in them, by key.
+// samples returns constructors of non-empty requests, by API key.
 func samples(topicID [16]byte) map[int16]func() kmsg.Request {
 	topic := "orders"
 	return map[int16]func() kmsg.Request{
@@ -327,7 +333,7 @@ func TestEveryListedVersionIsAnswered(t *testing.T) {
 	for _, k := range listed {
 		for version := k[1]; version <= k[2]; version++ {
 			if k[0] == 0 && version < 3 {
-				continue // refused: see below
+				continue // rejected; see TestBadRequestsEndTheirConnectionOnly
 			}
 			req := kmsg.RequestForKey(k[0])
 			if f := sample[k[0]]; f != nil {
@@ -339,8 +345,7 @@ func TestEveryListedVersionIsAnswered(t *testing.T) {
 	}
 }
 
-// Truncated, unknown and oversized requests end the connection, as in Kafka, and nothing
-// else; afterwards the node serves on.
+// As in Kafka, a truncated, unknown or oversized request closes only its own connection.
 func TestBadRequestsEndTheirConnectionOnly(t *testing.T) {
 	r := start(t, t.TempDir(), nil, nil)
 	defer r.stop()
