@@ -58,7 +58,7 @@ func perListener(name string) bool {
 		name == "connections.max.reauth.ms" || name == "connection.failed.authentication.delay.ms"
 }
 
-// CheckBroker checks one broker setting: [*UnknownError] or [*ValueError].
+// CheckBroker validates one broker setting. The error is an [*UnknownError] or a [*ValueError].
 func CheckBroker(name, value string) error {
 	d := BrokerDef(name)
 	if d == nil {

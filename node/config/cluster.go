@@ -7,9 +7,9 @@ import (
 	"strings"
 )
 
-// Cluster is what makes a node a member of a cluster: its roles, and where the others are.
+// Cluster holds a node's roles and the addresses of the quorum.
 type Cluster struct {
-	// IsBroker and IsController are process.roles; one of them at least is set.
+	// IsBroker and IsController are process.roles. At least one is set.
 	IsBroker, IsController bool
 	// ControllerListeners are the names of controller.listener.names. They are empty only on
 	// a node that is a quorum by itself and needs no controller listener.
@@ -22,7 +22,7 @@ type Cluster struct {
 	BootstrapServers []string
 }
 
-// RuleError is settings that do not go together, in Kafka's words.
+// RuleError reports conflicting settings, with Kafka's message.
 type RuleError struct{ Why string }
 
 func (e *RuleError) Error() string { return e.Why }
@@ -44,13 +44,13 @@ func (c *Config) IsControllerListener(name string) bool {
 	return slices.Contains(c.ControllerListeners, name)
 }
 
-// Alone reports whether nothing names other nodes: a broker and controller that is a quorum
-// of one and has no controller listener.
+// Alone reports whether the settings name no other node. The node is then both broker and controller, forms a
+// quorum of one, and has no controller listener.
 func (c *Config) Alone() bool {
 	return len(c.ControllerListeners) == 0 && len(c.Voters) == 0 && len(c.BootstrapServers) == 0
 }
 
-// resolveCluster reads roles and quorum, before the listeners.
+// resolveCluster reads the roles and the quorum settings. It runs before the listeners are resolved.
 func (c *Config) resolveCluster() error {
 	roles := SplitList(c.text("process.roles"))
 	for i, r := range roles {
@@ -121,8 +121,8 @@ func TrimListenerName(addr string) string {
 	return addr
 }
 
-// splitHostPort splits "host:port"; what says which half is wrong, or is empty. An IPv6
-// address stands in brackets.
+// splitHostPort splits "host:port", where an IPv6 host is in brackets. The result what names the invalid part,
+// or is empty.
 func splitHostPort(addr string) (host string, port int32, what string) {
 	addr = TrimListenerName(addr)
 	colon := strings.LastIndexByte(addr, ':')
@@ -145,7 +145,7 @@ func splitHostPort(addr string) (host string, port int32, what string) {
 	return host, int32(n), ""
 }
 
-// checkCluster checks the listeners against the roles, in Kafka's words.
+// checkCluster checks the listeners against the roles, with Kafka's error messages.
 func (c *Config) checkCluster() error {
 	_, _, named := c.lookup("node.id")
 	if !named && c.num("broker.id") < 0 && !c.Alone() {
@@ -201,8 +201,7 @@ func (c *Config) checkBrokerOnly() error {
 	return nil
 }
 
-// checkBrokerListeners checks what clients and brokers connect to, and finds the listener of
-// the brokers.
+// checkBrokerListeners validates the advertised broker listeners, and chooses the inter-broker listener.
 func (c *Config) checkBrokerListeners() error {
 	var names, own []string
 	for _, l := range c.AdvertisedBrokers() {
@@ -229,9 +228,8 @@ func (c *Config) checkBrokerListeners() error {
 	return c.checkAdvertised()
 }
 
-// checkAdvertised refuses what nobody can connect to. A node that is alone may listen everywhere
-// and advertise nothing: its clients are on its machine. So may a controller, for the voters say
-// where it is.
+// checkAdvertised rejects an advertised address of 0.0.0.0. A single node may bind that address and advertise
+// nothing, because its clients are local. So may a controller, because the voter set has its address.
 func (c *Config) checkAdvertised() error {
 	told := c.Advertised
 	if !c.Alone() {
@@ -245,8 +243,8 @@ func (c *Config) checkAdvertised() error {
 	return nil
 }
 
-// AdvertisedBrokers is what clients and other brokers connect to: advertised.listeners, or
-// the listeners, without the controller's. Hosts may be empty and ports zero.
+// AdvertisedBrokers returns the endpoints for clients and other brokers: advertised.listeners, or else
+// listeners, without the controller listeners. Hosts may be empty and ports zero.
 func (c *Config) AdvertisedBrokers() []Listener {
 	list := c.Advertised
 	if len(list) == 0 {
@@ -261,9 +259,9 @@ func (c *Config) AdvertisedBrokers() []Listener {
 	return out
 }
 
-// AdvertisedControllers is what the members of the quorum connect to, in the order of
-// controller.listener.names. The first of these is where controller.quorum.voters says that this
-// node is, unless advertised.listeners names it: a listener says what it binds, and no more.
+// AdvertisedControllers returns the endpoints for the members of the quorum, in the order of
+// controller.listener.names. Unless advertised.listeners has the first one, its address comes from this node's
+// entry in controller.quorum.voters, because listeners gives only the bind address.
 func (c *Config) AdvertisedControllers() []Listener {
 	var out []Listener
 	for at, n := range c.ControllerListeners {

@@ -7,7 +7,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 )
 
-// with is props and more of them.
+// with returns a copy of props with more keys and values.
 func with(props map[string]string, more ...string) map[string]string {
 	out := map[string]string{}
 	for k, v := range props {
@@ -25,7 +25,7 @@ func without(props map[string]string, name string) map[string]string {
 	return out
 }
 
-// The rows are a combined node, a broker and a controller of one cluster.
+// combined returns the settings of a node that is both broker and controller.
 func combined() map[string]string {
 	return map[string]string{
 		"node.id": "1", "process.roles": "broker,controller", "controller.listener.names": "CONTROLLER",
@@ -86,7 +86,7 @@ func TestRolesAndListeners(t *testing.T) {
 	}
 }
 
-func TestWhatDoesNotGoTogetherIsRefusedInKafkasWords(t *testing.T) {
+func TestConflictingSettingsGetKafkasMessages(t *testing.T) {
 	const voterForm = " Each entry should be in the form `{id}@{host}:{port}`."
 	for _, c := range []struct {
 		props map[string]string

@@ -19,8 +19,8 @@ type Config struct {
 	// MetadataLogDir holds __cluster_metadata-0.
 	MetadataLogDir string
 
-	// Features are the levels that this node serves: those of the build, unless
-	// internal.*.version.max make it an older one.
+	// Features are the feature levels that this node supports. internal.*.version.max can lower them to imitate an
+	// older build.
 	Features meta.Levels
 
 	Cluster
@@ -95,20 +95,20 @@ type Config struct {
 // Listener is one NAME://host:port.
 type Listener struct {
 	Name string
-	Host string // empty: every address; an IPv6 address stands here without brackets, as clients are told it
+	Host string // empty means all addresses; an IPv6 address has no brackets, as in Metadata responses
 	Port int32
 }
 
-// Addr is "host:port"; an IPv6 address stands in brackets.
+// Addr returns "host:port", with an IPv6 address in brackets.
 func (l Listener) Addr() string { return meta.Endpoint{Host: l.Host, Port: uint16(l.Port)}.Addr() }
 
-// Everywhere reports whether the listener names no address that another could connect to.
+// Everywhere reports whether the host is a wildcard address, which others cannot connect to.
 func (l Listener) Everywhere() bool { return l.Host == "" || l.Host == "0.0.0.0" || l.Host == "::" }
 
 func (l Listener) String() string { return l.Name + "://" + l.Addr() }
 
-// Parse resolves properties. It returns the names it does not know, sorted, which are worth
-// a warning, and an error that names the first bad value.
+// Parse resolves properties. It also returns the sorted unknown names, which deserve a warning. The error
+// names the first invalid value.
 func Parse(props map[string]string) (c *Config, unknown []string, err error) {
 	static := make(map[string]string, len(props))
 	for _, k := range sortedKeys(props) {
@@ -131,9 +131,8 @@ func Parse(props map[string]string) (c *Config, unknown []string, err error) {
 	return c, unknown, nil
 }
 
-// WithDynamic returns the settings under the broker overrides of the metadata image: those
-// of this broker id and those of all brokers. Overrides that do not parse are ignored, for
-// the controller has checked them and a broker must not fail on a newer one's value.
+// WithDynamic returns the settings with the dynamic overrides for this broker and for all brokers. It ignores
+// overrides that do not parse, because a broker must not fail on a value that a newer controller has accepted.
 func (c *Config) WithDynamic(perBroker, allBrokers map[string]string) *Config {
 	n := &Config{static: c.static, perBroker: valid(perBroker), allBrokers: valid(allBrokers)}
 	if err := n.resolve(); err != nil {
@@ -288,8 +287,8 @@ func (c *Config) resolveIdentity() error {
 	return c.resolveDirs()
 }
 
-// resolveDirs takes log.dirs, or log.dir where that is not set. A path is cleaned: one directory
-// has one name.
+// resolveDirs reads log.dirs, or log.dir if that is unset. It cleans the paths, so each directory has one
+// spelling.
 func (c *Config) resolveDirs() error {
 	name := "log.dirs"
 	if _, _, set := c.lookup(name); !set {
@@ -331,7 +330,7 @@ func (c *Config) resolveListeners() error {
 	return err
 }
 
-// hostBytes are what Kafka takes for the host of a listener.
+// hostBytes are the characters that Kafka accepts in a listener's host.
 const hostBytes = "0123456789abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ-%._:"
 
 func parseListeners(setting, text string) ([]Listener, error) {

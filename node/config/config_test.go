@@ -111,7 +111,7 @@ func TestListenersAndDirectories(t *testing.T) {
 	}
 }
 
-// A blank between commas is no directory, and a directory that is written in two ways is one.
+// Empty entries of log.dirs are skipped, and different spellings of a path are the same directory.
 func TestLogDirsAreDirectories(t *testing.T) {
 	c := mustParse(t, map[string]string{"log.dirs": "/a,, /b/,", "metadata.log.dir": "/b"})
 	if !slices.Equal(c.LogDirs, []string{"/a", "/b"}) || c.MetadataLogDir != "/b" {
@@ -124,8 +124,8 @@ func TestLogDirsAreDirectories(t *testing.T) {
 	}
 }
 
-// A client is told the address alone and makes "host:port" of it itself.
-func TestAnIPv6ListenerStandsInBrackets(t *testing.T) {
+// Host has no brackets, because clients receive it separately and build "host:port" themselves.
+func TestIPv6ListenersAreParsed(t *testing.T) {
 	for text, want := range map[string]Listener{
 		"PLAINTEXT://[::1]:9092":      {"PLAINTEXT", "::1", 9092},
 		"PLAINTEXT://[fe80::1%lo]:1":  {"PLAINTEXT", "fe80::1%lo", 1},

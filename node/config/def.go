@@ -1,17 +1,17 @@
-// Package config owns the settings: Kafka's names, types, defaults, units and the wording of
-// what is wrong with a value. It turns properties into the typed [Config] of a broker and
-// the effective [Topic] settings of a topic, and lists both for DescribeConfigs.
+// Package config defines the settings, with Kafka's names, types, defaults, units and error messages. It turns
+// properties into the typed [Config] of a broker and the effective [Topic] settings of a topic, and lists both
+// for DescribeConfigs.
 //
-// Values are layered as in Kafka, the first that is set wins:
+// Values are layered as in Kafka. The first layer that is set wins:
 //
-//	topic override                       (source DynamicTopic)
-//	broker override, by broker id        (DynamicBroker)
-//	broker override, for all brokers     (DynamicDefaultBroker)
-//	properties file and --set            (StaticBroker)
-//	the default                          (Default)
+//	topic override                    (source DynamicTopic)
+//	broker override, by broker id     (DynamicBroker)
+//	broker override, for all brokers  (DynamicDefaultBroker)
+//	properties file and --set         (StaticBroker)
+//	the default                       (Default)
 //
-// Every setting of Kafka 4.4 is defined, with a [Status]: topic settings in topic_defs.go, broker
-// settings by subject in defs_*.go. The package does no I/O.
+// Every setting of Kafka 4.4 is defined, with a [Status]: topic settings in topic_defs.go, broker settings by
+// subject in defs_*.go. The package does no I/O.
 package config
 
 import (
@@ -36,7 +36,7 @@ const (
 	Password Type = 9
 )
 
-// Scope says who may change a broker setting at run time.
+// Scope says whether and how a broker setting can change at run time.
 type Scope uint8
 
 const (
@@ -44,7 +44,7 @@ const (
 	ReadOnly Scope = iota
 	// PerBroker may be changed for one broker or for all.
 	PerBroker
-	// ClusterWide may be changed for one broker or for all and is meant for all.
+	// ClusterWide is like PerBroker, but is meant to be the same on all brokers.
 	ClusterWide
 )
 
@@ -67,8 +67,8 @@ type Def struct {
 	foldCase bool
 	// rule returns what is wrong with a value of the right type, or "".
 	rule func(name, value string) string
-	// synonyms are broker names that supply the value, in order; the factor turns their
-	// unit into this one's.
+	// synonyms are the broker settings that supply the value, in order of precedence. Each has a factor that
+	// converts its unit to this setting's.
 	synonyms []synonym
 }
 
@@ -77,7 +77,7 @@ type synonym struct {
 	factor int64
 }
 
-// ValueError is a value that a setting does not take, in Kafka's words.
+// ValueError reports an invalid value, with Kafka's message.
 type ValueError struct {
 	Name, Value, Why string
 }
@@ -90,7 +90,7 @@ func (e *ValueError) Error() string {
 	return s
 }
 
-// UnknownError is a name that nothing defines.
+// UnknownError reports an unknown setting name.
 type UnknownError struct{ What, Name string }
 
 func (e *UnknownError) Error() string {
@@ -158,7 +158,7 @@ func contains(list []string, s string) bool {
 	return false
 }
 
-// The builders below keep the tables one line a setting.
+// The builders below keep each setting's definition on one line.
 
 func def(name string, typ Type, dflt, doc string) *Def {
 	return &Def{Name: name, Type: typ, Default: dflt, Doc: doc}

@@ -44,14 +44,14 @@ func clusterDefs() []*Def {
 		def("unstable.api.versions.enable", Boolean, "false", "").internal().noEffect(notImplemented),
 		def("unstable.feature.versions.enable", Boolean, "false", "").internal().noEffect(notImplemented),
 
-		// Mixed clusters, for tests: a node serves a feature only up to a level, as an older build.
+		// These let tests of mixed clusters cap a node's feature levels, as in an older build.
 		newest("metadata.version", 21, 33),
 		newest("eligible.leader.replicas.version", 0, 1),
 		newest("kraft.version", 0, 1),
 	}
 }
 
-// newest bounds what the node serves of a feature. The levels are those of the build.
+// newest defines the setting that caps a feature's level. min and max are the levels that this build supports.
 func newest(feature string, min, max int64) *Def {
 	return def("internal."+feature+".max", Short, strconv.FormatInt(max, 10), "The newest level of "+feature+" that the node serves, for tests of mixed clusters.").between(min, max).internal()
 }

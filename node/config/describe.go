@@ -29,7 +29,7 @@ type Entry struct {
 	Synonyms  []Synonym
 }
 
-// Synonym is one layer that could supply an entry's value, the winning one first.
+// Synonym is one layer that could supply an entry's value. Synonyms are listed in order of precedence.
 type Synonym struct {
 	Name, Value string
 	Null        bool

@@ -60,7 +60,7 @@ func (c *Config) resolveConsumerGroups() error {
 	return c.resolveFields(g.fields(), g.bounds)
 }
 
-// With returns the settings under a group's overrides, which are held to this broker's bounds.
+// With returns the settings with a group's overrides, clamped to this broker's bounds.
 func (g ConsumerGroups) With(overrides meta.Config) ConsumerGroups {
 	return overridden(g, (*ConsumerGroups).fields, g.bounds, overrides)
 }

@@ -40,7 +40,7 @@ func newGroupSettingDefs() []*Def {
 	return defs
 }
 
-// inherited defines a group setting after the broker setting group.NAME, which gives its default.
+// inherited derives a group setting from the broker setting group.NAME, which supplies its default.
 func inherited(name string) *Def {
 	d := *brokerByName["group."+name]
 	d.Name, d.synonyms = name, nil

@@ -46,7 +46,7 @@ func defaultGroups() *Config {
 	return &c
 }
 
-// set takes over a valid value. A number is held to the bounds; inside reports whether it was within them.
+// set stores a valid value, and clamps a number to the bounds. inside reports whether it was within them.
 func (f groupField) set(value string, lower, upper int64) (inside bool) {
 	value = strings.TrimSpace(value)
 	n, err := strconv.ParseInt(value, 10, 64)
@@ -92,7 +92,7 @@ func (c *Config) resolveFields(fields groupFields, bounds *groupBounds) error {
 			f.set(GroupDef(f.name).Default, lower, upper)
 			continue
 		}
-		// A dynamic value is held to the bounds, which can differ between brokers.
+		// A dynamic value is clamped, not rejected, because the bounds can differ between brokers.
 		if _, source, _ := c.lookup(name); !f.set(c.text(name), lower, upper) && source >= SourceStatic {
 			return &ValueError{Name: name, Value: c.text(name), Why: fmt.Sprintf("Value must be between %s (%d) and %s (%d)", lowerName, lower, upperName, upper)}
 		}

@@ -55,7 +55,7 @@ func (c *Config) resolveShareGroups() error {
 	return c.resolveFields(g.fields(), g.bounds)
 }
 
-// With returns the settings under a group's overrides, which are held to this broker's bounds.
+// With returns the settings with a group's overrides, clamped to this broker's bounds.
 func (g ShareGroups) With(overrides meta.Config) ShareGroups {
 	return overridden(g, (*ShareGroups).fields, g.bounds, overrides)
 }

@@ -15,7 +15,7 @@ type StreamsGroups struct {
 	StandbyReplicas         int32
 	// RackAwareTags is a comma-separated list of the client tags that every member should have.
 	RackAwareTags string
-	// These concern warm-up tasks, which the sticky assignor does not make. Members are told two of them.
+	// These concern warm-up tasks, which the sticky assignor does not create. The last two are sent to members.
 	WarmupReplicas        int32
 	TaskOffsetIntervalMs  int32
 	AcceptableRecoveryLag int64
@@ -49,7 +49,7 @@ func (c *Config) resolveStreamsGroups() error {
 	return c.resolveFields(g.fields(), g.bounds)
 }
 
-// With returns the settings under a group's overrides, which are held to this broker's bounds.
+// With returns the settings with a group's overrides, clamped to this broker's bounds.
 func (g StreamsGroups) With(overrides meta.Config) StreamsGroups {
 	return overridden(g, (*StreamsGroups).fields, g.bounds, overrides)
 }

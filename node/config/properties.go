@@ -22,10 +22,9 @@ type Property struct {
 	UTF8 bool
 }
 
-// ParseProperties reads Java's properties syntax: `key=value`, `key: value` or `key value`
-// lines, # and ! comments, \ at the end of a line to go on, and \t \n \r \f \uXXXX escapes.
-// A later line wins. An entry that is not valid UTF-8 is ISO-8859-1, as every entry is in Java.
-// The error names the line.
+// ParseProperties reads Java's properties syntax: `key=value`, `key: value` or `key value` lines, # and !
+// comments, a trailing \ to continue a line, and \t \n \r \f \uXXXX escapes. A later line wins. An entry that
+// is not valid UTF-8 is read as ISO-8859-1, as every entry is in Java. The error names the line.
 func ParseProperties(text string) (map[string]string, error) {
 	entries, err := ScanProperties(text)
 	if err != nil {
@@ -61,8 +60,8 @@ func ScanProperties(text string) ([]Property, error) {
 	return out, nil
 }
 
-// ParsePropertyValue reads text as what follows `key=` in a properties file. A line break that no
-// backslash precedes would end the value there. It is kept, and reported as multiline.
+// ParsePropertyValue parses text as the part after `key=` in a properties file. In a file, an unescaped line
+// break would end the value. Here it is kept, and reported as multiline.
 func ParsePropertyValue(text string) (value string, multiline bool, err error) {
 	if continues(text) {
 		return "", false, errors.New(`the value ends with a backslash: write \\ for a backslash`)

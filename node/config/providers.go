@@ -101,7 +101,7 @@ func CheckDynamicBroker(name, value string) error {
 type provider struct {
 	ProviderEnv
 	props  map[string]string
-	prefix string // of its own settings
+	prefix string // the prefix of the provider's own settings
 }
 
 func (p provider) setting(name string) string { return strings.TrimSpace(p.props[p.prefix+"."+name]) }

@@ -1,6 +1,6 @@
 package config
 
-// Rebalance is how the controller moves replicas by itself, and how fast any reassignment copies.
+// Rebalance holds the settings of automatic replica rebalancing, and the throttle for all reassignments.
 type Rebalance struct {
 	Enabled             bool
 	IntervalMs          int64

@@ -2,8 +2,8 @@ package config
 
 import "math"
 
-// RackAwareSelector is the replica.selector.class that has consumers read from a replica in
-// their own rack (KIP-392). Kafka's name is kept: a file for Kafka works here.
+// RackAwareSelector is the replica.selector.class that lets consumers read from a replica in their own rack
+// (KIP-392). It has Kafka's class name, so that Kafka's properties files work unchanged.
 const RackAwareSelector = "org.apache.kafka.common.replica.RackAwareReplicaSelector"
 
 const leaderSelector = "org.apache.kafka.common.replica.LeaderSelector"
@@ -11,7 +11,7 @@ const leaderSelector = "org.apache.kafka.common.replica.LeaderSelector"
 // Unthrottled is the rate of replication that is not throttled, in bytes a second.
 const Unthrottled = math.MaxInt64
 
-// Replication is how brokers copy partitions, and how leaders are chosen.
+// Replication holds the settings of replication and leader election.
 type Replication struct {
 	ReplicaLagTimeMaxMs          int64
 	ReplicaFetchMaxBytes         int32 // of one partition
@@ -21,7 +21,7 @@ type Replication struct {
 	ReplicaFetchBackoffMs        int32
 	ReplicaSocketTimeoutMs       int32
 	NumReplicaFetchers           int32 // from each source broker
-	// RackAware: consumers are sent to a replica in their rack.
+	// RackAware means that consumers are directed to a replica in their rack.
 	RackAware bool
 
 	AutoLeaderRebalance          bool
@@ -29,7 +29,7 @@ type Replication struct {
 	LeaderImbalancePercentage    int32
 	UncleanElectionIntervalMs    int64
 	FastFailover                 bool
-	AutoJoin                     bool  // of a controller, to the quorum
+	AutoJoin                     bool  // a controller adds itself to the voters
 	PartialFailureTimeoutMs      int64 // 0: partial failures are not detected
 	LogDirFailureTimeoutMs       int64
 	ControlledShutdown           bool

@@ -19,8 +19,9 @@ func (c *Config) FetcherBuffers() SocketBuffers {
 	return SocketBuffers{Receive: c.bufferBytes("replica.socket.receive.buffer.bytes")}
 }
 
-// bufferBytes leaves the default to the kernel. Kafka's sample configurations repeat that value, and
-// a fixed buffer of its size would limit a connection to about 1 MB/s per 100 ms of round trip.
+// bufferBytes returns a buffer size, or 0 to let the kernel choose. Kafka's default value also gives 0,
+// because its sample configurations repeat that value, and a fixed buffer of that size would limit a
+// connection to about 1 MB/s at a round trip of 100 ms.
 func (c *Config) bufferBytes(name string) int {
 	if n := c.num(name); n > 0 && strconv.FormatInt(n, 10) != BrokerDef(name).Default {
 		return int(n)

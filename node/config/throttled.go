@@ -21,7 +21,7 @@ func (r *ThrottledReplicas) Has(partition, broker int32) bool {
 	return r.all || len(r.list) > 0 && slices.Contains(r.list, throttledReplica{partition, broker})
 }
 
-// parseThrottled reads "*" or "partition:broker,...". What is neither names no replica.
+// parseThrottled parses "*" or "partition:broker,...". It skips malformed entries.
 func parseThrottled(text string) ThrottledReplicas {
 	var r ThrottledReplicas
 	for _, e := range SplitList(text) {

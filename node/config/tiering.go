@@ -94,7 +94,7 @@ func (r topicResolver) copyLag(unit string) int64 {
 	return r.localRetention(unit)
 }
 
-// checkTiering checks a topic's settings together, in Kafka's order and words.
+// checkTiering validates a topic's tiering settings together, in Kafka's order and with its messages.
 func (r topicResolver) checkTiering() error {
 	policies := SplitList(r.text("cleanup.policy"))
 	switch {
@@ -109,7 +109,7 @@ func (r topicResolver) checkTiering() error {
 		r.checkCopyDisabled("bytes"), r.checkCopyDisabled("ms"))
 }
 
-// kafkaError is an error in Kafka's own sentences.
+// kafkaError is an error with Kafka's exact message.
 type kafkaError string
 
 func (e kafkaError) Error() string { return string(e) }

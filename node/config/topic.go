@@ -43,7 +43,7 @@ type Topic struct {
 	MinInsyncReplicas     int32
 	UncleanLeaderElection bool
 
-	// Which replicas the broker's throttled rates are for.
+	// The replicas that the broker's throttled rates apply to.
 	LeaderThrottled   ThrottledReplicas
 	FollowerThrottled ThrottledReplicas
 
@@ -53,8 +53,8 @@ type Topic struct {
 	DeadLetters bool
 }
 
-// Topic resolves a topic's settings from its overrides, which may be nil. Overrides that do
-// not parse fall back, for the controller has checked them.
+// Topic resolves a topic's settings from its overrides, which may be nil. The controller has validated them,
+// so an override that does not parse just falls back to the default.
 func (c *Config) Topic(overrides map[string]string) Topic {
 	r := topicResolver{c, overrides}
 	policies := SplitList(r.text("cleanup.policy"))
@@ -103,7 +103,7 @@ func (c *Config) Topic(overrides map[string]string) Topic {
 		t.SegmentBytes = int32(v)
 	}
 	if t.Tiering = r.tiering(); t.Tiering.Enabled {
-		t.CleanupCompact = false // only a changed broker default can ask for both
+		t.CleanupCompact = false // only a changed broker default can combine compaction with tiering
 	}
 	if t.FlushMs == 0 {
 		t.FlushMessages = 1 // no record may stay unsynced

@@ -68,7 +68,7 @@ func index(defs []*Def) map[string]*Def {
 // TopicDef returns the definition of a topic setting, or nil.
 func TopicDef(name string) *Def { return topicByName[name] }
 
-// CheckTopic checks one topic override: [*UnknownError] or [*ValueError].
+// CheckTopic validates one topic override. The error is an [*UnknownError] or a [*ValueError].
 func CheckTopic(name, value string) error {
 	d := topicByName[name]
 	if d == nil {
@@ -77,8 +77,7 @@ func CheckTopic(name, value string) error {
 	return d.Check(value)
 }
 
-// CheckTopicSet checks what must hold between the overrides of one topic, each of which
-// CheckTopic has passed.
+// CheckTopicSet checks that a topic's overrides are consistent. Each must have passed CheckTopic.
 func (c *Config) CheckTopicSet(overrides map[string]string) error {
 	t := c.Topic(overrides)
 	if t.MaxCompactionLagMs < t.MinCompactionLagMs {

@@ -1,6 +1,6 @@
 package event
 
-// RequestMalformed: a request did not decode; its connection is closed.
+// RequestMalformed reports a request that could not be decoded. Its connection is closed.
 type RequestMalformed struct {
 	Key, Version int16
 	Bytes        int
@@ -16,7 +16,7 @@ func (e RequestMalformed) Fields(f *Fields) {
 	f.Err(e.Err)
 }
 
-// TooFewBrokers: a topic that a client needs was not created, for Setting asks for more replicas
+// TooFewBrokers reports that a topic was not created automatically, because Setting requires more replicas
 // than there are brokers.
 type TooFewBrokers struct{ Topic, Setting string }
 
@@ -27,7 +27,7 @@ func (e TooFewBrokers) Fields(f *Fields) {
 	f.Str("remedy", "the topic cannot be created: start more brokers, or lower "+e.Setting)
 }
 
-// CheckpointFailed: a periodic checkpoint could not be written.
+// CheckpointFailed reports that a periodic checkpoint could not be written.
 type CheckpointFailed struct {
 	Dir, What string
 	Err       error
@@ -41,7 +41,7 @@ func (e CheckpointFailed) Fields(f *Fields) {
 	f.Err(e.Err)
 }
 
-// PartitionFailed: a replica could not be made, led or deleted.
+// PartitionFailed reports that a replica could not be created, become leader or be deleted.
 type PartitionFailed struct {
 	Topic     string
 	Partition int32
@@ -56,7 +56,7 @@ func (e PartitionFailed) Fields(f *Fields) {
 	f.Err(e.Err)
 }
 
-// LogStray: a directory that the metadata does not assign to this broker was moved aside.
+// LogStray reports that a log was set aside because the metadata does not assign it to this broker.
 type LogStray struct{ Dir, Log, TopicID string }
 
 func (LogStray) Name() string { return "log-stray" }
@@ -67,7 +67,7 @@ func (e LogStray) Fields(f *Fields) {
 	f.Str("topic-id", e.TopicID)
 }
 
-// LeaderBegan: this broker leads a partition in a new epoch, which starts at Offset.
+// LeaderBegan reports that this broker leads a partition in a new epoch, which starts at Offset.
 type LeaderBegan struct {
 	Topic       string
 	Partition   int32
@@ -84,8 +84,9 @@ func (e LeaderBegan) Fields(f *Fields) {
 	f.Int("offset", e.Offset)
 }
 
-// NodeState: the node came to a stage of its life: formatting, loaded (one directory), serving,
-// stopping, leadership moved or not moved, stopped. Number counts what the stage is about.
+// NodeState reports a stage of startup or shutdown. Number is a count of directories for "formatting", a count
+// of logs for "loaded", and the elapsed milliseconds for "serving", "leadership moved" and "leadership not
+// moved". It is 0 for "stopping" and "stopped".
 type NodeState struct {
 	Stage  string
 	Number int64
@@ -112,7 +113,7 @@ func (e NodeState) Fields(f *Fields) {
 	}
 }
 
-// Storage is a happening in a log directory, as package storage reports it.
+// Storage is an event that package storage reports for a log directory.
 type Storage struct {
 	Kind, Dir, Topic    string
 	Partition           int32
@@ -139,7 +140,7 @@ func (e Storage) Fields(f *Fields) {
 	f.Err(e.Err)
 }
 
-// Loading: how far the recovery of a directory has come.
+// Loading reports the progress of a directory's recovery.
 type Loading struct {
 	Dir                                    string
 	LogsDone, Logs, SegmentsDone, Segments int

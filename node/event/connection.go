@@ -1,7 +1,7 @@
 package event
 
-// ConnectionClosed: a client's connection ended. Bad tells that the broker ended it because
-// of what the client sent.
+// ConnectionClosed reports the end of a client's connection. Bad means that the broker closed it because of
+// invalid input.
 type ConnectionClosed struct {
 	Listener, Remote string
 	Requests         int64
@@ -26,7 +26,7 @@ func (e ConnectionClosed) Fields(f *Fields) {
 	f.Str("reason", e.Reason)
 }
 
-// AcceptFailed: a connection could not be accepted, or was one too many.
+// AcceptFailed reports a connection that could not be accepted, or that exceeded a limit.
 type AcceptFailed struct {
 	Listener, Remote string
 	Err              error

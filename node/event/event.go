@@ -1,7 +1,6 @@
-// Package event holds the typed events of a node: what happened, to whom, with which
-// numbers. Production turns them into structured log lines; the simulator turns them into
-// its trace and its reachability probes. They inform; they do not testify: checkers of stored
-// state read the simulated disk's bytes.
+// Package event defines the typed events of a node. Production turns them into structured log lines. The
+// simulator turns them into its trace and its reachability probes. Checkers of stored state do not trust
+// events, and read the simulated disk instead.
 package event
 
 // Sink receives events. Emit must not wait, and must not call back into the node.
@@ -9,15 +8,15 @@ type Sink interface {
 	Emit(e Event)
 }
 
-// Event is one happening.
+// Event is something that a node reports.
 type Event interface {
 	// Name is the kind in kebab-case, the same for every event of the type.
 	Name() string
-	// Fields lists the numbers and names in a fixed order.
+	// Fields adds the event's fields to f, in a fixed order.
 	Fields(f *Fields)
 }
 
-// Level is how much an operator should care.
+// Level is the severity of an event.
 type Level uint8
 
 const (

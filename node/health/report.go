@@ -1,6 +1,6 @@
-// Package health defines what nodes tell the command line beyond Kafka's protocol: the work that they are
-// stuck in, and the data that they have set aside. Each value is JSON in a tagged field, which Kafka and
-// earlier releases ignore.
+// Package health defines what nodes report to the command line beyond Kafka's protocol: work that keeps
+// failing, and data that they have set aside. Each value is JSON in a tagged field, which Kafka and earlier
+// releases ignore.
 package health
 
 import (
@@ -70,7 +70,7 @@ type Report struct {
 	SetAside SetAsideTotal `json:"setAside,omitzero"`
 }
 
-// Empty reports whether the node has nothing to tell.
+// Empty reports whether the node has neither stuck conditions nor set-aside data.
 func (r Report) Empty() bool { return len(r.Stuck) == 0 && r.SetAside.Items == 0 }
 
 // NewReport lists as many conditions as fit in a request. The kinds take turns, so that a failure of many

@@ -8,7 +8,7 @@ const (
 
 // SetAsideRequest lists what a node has set aside, or removes one item.
 type SetAsideRequest struct {
-	// Thorough has the folders of all logs searched again.
+	// Thorough requests a new scan of all log folders.
 	Thorough bool     `json:"thorough,omitempty"`
 	Remove   *Removal `json:"remove,omitempty"`
 }
@@ -23,7 +23,7 @@ type Removal struct {
 type SetAsideResponse struct {
 	Node  int32          `json:"node"`
 	Items []SetAsideItem `json:"items,omitempty"`
-	// ForeignFiles counts the files of others that a removal has left in the folder.
+	// ForeignFiles counts the files that a removal has left in the folder because they are not Seedlog's.
 	ForeignFiles int    `json:"foreignFiles,omitempty"`
 	Error        string `json:"error,omitempty"`
 }

@@ -19,8 +19,8 @@ import (
 	"seedlog/node/meta"
 )
 
-// The old cluster may have gone on after its last backup, and its clients may still run. The new one
-// begins this far above the leader epochs and producer IDs that are known.
+// The old cluster may have kept running after its last backup, and its clients may still run. The new cluster
+// therefore starts this far above the known leader epochs and producer IDs.
 const (
 	leaderEpochGap = 1000
 	producerIDGap  = 1 << 32
@@ -101,7 +101,7 @@ func newCluster(stored bucket.Backup) (*cluster, error) {
 	return c, nil
 }
 
-// add replaces any topic of the same name.
+// add adds a topic, and replaces any topic of the same name.
 func (c *cluster) add(name string, id meta.UUID, newerAt int64) *topic {
 	if old := c.topics[name]; old != nil {
 		delete(c.byID, old.id)
@@ -167,7 +167,7 @@ func (c *cluster) needOffsetsTopic(cfg *config.Config) {
 	t.grow(int(cfg.OffsetsTopicPartitions))
 }
 
-// needShareStateTopic does the same for __share_group_state.
+// needShareStateTopic adds __share_group_state if it was created after the backup of the metadata.
 func (c *cluster) needShareStateTopic(cfg config.ShareCoordinator) {
 	if c.topics[meta.ShareStateTopic] != nil {
 		return
@@ -203,7 +203,8 @@ func (c *cluster) brokers() []int32 {
 	return slices.Sorted(maps.Keys(ids))
 }
 
-// place gives replicas to the partitions that have none, or one on a broker that the new cluster lacks.
+// place assigns replicas to the partitions that have none, or that have one on a broker that the new cluster
+// lacks.
 func (c *cluster) place(spec *Spec) error {
 	ids := slices.Compact(slices.Sorted(slices.Values(spec.Brokers)))
 	if ids == nil {
@@ -237,8 +238,8 @@ func (c *cluster) place(spec *Spec) error {
 	return nil
 }
 
-// keepOffsets returns the offsets of restored partitions. One beyond the end moves back to it, or its group
-// would skip the records that are written there next.
+// keepOffsets returns the committed offsets of restored partitions. It lowers an offset beyond the partition's
+// end to that end, because the group would otherwise skip the next records written there.
 func (c *cluster) keepOffsets(offsets []group.CommittedOffset) (kept []group.CommittedOffset) {
 	for _, o := range offsets {
 		t := c.topics[o.Key.Topic]
@@ -246,7 +247,7 @@ func (c *cluster) keepOffsets(offsets []group.CommittedOffset) (kept []group.Com
 			continue
 		}
 		if id := o.Offset.TopicID; id != t.id && (id != meta.UUID{} || t.newerAt >= 0 && c.image.Topic(t.name) != nil) {
-			continue // it is, or may be, of an earlier topic with this name
+			continue // the offset may belong to an earlier topic with this name
 		}
 		if end := t.partitions[o.Key.Partition].manifest.End; o.Offset.Offset > end {
 			c.report.Rewound = append(c.report.Rewound, Rewound{o.Key.Group, t.name, o.Key.Partition, o.Offset.Offset, end})
@@ -291,8 +292,8 @@ func (c *cluster) records() (out []meta.Record) {
 	return append(out, meta.Record{Body: &meta.ProducerIdsRecord{BrokerID: -1, BrokerEpoch: -1, NextProducerID: c.image.NextProducerID() + producerIDGap}})
 }
 
-// partitionRecord has no replica in sync, so the controller compares their logs and elects a leader that
-// recovers. Such a leader of a tiered partition begins at the end of its manifest.
+// partitionRecord returns a record with an empty ISR, so the controller compares the replicas' logs and elects
+// a recovering leader. For a tiered partition, that leader starts at the end of the manifest.
 func (c *cluster) partitionRecord(p *partition) *meta.PartitionRecord {
 	known := max(p.epoch, p.manifest.LeaderEpoch)
 	r := &meta.PartitionRecord{

@@ -16,8 +16,8 @@ import (
 	"seedlog/storage/checkpoint"
 )
 
-// progressFile is in the first log directory from before the first other write until after the last. It
-// holds the new cluster's ID.
+// progressFile exists in the first log directory for as long as a restore writes. It holds the new cluster's
+// ID.
 const progressFile = "restore-in-progress"
 
 // nodeDirs are the directories of the node that is restored.

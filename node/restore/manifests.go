@@ -63,8 +63,8 @@ func (r *remoteLogs) read(t *task.T, at remotelog.Location) (m remotelog.Manifes
 	return m, info.Version, err
 }
 
-// fence rewrites or creates a manifest, so that no write of the old cluster that is on its way can replace
-// it. It returns the manifest as the old cluster left it.
+// fence rewrites or creates a manifest, so that no in-flight write of the old cluster can replace it. It
+// returns the manifest as the old cluster left it.
 func (r *remoteLogs) fence(t *task.T, at remotelog.Location, topic string, attempt uint64) (remotelog.Manifest, error) {
 	old, version, err := r.read(t, at)
 	if err != nil {

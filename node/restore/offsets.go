@@ -26,7 +26,8 @@ type coordinatorLog struct {
 	records []group.Record
 }
 
-// coordinatorLogs commits the offsets at the plan's time, so that they have their whole retention.
+// coordinatorLogs builds the coordinators' logs. The commits get the plan's timestamp, so their retention
+// starts anew.
 func (p *plan) coordinatorLogs(image *meta.Image) (logs []coordinatorLog, err error) {
 	offsets, err := p.offsetsByPartition(image)
 	states := map[int32][]group.Record{}

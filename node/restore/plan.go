@@ -24,14 +24,15 @@ type plan struct {
 	Offsets  []bucket.Record `json:"offsets"`
 	Shares   []bucket.Record `json:"shares,omitempty"`
 	Report   Report          `json:"report"`
-	// Retention is the old cluster's, for a restore that follows before the new one has stored its own.
+	// Retention is the old cluster's default retention. A second restore needs it if the new cluster has not
+	// stored its own yet.
 	Retention *bucket.Retention `json:"retention,omitempty"`
 }
 
 // newPlan reads the store. With fence, it also rewrites the manifests of the restored partitions.
 func newPlan(t *task.T, spec *Spec, store objstore.Store, fence bool) (*plan, error) {
 	var stored bucket.Backup
-	if err := retry(t, func() (err error) {
+	if err := withRetries(t, func() (err error) {
 		stored, err = readMetadata(t, store)
 		return err
 	}); err != nil {
@@ -144,7 +145,7 @@ func mergeOffsets(backups []bucket.Backup, records func(bucket.Backup) []bucket.
 	return all, nil
 }
 
-// offsetsKeys leaves out the keys that no broker would write.
+// offsetsKeys lists the objects with group offsets. It skips keys that no broker would write.
 func offsetsKeys(t *task.T, s objstore.Store) ([]string, error) {
 	keys, err := list(t, s, bucket.OffsetsPrefix)
 	return slices.DeleteFunc(keys, func(key string) bool { return strings.Trim(key[len(bucket.OffsetsPrefix):], "0123456789") != "" }), err
@@ -202,7 +203,7 @@ func (p *plan) check(spec *Spec) (*meta.Image, error) {
 	return image, errors.Join(problems...)
 }
 
-// groupOffsets is what the groups of one partition of __consumer_offsets begin with.
+// groupOffsets holds the restored offsets of the groups in one partition of __consumer_offsets.
 type groupOffsets struct{ committed, shares []group.CommittedOffset }
 
 // offsetsByPartition divides the plan's offsets among the partitions of __consumer_offsets.

@@ -11,33 +11,36 @@ import (
 	"seedlog/disk/objstore"
 	"seedlog/node/internal/remote/bucket"
 	"seedlog/node/internal/remote/remotelog"
+	"seedlog/node/internal/retry"
 )
 
 const (
 	attempts     = 8
 	firstBackoff = 50 * time.Millisecond
+	lastBackoff  = 3200 * time.Millisecond
 	// parallelism is how many objects are read or written at once.
 	parallelism = 16
 )
 
-// final is an error that has had its retries.
+// final wraps an error that must not be retried again.
 type final struct{ error }
 
 func (f final) Unwrap() error { return f.error }
 
-// errVanished is the result of reading an object that a listing had.
+// errVanished means that a read did not find an object that a listing contains.
 var errVanished = errors.New("the object is listed, but cannot be found")
 
-// retry repeats fn while its error may pass.
-func retry(t *task.T, fn func() error) error {
+// withRetries calls fn until it succeeds, fails permanently or runs out of attempts.
+func withRetries(t *task.T, fn func() error) error {
 	passing := []error{
 		objstore.ErrTimeout, objstore.ErrUnavailable, objstore.ErrThrottled, objstore.ErrConflict, objstore.ErrPrecondition,
 		objstore.ErrNotReady, bucket.ErrDamaged, remotelog.ErrDamaged, errVanished,
 	}
+	backoff := retry.Backoff{Min: firstBackoff, Max: lastBackoff}
 	for attempt := 1; ; attempt++ {
 		err := fn()
 		again := !errors.As(err, new(final)) && slices.ContainsFunc(passing, func(e error) bool { return errors.Is(err, e) })
-		if !again || attempt == attempts || !t.Sleep(t.Now().Add(firstBackoff<<(attempt-1))) {
+		if !again || attempt == attempts || !t.Sleep(t.Now().Add(backoff.After(attempt-1))) {
 			return err
 		}
 	}
@@ -46,7 +49,7 @@ func retry(t *task.T, fn func() error) error {
 // list returns the keys that begin with prefix, sorted.
 func list(t *task.T, s objstore.Store, prefix string) (keys []string, err error) {
 	for token, more := "", true; more; more = token != "" {
-		err := retry(t, func() error {
+		err := withRetries(t, func() error {
 			page, next, err := s.List(t, prefix, token, t.Now().Add(bucket.RequestTimeout))
 			if err != nil {
 				return err
@@ -85,7 +88,7 @@ func each(t *task.T, n int, fn func(t *task.T, i int) error) error {
 	for w := range errs {
 		workers.Go("restore", func(t *task.T) {
 			for i := int(next.Add(1) - 1); i < n && failed.Load() == 0; i = int(next.Add(1) - 1) {
-				if errs[w] = retry(t, func() error { return fn(t, i) }); errs[w] != nil {
+				if errs[w] = withRetries(t, func() error { return fn(t, i) }); errs[w] != nil {
 					failed.Store(1)
 				}
 			}

@@ -46,7 +46,8 @@ type Report struct {
 	// From is the ID of the old cluster, and MetadataMs when it last stored a change of its metadata.
 	From       string `json:"from"`
 	MetadataMs int64  `json:"metadataMs"`
-	// Brokers have replicas. A partition gets its first leader when all of its brokers have started.
+	// Brokers lists the brokers with replicas. A partition gets its first leader when all of its brokers have
+	// started.
 	Brokers    []int32     `json:"brokers"`
 	Partitions []Partition `json:"partitions"`
 	ACLs       int         `json:"acls"`
@@ -98,7 +99,7 @@ func Run(t *task.T, spec Spec) (*Report, error) {
 		return nil, err
 	}
 	var owner bucket.Owner
-	if err := retry(t, func() (err error) {
+	if err := withRetries(t, func() (err error) {
 		owner, err = takeOver(t, &spec)
 		return err
 	}); err != nil {
@@ -130,7 +131,7 @@ func Run(t *task.T, spec Spec) (*Report, error) {
 
 // currentOwner falls back on the writer of the metadata if the owner object was lost.
 func currentOwner(t *task.T, s objstore.Store) (owner bucket.Owner, version objstore.Version, err error) {
-	err = retry(t, func() (err error) {
+	err = withRetries(t, func() (err error) {
 		if owner, version, err = bucket.ReadOwner(t, s, clock.Never); !errors.Is(err, objstore.ErrNotExist) {
 			return err
 		}
@@ -178,10 +179,10 @@ func takeOver(t *task.T, spec *Spec) (bucket.Owner, error) {
 	return owner, bucket.Write(t, spec.Objects, bucket.OwnerKey, owner, version)
 }
 
-// agreeOnPlan returns the stored plan of the owner's restore, and makes it first if there is none.
+// agreeOnPlan returns the stored plan of the owner's restore, and creates it first if there is none.
 func agreeOnPlan(t *task.T, spec *Spec, store objstore.Store, owner bucket.Owner) (p *plan, err error) {
 	var own *plan
-	err = retry(t, func() error {
+	err = withRetries(t, func() error {
 		p = new(plan)
 		version, err := bucket.Read(t, store, bucket.RestoreKey, p)
 		switch {

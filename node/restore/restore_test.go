@@ -22,7 +22,7 @@ import (
 	"seedlog/sim/simstore"
 )
 
-func TestWhatComesBack(t *testing.T) {
+func TestMetadataAndOffsetsAreRestored(t *testing.T) {
 	w := newWorld(t, 1)
 	report := w.mustRestore(1)
 	if got, want := fmt.Sprint(report.Partitions, report.Rewound, report.ACLs, report.Groups),
@@ -233,7 +233,7 @@ func TestLateWritesOfTheOldClusterFail(t *testing.T) {
 	w.start(1, func(tk *task.T, spec restore.Spec) {
 		var versions []objstore.Version
 		for _, key := range keys {
-			_, info, _ := spec.Objects.Get(tk, key, 0, nil, clock.Never) // the last does not exist
+			_, info, _ := spec.Objects.Get(tk, key, 0, nil, clock.Never) // the last key does not exist
 			versions = append(versions, info.Version)
 		}
 		if _, err := restore.Run(tk, spec); err != nil {
@@ -261,7 +261,7 @@ func TestAfterTheRestoredClusterHasStarted(t *testing.T) {
 	if image, offsets := w.read(2); !image.Equal(first) || !slices.Equal(offsets, wantOffsets) || w.store.Counts(simstore.All).Puts != puts {
 		t.Errorf("the node that joins differs or has written; offsets %q", offsets)
 	}
-	// It is lost before its first backup.
+	// The restored cluster is lost before its first backup.
 	w.mustRestore(3, func(s *restore.Spec) { s.From, s.Format.ClusterID = "new", "newer" })
 	if image, offsets := w.read(3); image.NextProducerID() != 5000+2<<32 || image.Partition(orders, 0).LeaderEpoch != 2007 || !slices.Equal(offsets, wantOffsets) {
 		t.Errorf("the second restore: producer ID %d, offsets %q", image.NextProducerID(), offsets)

@@ -44,7 +44,8 @@ func (c *cluster) keepRetention(old *bucket.Retention, node *config.Config) {
 	}
 }
 
-// suspendExpiry keeps the topics in which the new cluster would at once empty a partition, as after a late restore.
+// suspendExpiry disables time-based retention for topics in which it would empty a partition at once. That can
+// happen if the restore comes long after the backup.
 func (c *cluster) suspendExpiry(node *config.Config, nowMs int64) {
 	settings := c.settingsOn(node)
 	for _, t := range c.sorted() {

@@ -43,7 +43,7 @@ type world struct {
 	machines map[int32]*sim.Machine
 }
 
-// newWorld adds more to the old cluster's metadata.
+// newWorld returns a world whose old cluster has the additional metadata records in more.
 func newWorld(t *testing.T, seed uint64, more ...meta.Body) *world {
 	s := sim.New(seed, sched.Calm(), simnet.Calm(), nil)
 	t.Cleanup(s.Close)

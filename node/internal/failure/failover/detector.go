@@ -18,6 +18,7 @@ import (
 	"seedlog/clock/task"
 	"seedlog/net"
 	"seedlog/node/controller"
+	"seedlog/node/internal/retry"
 	"seedlog/node/meta"
 )
 
@@ -25,7 +26,8 @@ const (
 	// The pause between connections doubles from redialMin to redialMax while they fail or end early.
 	redialMin = 5 * time.Millisecond
 	redialMax = 5 * time.Second
-	// reportEvery is how often a refusal is confirmed and repeated: this controller may become active.
+	// reportEvery is how often a refused connection is retried and reported again, in case this controller has
+	// become active.
 	reportEvery = 50 * time.Millisecond
 	// dialTimeout is short because a stopping node waits for a dial.
 	dialTimeout = time.Second
@@ -37,7 +39,7 @@ type Env struct {
 	Self int32
 	// Listener names the endpoint to connect to. A broker without it is watched on its first one.
 	Listener string
-	// SessionTimeout is how long a refusal is reported.
+	// SessionTimeout is how long refused connections keep being reported.
 	SessionTimeout time.Duration
 	// Report must not wait.
 	Report func(controller.Refusal)
@@ -108,7 +110,8 @@ func (w *watch) run(t *task.T) {
 		endpoint = w.broker.Endpoints[0]
 	}
 	lost := clock.Never // when the last connection ended
-	for pause := redialMin; w.setConn(nil); pause = min(2*pause, redialMax) {
+	backoff := retry.Backoff{Min: redialMin, Max: redialMax}
+	for pause := redialMin; w.setConn(nil); pause = backoff.Next(pause) {
 		began := t.Now()
 		conn, err := w.env.Net.Dial(t, endpoint.Addr(), began.Add(dialTimeout))
 		switch {
@@ -127,7 +130,7 @@ func (w *watch) run(t *task.T) {
 	}
 }
 
-// awaitClose waits until the connection or the watch ends. A broker sends nothing unasked.
+// awaitClose waits until the connection or the watch ends. A broker sends nothing without a request.
 func (w *watch) awaitClose(t *task.T, conn net.Conn) {
 	if w.setConn(conn) {
 		var b [1]byte

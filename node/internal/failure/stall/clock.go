@@ -1,7 +1,7 @@
-// Package stall keeps a node's own stalls out of the timers that judge whether others are alive.
+// Package stall excludes a node's own stalls from the timers that decide whether its peers are alive.
 //
-// A task that waits for a slow disk, or whose process is paused, hears from nobody. A peer whose
-// request waits for that task sends no further one. Neither says anything about the peer, so
+// A task that waits for a slow disk, or whose process is paused, receives no messages. A peer whose request
+// waits for that task sends no further request. This silence does not mean that the peer has failed, so
 // sessions and similar timeouts run on a [Clock] that stops during the stall.
 package stall
 
@@ -11,18 +11,18 @@ import (
 	"seedlog/clock"
 )
 
-// limitMax is the most that one stall counts.
+// limitMax is the most that a clock advances during one stall.
 const limitMax = 500 * time.Millisecond
 
-// Clock is the monotonic time of one task without its stalls. It stops when the task has made no
-// progress for a limit, and runs on from there with the next progress. Ordinary load therefore
-// does not slow it, and no load stops it for good.
+// Clock is the monotonic time of one task, minus its stalls. It stops when the task has made no progress for a
+// certain time, and resumes at the next call of Progress. Ordinary load therefore does not slow it, and no
+// load stops it permanently.
 //
 // Arguments named real are the host's monotonic time. All others are times of this clock.
 type Clock struct {
 	limit   time.Duration
 	lost    time.Duration // the sum of the stalls that have ended
-	stopsAt clock.Instant // real
+	stopsAt clock.Instant // in real time
 }
 
 // NewClock returns a clock that starts at the real time, for timers of about the given timeout.
@@ -31,7 +31,7 @@ func NewClock(real clock.Instant, timeout time.Duration) Clock {
 	return Clock{limit: limit, stopsAt: real.Add(limit)}
 }
 
-// At converts a real time. One from before the last stall converts to a time that is too early.
+// At converts a real time to this clock. For a time before the last stall, the result is too early.
 func (c *Clock) At(real clock.Instant) clock.Instant { return min(real, c.stopsAt).Add(-c.lost) }
 
 // Progress notes that the task is able to serve, and returns the time.

@@ -68,7 +68,7 @@ func clip(s string) string {
 	return strings.ToValidUTF8(s, "?")
 }
 
-// began says that a failure has lasted long enough to be reported.
+// began is the event for a failure that has lasted long enough to be reported.
 type began health.Condition
 
 func (began) Name() string       { return "node-stuck" }
@@ -79,7 +79,7 @@ func (e began) Fields(f *event.Fields) {
 	f.Str("remedy", e.Remedy)
 }
 
-// ended says that it is over.
+// ended is the event for the end of a reported failure.
 type ended health.Condition
 
 func (ended) Name() string { return "node-stuck-ended" }

@@ -13,8 +13,8 @@ import (
 
 const (
 	sendInterval = time.Second
-	// reportLife is how long the report of a node that has stopped fetching is kept.
-	reportLife = 10 * time.Second
+	// reportTTL is how long the report of a node that has stopped fetching is kept.
+	reportTTL  = 10 * time.Second
 	maxReports = 256
 )
 
@@ -36,14 +36,15 @@ type received struct {
 	at        clock.Instant
 }
 
-// NewExchange returns the Exchange of a node with the report own.
+// NewExchange returns an Exchange. own returns the node's own report.
 func NewExchange(rt task.Runtime, own func() health.Report) *Exchange {
 	x := &Exchange{rt: rt, own: own}
 	x.mu.Init(rt, "stuck.Exchange")
 	return x
 }
 
-// Send adds the node's report to a Fetch request if it is due. One empty report withdraws the last.
+// Send adds the node's report to a Fetch request if it is due. An empty report is sent only once, to withdraw
+// the previous one.
 func (x *Exchange) Send(tags *kmsg.Tags) {
 	now := x.rt.Now()
 	x.mu.Lock()
@@ -61,7 +62,7 @@ func (x *Exchange) Send(tags *kmsg.Tags) {
 	x.mu.Unlock()
 }
 
-// Receive keeps the report in an authorized Fetch request.
+// Receive stores the report that an authorized Fetch request carries.
 func (x *Exchange) Receive(req *kmsg.FetchRequest) {
 	r, ok := health.OwnReport.Get(&req.UnknownTags, health.RequestMaxBytes)
 	if x == nil || !ok || len(r.Stuck) > health.MaxConditions || len(req.Topics) != 1 || len(req.Topics[0].Partitions) != 1 {
@@ -71,7 +72,7 @@ func (x *Exchange) Receive(req *kmsg.FetchRequest) {
 	x.mu.Lock()
 	defer x.mu.Unlock()
 	x.received = slices.DeleteFunc(x.received, func(old received) bool {
-		return old.Node == next.Node && old.directory == next.directory || next.at.Sub(old.at) > reportLife
+		return old.Node == next.Node && old.directory == next.directory || next.at.Sub(old.at) > reportTTL
 	})
 	if !r.Empty() && len(x.received) < maxReports {
 		x.received = append(x.received, next)
@@ -96,7 +97,7 @@ func (x *Exchange) AttachAll(tags *kmsg.Tags) {
 	reports, now := []health.Report{x.own()}, x.rt.Now()
 	x.mu.Lock()
 	for _, r := range x.received {
-		if now.Sub(r.at) <= reportLife {
+		if now.Sub(r.at) <= reportTTL {
 			reports = append(reports, r.Report)
 		}
 	}

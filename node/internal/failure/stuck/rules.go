@@ -11,7 +11,7 @@ import (
 type counting uint8
 
 const (
-	warnings counting = iota // those at WARN and ERROR
+	warnings counting = iota // events at WARN and ERROR
 	always
 	never // but Repeat, Hold and probes may still report the kind
 )
@@ -39,7 +39,7 @@ const (
 
 func ruleFor(kind string) rule {
 	switch kind {
-	// Clients cause these. So they do all events with a field "remote".
+	// Clients cause these events, and all events with a "remote" field.
 	case "request-malformed", "connection-closed", "authentication-failed", "connection-limit-host-unresolved",
 		"group-memory-exhausted", "share-limit-reached", "share-state-memory-exhausted",
 		"group-append-refused", "txn-append-refused", "share-state-append-refused":
@@ -49,7 +49,7 @@ func ruleFor(kind string) rule {
 		"records-set-aside", "listener-warning", "setting-not-applied", "dead-letters-dropped", "share-state-lost",
 		"group-record-skipped", "txn-record-skipped", "share-state-record-skipped":
 		return rule{counting: never}
-	// These begin a state that health shows for exactly as long as it lasts.
+	// These events begin a state that the health report already shows while it lasts.
 	case "dir-full", "ballast-released", "hand-over-requested", "log-damaged", "broker-isolated", "disk-stalled", "peer-unreachable":
 		return rule{counting: never}
 
@@ -61,7 +61,7 @@ func ruleFor(kind string) rule {
 	case "isr-proposal-failed":
 		return rule{counting: always, attempts: 10, remedy: checkController}
 
-	// One of these is proof, and a clone exits at once.
+	// One occurrence proves the problem. There may be no second, because a clone exits at once.
 	case "metadata-diverged", "node-clone-refused":
 		return rule{attempts: 1, after: -1, silence: minSilence}
 

@@ -162,7 +162,7 @@ func TestLeaderKeepsAReportUntilItIsWithdrawnOrOld(t *testing.T) {
 			directory  byte
 			silence    time.Duration
 			want       int
-		}{{1, 1, 0, 1}, {1, 1, 0, 1}, {1, 2, 0, 2}, {0, 2, 0, 1}, {1, 1, reportLife, 0}} {
+		}{{1, 1, 0, 1}, {1, 1, 0, 1}, {1, 2, 0, 2}, {0, 2, 0, 1}, {1, 1, reportTTL, 0}} {
 			own = health.Report{Node: 2, Stuck: make([]health.Condition, step.conditions)}
 			req := kmsg.FetchRequest{Topics: []kmsg.FetchRequestTopic{{Partitions: []kmsg.FetchRequestTopicPartition{{ReplicaDirectoryID: [16]byte{step.directory}}}}}}
 			follower.Send(&req.UnknownTags)

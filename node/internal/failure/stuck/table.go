@@ -10,12 +10,13 @@ import (
 )
 
 const (
-	// stuckAfter is how long a failure must last. A failover with the default session takes less.
+	// stuckAfter is how long a failure must last to be reported. A failover with the default session timeout takes
+	// less.
 	stuckAfter = 15 * time.Second
 	// minAttempts is how often an attempt must fail. Failures within burst count as one.
 	minAttempts = 3
 	burst       = time.Second
-	// A series of attempts ends after three times its longest pause, within these bounds.
+	// A series of failed attempts ends after a silence of three times its longest pause, within these bounds.
 	minSilence = 10 * time.Second
 	maxSilence = 75 * time.Second
 	// maxSubjects bounds the entries of one kind. The kinds are the names of events, so they are few.
@@ -26,9 +27,9 @@ const (
 type source uint8
 
 const (
-	attempted source = iota // by silence
-	probed                  // with the first poll that does not find it
-	held                    // only by its removal
+	attempted source = iota // ends when no attempt has failed for a while
+	probed                  // ends with the first poll that does not find it
+	held                    // ends only with Resolve
 )
 
 type key struct{ kind, subject string }

@@ -30,7 +30,7 @@ type Probe = iter.Seq[event.Event]
 type Tracker struct {
 	rt   task.Runtime
 	next event.Sink
-	size task.Int64 // of the table, so that a node without failures takes no lock
+	size task.Int64 // entries in table; lets a node without failures skip the lock
 
 	mu    task.Mutex
 	table table

@@ -35,7 +35,7 @@ func (c DiskCall) End() {
 	}
 }
 
-// advance starts a new generation. It reports false if a call from before the last one still runs.
+// advance starts a new generation. It returns false instead if a call of the previous generation still runs.
 func (c *DiskCalls) advance() bool {
 	before := (c.generation.Load() + 1) & 1
 	for i := range c.shards {

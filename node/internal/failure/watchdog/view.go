@@ -6,9 +6,9 @@ import (
 	"seedlog/node/partition"
 )
 
-// Times are counted in ticks, so a pause of this process counts against nobody.
+// Times are counted in ticks, so that a pause of this process does not make a peer look silent.
 const (
-	// timeoutTicks make up partial.failure.timeout.ms.
+	// timeoutTicks is the number of ticks in partial.failure.timeout.ms.
 	timeoutTicks = 10
 	// suspectTicks is how long a broker may leave a request unanswered before it is probed.
 	suspectTicks = timeoutTicks / 2
@@ -30,27 +30,27 @@ type outcome uint8
 
 const (
 	answered outcome = iota
-	// answeredFenced is an answer from newer metadata, in which this broker is fenced.
+	// answeredFenced is a response from a peer with newer metadata, in which this broker is fenced.
 	answeredFenced
 	// refused means that the port is closed: the network works, and the process is down.
 	refused
 	failed
 )
 
-// link is what is known of the way to one other broker.
+// link is the state of the network path to another broker.
 type link struct {
-	epoch   int64 // of its registration
+	epoch   int64 // the other broker's epoch
 	waiting int   // requests in progress
 	last    outcome
-	silent  int // ticks for which an answer has been due
+	silent  int // ticks for which a response has been outstanding
 }
 
 // view turns observations into a Status. It does no I/O.
 type view struct {
 	sessionTicks     int // broker.session.timeout.ms
-	heartbeatTicks   int // the most that pass between two punctual heartbeats
+	heartbeatTicks   int // the most ticks between two punctual heartbeats
 	controllerSilent int
-	fenced           bool // as another broker has said since the controller last answered
+	fenced           bool // a peer has reported this broker as fenced since the controller's last response
 
 	diskBusy int // ticks for which one call has run
 	diskHold int // ticks for which a stall is still reported
@@ -77,7 +77,7 @@ func (v *view) ended(broker int32, o outcome) {
 	v.fenced = v.fenced || o == answeredFenced
 }
 
-// controllerAnswered notes an accepted heartbeat. After an outage, all links get time to return as well.
+// controllerAnswered records an accepted heartbeat. After an outage, it gives all links time to recover too.
 func (v *view) controllerAnswered() {
 	if v.missesController() {
 		for _, p := range v.peers {
@@ -92,7 +92,7 @@ func (v *view) missesController() bool {
 	return v.controllerSilent > max(v.sessionTicks/2, v.heartbeatTicks)
 }
 
-// tick lets one tick pass.
+// tick advances the view by one tick.
 func (v *view) tick(peers []partition.Member, diskProgress bool) {
 	v.controllerSilent++
 	v.diskBusy++
@@ -120,8 +120,8 @@ func (v *view) tick(peers []partition.Member, diskProgress bool) {
 	}
 }
 
-// needsProbe reports whether a broker is to be asked on a connection of its own. That tells a broken link from
-// a slow fetch, and shows when a link that nobody fetches over any more has returned.
+// needsProbe reports whether to probe a broker on a separate connection. A probe distinguishes a broken link
+// from a slow fetch, and detects the recovery of a link that no fetcher uses any more.
 func (v *view) needsProbe(broker int32) bool {
 	l := v.link(broker)
 	return l.epoch >= 0 && (l.silent >= suspectTicks || v.missesController())

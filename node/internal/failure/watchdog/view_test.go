@@ -12,7 +12,7 @@ var others = []partition.Member{{ID: 2, BrokerEpoch: 20}, {ID: 3, BrokerEpoch: 3
 
 func newView() *view { return &view{sessionTicks: 18, links: map[int32]*link{}} }
 
-// pass lets ticks pass. The probes of brokers 2 and 3 end with the two outcomes.
+// pass advances the view by ticks. outcomes are the results of probing brokers 2 and 3.
 func (v *view) pass(ticks int, controller bool, outcomes ...outcome) Status {
 	for range ticks {
 		if controller {

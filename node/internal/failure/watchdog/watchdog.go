@@ -84,7 +84,7 @@ func (w *Watchdog) RequestBegan(broker int32) {
 	w.view.began(broker)
 }
 
-// RequestEnded notes the response to a request, or the error that took its place.
+// RequestEnded records the result of a request.
 func (w *Watchdog) RequestEnded(broker int32, err error) {
 	if w != nil {
 		w.ended(broker, outcomeOf(err))

@@ -14,7 +14,7 @@ import (
 func Simple(partitions []int32, members []Member) [][]Partition {
 	out := make([][]Partition, len(members))
 	for _, p := range pools(partitions, members) {
-		// Members with little from other pools come first, so they get the uneven rest.
+		// Members with few partitions from other pools come first, so they get the remainder.
 		slices.SortStableFunc(p.members, func(a, b int) int { return cmp.Compare(len(out[a]), len(out[b])) })
 		for i, held := range p.assign(members) {
 			out[p.members[i]] = append(out[p.members[i]], held...)
@@ -23,7 +23,7 @@ func Simple(partitions []int32, members []Member) [][]Partition {
 	return out
 }
 
-// pool is the partitions that the same members subscribe to.
+// pool is a set of partitions with the same subscribers.
 type pool struct {
 	members    []int
 	partitions []Partition
@@ -80,7 +80,7 @@ func (p *pool) assign(members []Member) [][]Partition {
 	return p.held
 }
 
-// keep gives a member its previous partitions up to a limit, and reports whether it has reached that.
+// keep gives a member its previous partitions up to limit, and reports whether it has reached the limit.
 func (p *pool) keep(i int, previous []Partition, limit int) bool {
 	has := make(map[Partition]bool, len(p.held[i]))
 	for _, part := range p.held[i] {
@@ -94,7 +94,7 @@ func (p *pool) keep(i int, previous []Partition, limit int) bool {
 	return len(p.held[i]) == limit
 }
 
-// fill deals the open partitions to the members that have fewer than limit.
+// fill assigns the open partitions round-robin to the members that have fewer than limit.
 func (p *pool) fill(limit int) {
 	next := 0
 	for _, part := range p.partitions {

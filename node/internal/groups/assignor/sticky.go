@@ -19,7 +19,7 @@ type Task struct {
 	Partition   int32
 }
 
-// State says how far the local state of a task has got.
+// State is the changelog offset that a task's local state has reached.
 type State struct {
 	Task   Task
 	Offset int64
@@ -31,7 +31,7 @@ type Tasks struct{ Active, Standby []Task }
 // Thread is a member of a streams group. The threads of a process share its local state.
 type Thread struct {
 	Process string
-	// Tasks is its part of the last assignment.
+	// Tasks is the thread's part of the last assignment.
 	Tasks
 	State []State
 }
@@ -161,7 +161,7 @@ func (s *sticky) assignStandby(stateful []Task, standbys, active int) {
 	s.spread(stateful, 1+standbys)
 }
 
-// quota shares tasks out evenly: all threads get each, and extra threads get one more.
+// quota divides tasks evenly. each is the count per thread, and extra is how many threads get one more.
 type quota struct{ each, extra int }
 
 func newQuota(tasks, threads int) *quota { return &quota{tasks / threads, tasks % threads} }

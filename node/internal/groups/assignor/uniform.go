@@ -55,7 +55,7 @@ func scarcestFirst(subscribers []int32) (topics []int) {
 	return topics
 }
 
-// share is what one member holds so far.
+// share is the partitions assigned to one member so far.
 type share struct {
 	topics []int
 	held   map[int][]int32
@@ -105,7 +105,8 @@ func (r ranking) give(i int, p Partition) {
 	r[j].load++
 }
 
-// balance ends because every move lowers the sum of the squared loads.
+// balance moves partitions until no move helps. It terminates because every move lowers the sum of the squared
+// loads.
 func (r ranking) balance() {
 	for moved := true; moved; {
 		moved = false

@@ -66,8 +66,8 @@ func (g *Group) commonProtocol(m *Subscription) (name string, ok bool) {
 	return "", false
 }
 
-// JoinClassic decides a JoinGroup. id is the request's member id or, if that is empty, a new one.
-// The topics and the rack of sub come from its protocols.
+// JoinClassic handles a JoinGroup request. id is the request's member ID or, if that is empty, a new one. The
+// topics and the rack of sub are read from its protocols.
 func (c *Change) JoinClassic(id string, sub Subscription, req *kmsg.JoinGroupRequest) (generation int32, code int16) {
 	holder := c.HolderOf(req.InstanceID)
 	owned, readable := sub.readEmbedded(c.env.Image)
@@ -92,7 +92,7 @@ func (c *Change) JoinClassic(id string, sub Subscription, req *kmsg.JoinGroupReq
 	return c.Currents[id].Epoch, 0
 }
 
-// CheckClassic fences a request of a classic member.
+// CheckClassic validates the identity and generation in a classic member's request.
 func (g *Group) CheckClassic(id string, instance *string, generation int32) int16 {
 	switch err := g.Identify(id, instance); {
 	case err != nil:

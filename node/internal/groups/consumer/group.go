@@ -28,7 +28,7 @@ type Group struct {
 
 	// checked is one past the metadata offset at which the group was last found up to date, or 0.
 	checked int64
-	// viewers are by regular expression. No record holds them.
+	// viewers is keyed by regular expression. It is not persisted.
 	viewers map[string]viewer
 }
 

@@ -13,13 +13,13 @@ import (
 	"seedlog/node/internal/security/acl"
 )
 
-// Client is where a request comes from.
+// Client identifies the sender of a request.
 type Client struct {
 	ID, Host string
 	Subject  acl.Subject
 }
 
-// CheckHeartbeat checks what does not depend on the group.
+// CheckHeartbeat validates the parts of a heartbeat that do not depend on the group.
 func CheckHeartbeat(req *kmsg.ConsumerGroupHeartbeatRequest, settings config.ConsumerGroups) *membership.Error {
 	blank, long := membership.Blank, membership.TooLong
 	texts := []*string{&req.Group, &req.MemberID, req.InstanceID, req.RackID, req.SubscribedTopicRegex}
@@ -54,8 +54,8 @@ func CheckHeartbeat(req *kmsg.ConsumerGroupHeartbeatRequest, settings config.Con
 	return membership.Errorf(kerr.InvalidRequest, "%s", problem)
 }
 
-// Heartbeat decides a checked heartbeat of the member id. After an error the records of the change
-// must be discarded.
+// Heartbeat handles a member's heartbeat that has passed CheckHeartbeat. After an error, the records of the
+// change must be discarded.
 func (c *Change) Heartbeat(id string, from Client, req *kmsg.ConsumerGroupHeartbeatRequest) (*kmsg.ConsumerGroupHeartbeatResponse, *membership.Error) {
 	resp := &kmsg.ConsumerGroupHeartbeatResponse{Version: req.Version, MemberID: &id, MemberEpoch: req.MemberEpoch}
 	if req.MemberEpoch < 0 {
@@ -88,7 +88,7 @@ func (c *Change) Heartbeat(id string, from Client, req *kmsg.ConsumerGroupHeartb
 	return resp, nil
 }
 
-// merge takes over the fields that a heartbeat has; a client omits those that have not changed.
+// merge copies the fields that are present in a heartbeat. A client omits unchanged fields.
 func (m *Subscription) merge(from Client, req *kmsg.ConsumerGroupHeartbeatRequest) {
 	m.ClientID, m.ClientHost, m.ClassicMemberMetadata = from.ID, from.Host, nil
 	m.InstanceID = cmp.Or(req.InstanceID, m.InstanceID)

@@ -50,8 +50,8 @@ func (c *Change) Create(generation int32, members []ClassicMember) *membership.E
 		sub, _ := m.Subscription.embedded()
 		claims = append(claims, claim{m.ID, sub.Generation, owned})
 	}
-	// During a rebalance a cooperative member consumes partitions that no assignment shows. They
-	// stay its own until it joins without them. The claim from the newest generation wins.
+	// During a rebalance, a cooperative member consumes partitions that no assignment shows. It owns them until it
+	// rejoins without them. The claim from the newest generation wins.
 	slices.SortStableFunc(claims, func(a, b claim) int { return cmp.Compare(b.generation, a.generation) })
 	for _, claim := range claims {
 		m := c.Currents[claim.member]

@@ -8,7 +8,7 @@ import (
 	"seedlog/node/meta"
 )
 
-// Describe answers ConsumerGroupDescribe.
+// Describe returns the group's entry in a ConsumerGroupDescribe response.
 func (g *Group) Describe(env Env) kmsg.ConsumerGroupDescribeResponseGroup {
 	d := kmsg.NewConsumerGroupDescribeResponseGroup()
 	d.Group, d.State, d.AssignorName = g.ID, g.State(), g.preferredAssignor(env.Settings)
@@ -38,7 +38,7 @@ func describe(image *meta.Image, ps partitions) (a kmsg.Assignment) {
 	return a
 }
 
-// CheckFetch fences an OffsetFetch of a member.
+// CheckFetch validates the member ID and epoch of an OffsetFetch request.
 func (g *Group) CheckFetch(id string, epoch int32) int16 {
 	code := g.Group.CheckFetch(id, epoch)
 	if code == kerr.StaleMemberEpoch.Code && g.Members[id].IsClassic() {

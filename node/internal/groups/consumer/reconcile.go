@@ -6,8 +6,8 @@ import (
 	"seedlog/node/internal/groups/membership"
 )
 
-// update stores what a member says about itself and moves it one step towards its target. owned is
-// what the member reports to own, or nil if it does not say.
+// update stores a member's subscription and moves the member one step towards its target. owned is the
+// partitions that the member reports, or nil if it omits them.
 func (c *Change) update(id string, sub *Subscription, owned partitions) {
 	old, assignor := c.subscriptionOf(id), c.preferredAssignor(c.env.Settings)
 	c.Put(typeMember, id, sub)

@@ -53,7 +53,7 @@ func (v *epochValue) Walk(c *membership.Codec) {
 
 func (v *epochValue) GroupEpoch() int32 { return v.Epoch }
 
-// Subscription is what a member says about itself.
+// Subscription is a member's ConsumerGroupMemberMetadata record.
 type Subscription struct {
 	InstanceID            *string
 	RackID                *string
@@ -66,7 +66,7 @@ type Subscription struct {
 	ClassicMemberMetadata *Classic // nil unless the member uses the classic protocol
 }
 
-// Classic is what a member of the classic protocol joined with.
+// Classic holds the JoinGroup parameters of a member that uses the classic protocol.
 type Classic struct {
 	SessionTimeoutMs   int32
 	SupportedProtocols []Protocol

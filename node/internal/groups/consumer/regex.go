@@ -53,7 +53,7 @@ func (c *Change) resolveRegexes() bool {
 		}
 		re, err := compile(expr)
 		if err != nil {
-			continue // only Kafka can have accepted it; its last result stays
+			continue // Kafka accepted this expression; keep its last result
 		}
 		var topics []string
 		for t := range c.env.Image.Topics() {
@@ -86,7 +86,7 @@ func (c *Change) offerViewer(expr string, v viewer) {
 		}
 	}
 	if _, ok := c.viewers[expr]; !ok {
-		v.subject.ACLs = nil // visible uses the newest
+		v.subject.ACLs = nil // Change.visible looks up the current ACLs
 		c.viewers[expr], c.checked = v, 0
 	}
 }

@@ -26,8 +26,8 @@ func (c *Change) refresh(changed bool) {
 	}
 }
 
-// lostTarget reports whether a loaded group's target assignment is of the group epoch, but leaves out
-// partitions. See [membership.Group.Orphans] for how records get lost.
+// lostTarget reports whether a loaded group's target assignment has the current epoch but omits partitions.
+// See [membership.Group.Orphans] for how records get lost.
 func (g *Group) lostTarget(topics []*meta.Topic) bool {
 	if g.checked > 0 || g.TargetEpoch.AssignmentEpoch < g.Epoch() {
 		return false
@@ -42,7 +42,7 @@ func (g *Group) lostTarget(topics []*meta.Topic) bool {
 	return unassigned > 0
 }
 
-// subscribedTopics lists those that exist, by name.
+// subscribedTopics returns the subscribed topics that exist, sorted by name.
 func (c *Change) subscribedTopics() []*meta.Topic {
 	return membership.ExistingTopics(c.env.Image, membership.SortedKeys(c.topics))
 }

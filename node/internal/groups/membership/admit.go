@@ -15,14 +15,14 @@ const (
 	EpochStaticLeave = -2 // the instance will come back within its session
 )
 
-// Blank reports whether a text of a request is present and empty.
+// Blank reports whether a nullable string is present, but empty or all white space.
 func Blank(s *string) bool { return s != nil && strings.TrimSpace(*s) == "" }
 
-// TooLong reports whether a text of a request does not fit into a record.
+// TooLong reports whether a string is too long for a record.
 func TooLong(s string) bool { return len(s) > math.MaxInt16 }
 
-// Admit makes room for a joining member, or fences a known one by its epoch. owned is what the
-// member reports to own, or nil if it does not say.
+// Admit checks that a joining member may join, or validates the epoch of a known member. owned is the
+// assignment that the member reports, or nil if it omits it.
 func (c *Change[M, K]) Admit(id string, instance *string, epoch int32, owned Set[K], maxSize int32) *Error {
 	if epoch != EpochJoin {
 		return cmp.Or(c.g.Identify(id, instance), c.g.checkEpoch(id, epoch, owned))
@@ -70,7 +70,7 @@ func (g *Group[M, K]) checkEpoch(id string, epoch int32, owned Set[K]) *Error {
 	return Errorf(kerr.FencedMemberEpoch, "The member's epoch is %d, not %d. It must give up its partitions and join again.", m.Epoch, epoch)
 }
 
-// Leave decides a heartbeat with a negative epoch.
+// Leave handles a heartbeat with a negative epoch.
 func (c *Change[M, K]) Leave(id string, instance *string, epoch int32) *Error {
 	if err := c.g.Identify(id, instance); err != nil {
 		return err

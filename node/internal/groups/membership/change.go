@@ -8,13 +8,13 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 )
 
-// Error is a refusal with Kafka's error code.
+// Error is a Kafka error code with a message.
 type Error struct {
 	Code    int16
 	Message string
 }
 
-// Errorf returns a refusal.
+// Errorf returns an Error with a formatted message.
 func Errorf(code *kerr.Error, format string, args ...any) *Error {
 	// The message may quote a request, and must still fit into a string of the protocol.
 	return &Error{code.Code, fmt.Sprintf("%.2000s", fmt.Sprintf(format, args...))}
@@ -28,12 +28,12 @@ func (e *Error) Text() *string {
 	return &e.Message
 }
 
-// Outcome is what a decision amounts to.
+// Outcome is the result of a Change.
 type Outcome struct {
-	// Schema is that of the group's type.
+	// Schema describes the group's type.
 	Schema  *Schema
 	Records []Record
-	// Growth is by how many bytes the records grow the group.
+	// Growth is how many bytes the records add to the group's memory.
 	Growth int64
 	// Removed lists the members that the decision removed or replaced.
 	Removed []string
@@ -43,8 +43,8 @@ type Outcome struct {
 	Revoked bool
 }
 
-// Change is one decision. Its records are applied to the group as they are made, so that each step
-// sees the earlier ones. End takes them back: the group changes for good when the log has them.
+// Change is one decision about a group. Each record is applied as soon as it is created, so that later steps
+// see it. End undoes them all, because the group changes permanently only once the records are in the log.
 type Change[M Member, K comparable] struct {
 	// Outcome is complete when End returns it.
 	Outcome Outcome
@@ -61,7 +61,7 @@ func NewChange[M Member, K comparable](g *Group[M, K], nowMs int64, raiseEpoch f
 	return &Change[M, K]{Outcome: Outcome{Schema: g.schema}, g: g, nowMs: nowMs, raiseEpoch: raiseEpoch}
 }
 
-// End restores the group.
+// End undoes the change's records in the group, and returns the outcome.
 func (c *Change[M, K]) End() Outcome {
 	grown := c.g.bytes
 	for _, r := range slices.Backward(c.undo) {
@@ -108,7 +108,7 @@ func (c *Change[M, K]) AssignmentDue(intervalMs int32) bool {
 	return c.g.TargetEpoch.AssignmentEpoch < c.g.epoch && (len(c.g.Targets) == 0 || age < 0 || age >= int64(intervalMs))
 }
 
-// Assigned says that the targets are now those of the group epoch.
+// Assigned records that the target assignment is up to date with the group epoch.
 func (c *Change[M, K]) Assigned() {
 	c.Put(c.g.schema.TargetEpoch, "", &TargetEpochValue{c.g.epoch, c.nowMs})
 }
@@ -132,7 +132,7 @@ func (c *Change[M, K]) drop(id string) {
 	c.Outcome.Removed = append(c.Outcome.Removed, id)
 }
 
-// Replace hands the place and the assignment of a static member to its successor.
+// Replace transfers a static member's records and assignment to its successor.
 func (c *Change[M, K]) Replace(old, id string) {
 	schema := c.g.schema
 	member, target, m := c.g.Members[old], c.g.records[Key{schema.Target, old}], c.g.Currents[old]

@@ -6,8 +6,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kbin"
 )
 
-// Value is a record value that states its schema once, for both directions. Every value has
-// version 0 and is flexible.
+// Value is a record value whose Walk method serves both encoding and decoding. Every value has version 0 and
+// is flexible.
 type Value interface{ Walk(*Codec) }
 
 // Codec reads fields from in or, if that is nil, appends them to out.

@@ -25,18 +25,18 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 )
 
-// Member is the record of what a member says about itself.
+// Member is a member's metadata record.
 type Member interface {
 	Value
 	// Instance is the id of a static member, or nil.
 	Instance() *string
-	// RevocationTimeoutMs is how long the member may take to give something up.
+	// RevocationTimeoutMs is how long the member may take to revoke partitions or tasks.
 	RevocationTimeoutMs() int32
 }
 
-// Protocol is what a group type adds to its Group. K is what it assigns.
+// Protocol is the behaviour specific to a group type. K is the unit of assignment: a partition or a task.
 type Protocol[K comparable] interface {
-	// Stored follows every replayed record. v is the default value if the record does not exist.
+	// Stored is called after each replayed record. For a tombstone, v is the default value.
 	Stored(k Key, v Value, exists bool)
 	// Index adds an existing record to the type's own indexes (by 1), or removes it (by -1). It
 	// returns the number of entries, for the estimate of memory.
@@ -96,7 +96,7 @@ func (g *Group[M, K]) Replay(k Key, value []byte) error {
 	return nil
 }
 
-// Estimates of memory in bytes: of a record beside its content, and of an entry in a set.
+// Memory estimates in bytes: the overhead of a record, and one entry in a set.
 const (
 	recordBytes = 640
 	entryBytes  = 48
@@ -171,8 +171,8 @@ func (g *Group[M, K]) HasEpoch() bool { return g.epoch > 0 }
 // MemberIDs lists the members in order.
 func (g *Group[M, K]) MemberIDs() []string { return SortedKeys(g.Members) }
 
-// Orphans lists, in order, the ids that have an assignment but no member record. A replica can be left with
-// those if it loses committed records after compaction has removed the ones that they replaced.
+// Orphans returns the sorted IDs that have an assignment but no member record. They can occur if a replica
+// loses committed records after compaction has removed the older records of the same keys.
 func (g *Group[M, K]) Orphans() []string {
 	ids := slices.DeleteFunc(slices.Concat(SortedKeys(g.Currents), SortedKeys(g.Targets)), g.Has)
 	slices.Sort(ids)
@@ -185,10 +185,10 @@ func (g *Group[M, K]) Has(id string) bool {
 	return ok
 }
 
-// Revoking reports whether the group waits for the member to give something up.
+// Revoking reports whether the group waits for the member to revoke partitions or tasks.
 func (g *Group[M, K]) Revoking(id string) bool { return g.Currents[id].State == Unrevoked }
 
-// RevocationTimeoutMs is that of a member that exists.
+// RevocationTimeoutMs returns a member's rebalance timeout. The member must exist.
 func (g *Group[M, K]) RevocationTimeoutMs(id string) int32 {
 	return g.Members[id].RevocationTimeoutMs()
 }
@@ -221,7 +221,7 @@ func (g *Group[M, K]) State() string {
 	return "Stable"
 }
 
-// CheckFetch fences an OffsetFetch of a member.
+// CheckFetch validates the member ID and epoch of an OffsetFetch request.
 func (g *Group[M, K]) CheckFetch(id string, epoch int32) int16 {
 	switch {
 	case !g.Has(id):
@@ -247,7 +247,7 @@ func (g *Group[M, K]) keys() []Key {
 	})
 }
 
-// DumpWith prints the records and the indexes, with the type's own, in a fixed order.
+// DumpWith prints the records, the common indexes and the given indexes in a fixed order.
 func (g *Group[M, K]) DumpWith(b *strings.Builder, indexes ...any) {
 	for _, k := range g.keys() {
 		fmt.Fprintf(b, "%s group %q record %d %q: %x\n", g.schema.Name, g.ID, k.Type, k.Name, g.records[k])

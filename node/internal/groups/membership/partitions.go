@@ -23,7 +23,7 @@ func ComparePartitions(a, b Partition) int {
 	return cmp.Or(bytes.Compare(a.Topic[:], b.Topic[:]), cmp.Compare(a.Index, b.Index))
 }
 
-// TopicPartitions is how records hold the partitions of one topic.
+// TopicPartitions is the partitions of one topic, as stored in records.
 type TopicPartitions struct {
 	TopicID          meta.UUID
 	Partitions       []int32
@@ -85,8 +85,8 @@ func ExistingTopics(image *meta.Image, names []string) (topics []*meta.Topic) {
 	return topics
 }
 
-// MetadataHash covers all that the assignors know of topics. Kafka uses another function, so a
-// group that moves between Kafka and Seedlog gets one new epoch.
+// MetadataHash hashes the topics' IDs and partition counts, which is all that the assignors use. Kafka uses
+// another function, so a group that moves between Kafka and Seedlog gets one new epoch.
 func MetadataHash(topics []*meta.Topic) int64 {
 	var b []byte
 	for _, t := range topics {

@@ -2,11 +2,11 @@ package membership
 
 import "maps"
 
-// Member states, in the numbers of consumer groups and share groups.
+// Member states, numbered as in the records of consumer groups and share groups.
 const (
 	Stable     = 0
-	Unrevoked  = 1 // it must confirm that it gave something up
-	Unreleased = 2 // it waits for something that others hold
+	Unrevoked  = 1 // the member must confirm a revocation
+	Unreleased = 2 // the member waits for other members to release part of its target
 )
 
 // Progress is a member's progress towards its target. Its sets are never changed in place.
@@ -16,7 +16,7 @@ type Progress[K comparable] struct {
 	Assigned, Revoking Set[K]
 }
 
-// Held is what the member may still be working on.
+// Held returns the assigned elements and those that the member is still revoking.
 func (m Progress[K]) Held() Set[K] { return m.Assigned.With(m.Revoking) }
 
 // Holds reports whether k is among Held.
@@ -33,8 +33,8 @@ func (m Progress[K]) HeldSince(k K, epoch int32) bool {
 
 // Rules say how one member moves towards its target.
 type Rules[K comparable] struct {
-	// Owned is what the member reports to own, or nil if it does not say. With an empty set nothing
-	// waits for a revocation.
+	// Owned is the assignment that the member reports, or nil if it omits it. If Owned is empty but not nil,
+	// revocations complete at once.
 	Owned Set[K]
 	// Wanted reports whether the member may have k at all. The target may be older than its subscription.
 	Wanted func(k K) bool
@@ -57,7 +57,7 @@ func (g *Group[M, K]) Reconciled(id string) bool {
 	return m.State == Stable && m.Epoch == g.TargetEpoch.AssignmentEpoch
 }
 
-// Move writes the next state of a member, if it is another.
+// Move writes a member's next state, unless it is unchanged.
 func (c *Change[M, K]) Move(id string, next Progress[K]) {
 	m := c.g.Currents[id]
 	if next.Epoch != m.Epoch || next.State != m.State || !maps.Equal(next.Assigned, m.Assigned) || !maps.Equal(next.Revoking, m.Revoking) {
@@ -65,7 +65,7 @@ func (c *Change[M, K]) Move(id string, next Progress[K]) {
 	}
 }
 
-// Reconcile returns the next state of a member. Its set Assigned is a new one.
+// Reconcile returns a member's next state. The result's Assigned set is newly allocated.
 func (c *Change[M, K]) Reconcile(id string, m Progress[K], r Rules[K]) Progress[K] {
 	mayOwn := func(k K) bool { return r.Owned == nil || r.Owned.Has(k) }
 	if m.Revoking.Any(mayOwn) {

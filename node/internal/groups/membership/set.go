@@ -39,7 +39,7 @@ func (s Set[K]) Split(f func(K) bool) (yes, no Set[K]) {
 	return yes, no
 }
 
-// At returns the same elements with one epoch.
+// At returns a copy in which every element has the given epoch.
 func (s Set[K]) At(epoch int32) Set[K] {
 	out := make(Set[K], len(s))
 	for k := range s { //order: the result is a set
@@ -61,7 +61,8 @@ func (s Set[K]) Sorted(compare func(a, b K) int) []K {
 	return slices.SortedFunc(maps.Keys(s), compare) //order: sorted
 }
 
-// Counts is a multiset. Indexes count, because a partly loaded compacted log can show two holders.
+// Counts is a multiset. Indexes need counts, because a partly loaded compacted log can show two holders of a
+// partition.
 type Counts[K comparable] map[K]int
 
 // Add changes the count of each key.
@@ -73,7 +74,7 @@ func (c Counts[K]) Add(by int, keys ...K) {
 	}
 }
 
-// Store sets an entry of a map, or deletes it if it does not exist any more.
+// Store sets m[k] to v if exists is true, and deletes m[k] otherwise.
 func Store[K comparable, V any](m map[K]V, k K, v V, exists bool) {
 	if exists {
 		m[k] = v

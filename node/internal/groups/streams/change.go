@@ -24,7 +24,8 @@ type Change struct {
 	*Group
 	*membership.Change[*member, task]
 	env Env
-	// The member whose heartbeat is decided, and its offsets, which are not among the hints yet.
+	// reporter is the member whose heartbeat is being handled. reported holds its task offsets, which are not in
+	// the group's hints yet.
 	reporter string
 	reported taskOffsets
 }
@@ -36,7 +37,7 @@ func (g *Group) Begin(env Env) *Change {
 	return c
 }
 
-// End restores the group and returns what was decided.
+// End undoes the change's records in the group, and returns the outcome.
 func (c *Change) End() membership.Outcome {
 	growth := c.reported.bytes() - c.hints.offsets[c.reporter].bytes()
 	out := c.Change.End()

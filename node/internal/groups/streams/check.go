@@ -10,7 +10,7 @@ import (
 	"seedlog/node/internal/groups/membership"
 )
 
-// CheckHeartbeat checks what does not depend on the group.
+// CheckHeartbeat validates the parts of a heartbeat that do not depend on the group.
 func CheckHeartbeat(req *kmsg.StreamsGroupHeartbeatRequest) *membership.Error {
 	if problem := cmp.Or(textProblem(req), epochProblem(req), listProblem(req)); problem != "" {
 		return membership.Errorf(kerr.InvalidRequest, "%s", problem)

@@ -9,7 +9,7 @@ import (
 	"seedlog/node/meta"
 )
 
-// Describe answers StreamsGroupDescribe.
+// Describe returns the group's entry in a StreamsGroupDescribe response.
 func (g *Group) Describe(image *meta.Image) kmsg.StreamsGroupDescribeResponseGroup {
 	d := kmsg.NewStreamsGroupDescribeResponseGroup()
 	d.Group, d.State, d.AssignorName = g.ID, g.State(), new(assignorName)

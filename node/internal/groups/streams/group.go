@@ -31,14 +31,14 @@ type Group struct {
 	// Indexes.
 	readers   map[string]*subtopology // by input topic
 	holders   map[taskID][]string     // sorted member ids, once for each role
-	endpoints int                     // members that have one
+	endpoints int                     // the number of members with an endpoint
 
 	// Caches, or nil.
 	layout *layout
 	routes *routes
 
 	hints hints
-	// targetComplete is set once every task was found in the target assignment. No record holds it.
+	// targetComplete is set once every task was found in the target assignment. It is not persisted.
 	targetComplete bool
 }
 

@@ -12,7 +12,7 @@ import (
 	"seedlog/node/internal/groups/membership"
 )
 
-// Client is where a request comes from.
+// Client identifies the sender of a request.
 type Client struct{ ID, Host string }
 
 // Reply is the result of a heartbeat.
@@ -22,8 +22,8 @@ type Reply struct {
 	Missing []kmsg.CreateTopicsRequestTopic
 }
 
-// Heartbeat decides a checked heartbeat. After an error the records of the change must be discarded.
-// Otherwise [Group.Remember] follows once they are stored.
+// Heartbeat handles a heartbeat that has passed CheckHeartbeat. After an error, the records of the change must
+// be discarded. Otherwise the caller calls [Group.Remember] once they are stored.
 func (c *Change) Heartbeat(from Client, req *kmsg.StreamsGroupHeartbeatRequest) (Reply, *membership.Error) {
 	id, resp := req.MemberID, kmsg.NewPtrStreamsGroupHeartbeatResponse()
 	resp.Version, resp.MemberID, resp.MemberEpoch, resp.Status = req.Version, id, req.MemberEpoch, []status{}
@@ -44,7 +44,7 @@ func (c *Change) Heartbeat(from Client, req *kmsg.StreamsGroupHeartbeatRequest) 
 	m, settings := c.Currents[id], c.env.Settings
 	resp.MemberEpoch, resp.HeartbeatIntervalMillis, resp.Status = m.Epoch, settings.HeartbeatIntervalMs, c.statuses(req)
 	resp.TaskOffsetIntervalMillis, resp.AcceptableRecoveryLag = settings.TaskOffsetIntervalMs, settings.AcceptableRecoveryLag
-	// Unlike Kafka, repeat the assignment to a member that reports another: it may have missed a response.
+	// Unlike Kafka, resend the assignment if the member reports a different one. It may have missed a response.
 	behind := owned != nil && !maps.Equal(owned, m.Assigned.At(0))
 	if req.MemberEpoch == membership.EpochJoin || behind || !maps.Equal(before, m.Assigned) {
 		a := onWire(m.Assigned)
@@ -57,7 +57,7 @@ func (c *Change) Heartbeat(from Client, req *kmsg.StreamsGroupHeartbeatRequest) 
 	return Reply{resp, c.currentLayout().missing}, nil
 }
 
-// admit fences the member, and checks its topology and its tasks against the group's.
+// admit validates the member's epoch, and checks its topology and tasks against the group's.
 func (c *Change) admit(req *kmsg.StreamsGroupHeartbeatRequest, owned tasks) *membership.Error {
 	if err := c.Admit(req.MemberID, req.InstanceID, req.MemberEpoch, owned, c.env.Settings.MaxSize); err != nil {
 		return err
@@ -78,7 +78,7 @@ func (c *Change) admit(req *kmsg.StreamsGroupHeartbeatRequest, owned tasks) *mem
 	return l.invalid
 }
 
-// updateMember stores what a member says about itself, and reports whether that calls for a new assignment.
+// updateMember stores a member's metadata, and reports whether the change requires a new assignment.
 func (c *Change) updateMember(from Client, req *kmsg.StreamsGroupHeartbeatRequest) bool {
 	old := c.Members[req.MemberID]
 	var m member
@@ -95,7 +95,7 @@ func (c *Change) updateMember(from Client, req *kmsg.StreamsGroupHeartbeatReques
 	return !sameRack || old.TopologyEpoch != m.TopologyEpoch || old.ProcessID != m.ProcessID || !slices.Equal(old.ClientTags, m.ClientTags)
 }
 
-// merge takes over the fields that a heartbeat has; a client omits those that have not changed.
+// merge copies the fields that are present in a heartbeat. A client omits unchanged fields.
 func (m *member) merge(from Client, req *kmsg.StreamsGroupHeartbeatRequest) {
 	m.ClientID, m.ClientHost = from.ID, from.Host
 	m.InstanceID, m.RackID = cmp.Or(req.InstanceID, m.InstanceID), cmp.Or(req.RackID, m.RackID)
@@ -103,7 +103,7 @@ func (m *member) merge(from Client, req *kmsg.StreamsGroupHeartbeatRequest) {
 	if req.RebalanceTimeoutMillis != -1 {
 		m.RebalanceTimeoutMs = req.RebalanceTimeoutMillis
 	}
-	if req.Topology != nil { // it joins
+	if req.Topology != nil { // only a joining member sends a topology
 		m.TopologyEpoch, m.UserEndpoint = req.Topology.Epoch, nil
 	}
 	if e := req.UserEndpoint; e != nil {
@@ -115,7 +115,7 @@ func (m *member) merge(from Client, req *kmsg.StreamsGroupHeartbeatRequest) {
 	}
 }
 
-// statuses lists what keeps the member from working, in Kafka's order.
+// statuses returns the conditions that keep the member from working, in Kafka's order.
 func (c *Change) statuses(req *kmsg.StreamsGroupHeartbeatRequest) []status {
 	list, m := []status{}, c.Members[req.MemberID]
 	add := func(code int8, format string, args ...any) { list = append(list, *statusf(code, format, args...)) }

@@ -9,7 +9,7 @@ import (
 	"seedlog/node/internal/groups/membership"
 )
 
-// hints is what members have said and no record holds. As in Kafka, a new coordinator starts without it.
+// hints holds the heartbeat data that is not persisted. As in Kafka, a new coordinator starts without it.
 type hints struct {
 	// shutdownBy is the first member that asked all others to shut down, or "".
 	shutdownBy string
@@ -17,8 +17,8 @@ type hints struct {
 	bytes      int64
 }
 
-// taskOffsets says how far the local state of a member's tasks has got, and where their changelogs end.
-// The lists are sorted, and not changed in place.
+// taskOffsets holds the changelog offsets that a member's tasks have reached, and the changelogs' end offsets.
+// The lists are sorted, and never changed in place.
 type taskOffsets struct{ reached, end []kmsg.TaskOffset }
 
 // offsetBytes is the memory of a kmsg.TaskOffset without its text.
@@ -26,7 +26,7 @@ const offsetBytes = 48
 
 func taskOfOffset(o kmsg.TaskOffset) taskID { return taskID{o.SubtopologyID, o.Partition} }
 
-// updated takes over the lists that a heartbeat has.
+// updated returns o with the lists that are present in a heartbeat.
 func (o taskOffsets) updated(req *kmsg.StreamsGroupHeartbeatRequest) taskOffsets {
 	take := func(reported, old []kmsg.TaskOffset) []kmsg.TaskOffset {
 		if reported == nil {

@@ -29,7 +29,7 @@ func statusf(code int8, format string, args ...any) *status {
 	return &status{StatusCode: code, StatusDetail: fmt.Sprintf("%.2000s", fmt.Sprintf(format, args...))}
 }
 
-// Summarize names the first three of a list, for a status.
+// Summarize joins the first three names and counts the rest, for a status message.
 func Summarize(names []string) string {
 	if len(names) <= 3 {
 		return strings.Join(names, ", ")
@@ -40,16 +40,17 @@ func Summarize(names []string) string {
 // layout is a topology applied to the topics of the cluster.
 type layout struct {
 	hash   int64 // of the required topics
-	offset int64 // of the metadata with which hash was last compared
+	offset int64 // the metadata offset at which hash was last checked
 
-	// invalid is set if no topics can make the topology work, and problem if these do not.
+	// invalid is set if the topology cannot work with any topics. problem is set if it cannot work with the
+	// current ones.
 	invalid *membership.Error
 	problem *status
 	// missing holds the internal topics to create. It is not changed, because responses share it.
 	missing []kmsg.CreateTopicsRequestTopic
-	// partitions is by internal topic, and tasks by subtopology.
+	// partitions is the partition count of each internal topic, and tasks is the task count of each subtopology.
 	partitions, tasks map[string]int32
-	// routeByMember caches routes under this layout. A record of a member drops its entry.
+	// routeByMember caches routes under this layout. Replaying a member's record drops its entry.
 	routeByMember map[string]route
 }
 
@@ -87,7 +88,7 @@ func (p planner) plan() {
 	}
 }
 
-// count is the number of partitions that a topic has, or else is to have. It is 0 if that is unknown.
+// count returns a topic's actual partition count, or else the planned one, or 0 if that is unknown.
 func (p planner) count(name string) int32 {
 	if t := p.image.Topic(name); t != nil {
 		return int32(len(t.Partitions))
@@ -121,7 +122,7 @@ func (p planner) sizeRepartitionTopics() {
 			p.partitions[t.Name] = t.Partitions
 		}
 	}
-	waiting := map[*subtopology]int{} // the places of those without a known input
+	waiting := map[*subtopology]int{} // positions in p.order of the subtopologies without an input of known size
 	for len(turns) > 0 {
 		turn, s := turns[0], p.order[turns[0]%n]
 		turns = turns[1:]
@@ -143,8 +144,8 @@ func (p planner) sizeRepartitionTopics() {
 	p.requireSizes()
 }
 
-// kafkaOrder lists sorted subtopologies as a Java HashMap by their ids does. A group that moves between
-// Kafka and Seedlog must find the same sizes for its internal topics.
+// kafkaOrder returns the subtopologies in the iteration order of a Java HashMap keyed by their IDs. A group
+// that moves between Kafka and Seedlog must compute the same sizes for its internal topics.
 func kafkaOrder(t *topology) (order []*subtopology) {
 	size := uint32(16)
 	for int(size/4*3) < len(t.Subtopologies) {
@@ -202,7 +203,8 @@ func (p planner) copartition() {
 	}
 }
 
-// equalize gives the flexible topics the size of the fixed ones, or else of the largest among them.
+// equalize gives the flexible topics the partition count of the fixed topics. Without fixed topics, it uses
+// the largest count of a flexible one.
 func (p planner) equalize(fixed, flexible []string) {
 	var size int32
 	for _, name := range flexible {

@@ -34,7 +34,7 @@ func (c *Change) advance(id string, owned tasks) {
 			next.Assigned[replica] = 0
 		}
 	}
-	// Tasks that are free now must not take commits from this epoch, even if another revocation follows.
+	// Raise the epoch even if another revocation follows, so that commits for the released tasks are fenced.
 	if c.Outcome.Revoked && next.State == membership.Unrevoked {
 		next.Epoch = min(m.Epoch+1, c.TargetEpoch.AssignmentEpoch)
 	}

@@ -52,16 +52,16 @@ func walkPairs(c *codec, pairs *[]keyValue) {
 	})
 }
 
-// noEpoch stands for a topology epoch that there is none of.
+// noEpoch means that there is no topology epoch.
 const noEpoch = -1
 
 type metadataValue struct {
 	Epoch        int32
 	MetadataHash int64
-	// ValidatedTopologyEpoch is the topology's epoch while all its topics are as they should be.
+	// ValidatedTopologyEpoch is the topology's epoch while all its topics exist with the right partition counts.
 	ValidatedTopologyEpoch int32
 	LastAssignmentConfigs  []keyValue
-	// These belong to a plugin of Kafka, and are only carried along.
+	// These fields belong to a Kafka plugin. Seedlog only preserves them.
 	StoredDescriptionTopologyEpoch, FailedDescriptionTopologyEpoch int32
 }
 
@@ -85,7 +85,7 @@ func (v *metadataValue) Walk(c *codec) {
 
 func (v *metadataValue) GroupEpoch() int32 { return v.Epoch }
 
-// member is what a member says about itself. The members of a process are its stream threads.
+// member is a StreamsGroupMemberMetadata record. The members of a process are its stream threads.
 type member struct {
 	InstanceID         *string
 	RackID             *string

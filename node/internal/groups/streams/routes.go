@@ -16,8 +16,8 @@ import (
 // because responses share it.
 type routes struct {
 	byMember []endpointPartitions
-	// epoch is what members send back. Kafka counts it in memory. Here it is a checksum, so that it
-	// means the same to every coordinator. It is 0 without endpoints.
+	// epoch identifies this version of the routes, and members echo it. Kafka uses an in-memory counter. Seedlog
+	// uses a checksum, so that all coordinators agree on it. It is 0 without endpoints.
 	epoch int32
 }
 
@@ -27,7 +27,8 @@ type (
 	standbyPartitions  = kmsg.StreamsGroupHeartbeatResponsePartitionsByUserEndpointStandbyPartition
 )
 
-// routesFor follows layoutFor, which drops the routes when the topics have changed.
+// routesFor returns the group's routes. Call layoutFor first, which drops the cached routes if topics have
+// changed.
 func (g *Group) routesFor(image *meta.Image) *routes {
 	if g.routes != nil {
 		return g.routes

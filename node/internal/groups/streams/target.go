@@ -40,8 +40,8 @@ func (c *Change) assignIfDue() {
 	c.Assigned()
 }
 
-// lostTarget reports whether a loaded group's target assignment is of the group epoch, but leaves out
-// tasks. See [membership.Group.Orphans] for how records get lost.
+// lostTarget reports whether a loaded group's target assignment has the current epoch but omits tasks. See
+// [membership.Group.Orphans] for how records get lost.
 func (c *Change) lostTarget(l *layout) bool {
 	if c.targetComplete || !l.ready() || c.TargetEpoch.AssignmentEpoch < c.Epoch() {
 		return false
@@ -64,7 +64,7 @@ func (c *Change) lostTarget(l *layout) bool {
 	return !c.targetComplete
 }
 
-// thread describes a member to the assignor. numbers has the subtopologies that are assigned.
+// thread describes a member to the assignor. numbers maps the subtopologies being assigned to their indexes.
 func (c *Change) thread(id string, numbers map[string]int) assignor.Thread {
 	th := assignor.Thread{Process: c.Members[id].ProcessID}
 	for t := range c.Targets[id] { //order: the assignor's result does not depend on it

@@ -34,10 +34,10 @@ type task struct {
 	role role
 }
 
-// tasks holds all three roles. Only active tasks have an epoch.
+// tasks is a set of tasks in any role. Only active tasks have an epoch.
 type tasks = membership.Set[task]
 
-// byRole lists tasks as records hold them, in a fixed order.
+// byRole converts tasks to the format of records, in a fixed order.
 func byRole(set tasks, withEpochs bool) (lists [roles][]taskIDs) {
 	for _, t := range set.Sorted(func(a, b task) int { return cmp.Or(a.compare(b.taskID), int(a.role-b.role)) }) {
 		list := lists[t.role]
@@ -75,7 +75,7 @@ func tasksOf(epoch int32, lists ...[]taskIDs) tasks {
 	return set
 }
 
-// onWire lists tasks as responses hold them. No list is nil.
+// onWire converts tasks to the format of responses. No list is nil.
 func onWire(set tasks) kmsg.StreamsAssignment {
 	var lists [roles][]kmsg.TaskIDs
 	for r, list := range byRole(set, false) {
@@ -86,7 +86,7 @@ func onWire(set tasks) kmsg.StreamsAssignment {
 	return kmsg.StreamsAssignment{ActiveTasks: lists[active], StandbyTasks: lists[standby], WarmupTasks: lists[warmup]}
 }
 
-// reportedTasks is what a member says that it owns, or nil if it does not say.
+// reportedTasks returns the tasks that a member reports to own, or nil if it omits them.
 func reportedTasks(req *kmsg.StreamsGroupHeartbeatRequest) tasks {
 	if req.ActiveTasks == nil {
 		return nil

@@ -73,7 +73,7 @@ func (t *topology) requiredTopics() (names []string) {
 	return membership.SortedSet(names)
 }
 
-// entries is for the estimate of memory. It covers the layout too.
+// entries estimates the memory of the topology and its layout, in set entries.
 func (t *topology) entries() (n int) {
 	for _, s := range t.Subtopologies {
 		n += 6 + 2*len(s.SourceTopics) + len(s.RepartitionSinkTopics) + 2*len(s.CopartitionGroups)
@@ -88,7 +88,7 @@ func invalidTopology(format string, args ...any) *membership.Error {
 	return membership.Errorf(kerr.StreamsInvalidTopology, format, args...)
 }
 
-// check finds what is wrong with a sorted topology, whatever topics exist.
+// check validates a sorted topology, regardless of which topics exist.
 func (t *topology) check() *membership.Error {
 	if t.Epoch < 0 {
 		return invalidTopology("The topology epoch is negative.")

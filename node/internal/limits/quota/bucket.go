@@ -59,7 +59,7 @@ func NewBucket(l Limit, w config.QuotaWindow, now clock.Instant) *Bucket {
 		b.balance = b.capacity
 	}
 	if l.Kind == RequestTime {
-		b.unitCost = 100 * time.Nanosecond // a nanosecond at one percent
+		b.unitCost = 100 * time.Nanosecond // the cost of one nanosecond of work at a quota of one percent
 	}
 	if l.Kind == RequestTime || l.Kind == Accepts {
 		b.debtMax = min(w.Size, delayMax) // as in Kafka: a stalled broker must not lock a client out

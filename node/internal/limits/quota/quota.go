@@ -36,7 +36,7 @@ const (
 	IP       = "ip"
 )
 
-// Key identifies those who share a quota.
+// Key identifies the clients that share a quota.
 type Key struct {
 	Kind     Kind
 	Name     string // a user, an IP address or a listener
@@ -53,8 +53,8 @@ type Limit struct {
 // Limits are a client's quotas by kind.
 type Limits [Connections]Limit
 
-// Resolve finds the most specific quota of each kind. A named user comes before the default user,
-// and that before no user. Within each, client ids have the same order.
+// Resolve finds the most specific quota of each kind. A named user takes precedence over the default user, and
+// the default user over an entity without a user. Within each, client IDs rank the same way.
 func Resolve(quotas *meta.Quotas, principal, clientID string) (limits Limits) {
 	_, user, _ := strings.Cut(principal, ":")
 	for _, u := range [][]meta.QuotaEntity{{{Type: User, Name: &user}}, {{Type: User}}, nil} {

@@ -108,8 +108,8 @@ func (c *Connections) AcceptDelay(listener string, now clock.Instant) time.Durat
 	return max(charge(listener), charge(""))
 }
 
-// onlyForNodes reports whether a listener is a controller's, or an inter-broker listener beside
-// one for clients. Clients must not use up its share of the broker's rate.
+// onlyForNodes reports whether a listener is a controller listener, or the inter-broker listener of a broker
+// that has another for clients. It is exempt from the broker-wide rate, which clients could use up.
 func onlyForNodes(cfg *config.Config, listener string) bool {
 	forClients := func(l config.Listener) bool { return l.Name != listener && !cfg.IsControllerListener(l.Name) }
 	return cfg.IsControllerListener(listener) || listener == cfg.InterBrokerListener && slices.ContainsFunc(cfg.Listeners, forClients)

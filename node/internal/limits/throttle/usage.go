@@ -40,7 +40,7 @@ type account struct {
 	mu task.Mutex
 	*quota.Bucket
 	logAt   clock.Instant
-	dropped bool // by a sweep
+	dropped bool // a sweep has removed the account
 }
 
 // Memo remembers the bucket that a connection charged last, so that charging it again takes no lock

@@ -22,7 +22,7 @@ import (
 type Replica interface {
 	Log() *storage.Log
 	Settings() *config.Topic
-	// FullyReplicated reports whether every copy of the partition has the committed records.
+	// FullyReplicated reports whether every replica of the partition has the committed records.
 	FullyReplicated() bool
 	// RecordExpiry asks the controller whether the next pass may remove expired tombstones and markers.
 	RecordExpiry(t *task.T) bool
@@ -35,7 +35,7 @@ type Env struct {
 	Config   func() *config.Config
 	Replicas iter.Seq[Replica]
 	Emit     func(event.Event)
-	// Failures is told which logs keep failing (package stuck). It may be nil.
+	// Failures receives the logs that keep failing; see package stuck. It may be nil.
 	Failures event.Sink
 }
 
@@ -49,7 +49,7 @@ type Cleaner struct {
 	busy     map[Replica]bool
 	failures map[Replica]failure
 	workers  int
-	paidAt   clock.Instant // when the throttle allows the I/O done so far
+	paidAt   clock.Instant // when the I/O so far will be within the throttle's rate
 }
 
 // New returns a cleaner that has not started.

@@ -11,6 +11,7 @@ import (
 	"seedlog/clock/task"
 	"seedlog/node/event"
 	"seedlog/node/internal/failure/stuck"
+	"seedlog/node/internal/retry"
 	"seedlog/storage"
 )
 
@@ -191,7 +192,7 @@ func (c *Cleaner) failed(t *task.T, j job, err error) {
 	}
 	now := t.Now()
 	c.mu.Lock()
-	pause := min(max(2*c.failures[j.Replica].pause, minRetryPause), maxRetryPause)
+	pause := retry.Backoff{Min: minRetryPause, Max: maxRetryPause}.Next(c.failures[j.Replica].pause)
 	c.failures[j.Replica] = failure{pause, now.Add(pause), j.need.DirtyBytes}
 	c.mu.Unlock()
 	failed := CompactionFailed{idOf(j), pause.Milliseconds(), err}

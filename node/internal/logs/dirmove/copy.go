@@ -1,6 +1,6 @@
 package dirmove
 
-// Filling the copy of a log.
+// This file fills the future log.
 
 import (
 	"errors"
@@ -15,30 +15,30 @@ import (
 // completeChunks bounds how much is copied while appends wait.
 const completeChunks = 8
 
-// copyEpochs is a copy's partition.EpochCache.
+// copyEpochs adapts a future log to partition.EpochCache.
 type copyEpochs struct{ log *storage.Log }
 
 func (e copyEpochs) EndOffsetForEpoch(epoch int32) (int32, int64) {
 	return e.log.ReplicaEpochEnd(epoch)
 }
 
-// admit returns storage.ErrFull unless the rest of the log fits into the new directory. If producers
-// are refused there, an unfinished copy gives its space back.
-func (x *move) admit(t *task.T, look storage.Standing) error {
+// admit returns storage.ErrFull unless the rest of the log fits into the target directory. If that directory
+// already rejects producers, admit empties an unannounced future log to free its space.
+func (x *move) admit(t *task.T, source storage.Standing) error {
 	d, copied := x.target.Dir, x.future.Size()
 	err := d.AdmitCopy(t, max(x.r.log.Size()-copied, 0))
 	if err != nil && d.Full() && copied > 0 && !x.state.Announced() {
-		return errors.Join(err, x.correct(t, look, partition.MoveDecision{Step: partition.MoveRestart, Offset: look.LogStart}))
+		return errors.Join(err, x.correct(t, source, partition.MoveDecision{Step: partition.MoveRestart, Offset: source.LogStart}))
 	}
 	return err
 }
 
-// look reads the copy's numbers, and then the log's at one instant.
-func (x *move) look(t *task.T) (storage.Standing, partition.Copied) {
+// positions reads the future log's offsets, and then takes an atomic snapshot of the current log's.
+func (x *move) positions(t *task.T) (storage.Standing, partition.Copied) {
 	o, local := x.future.Offsets(), x.future.LocalStartOffset()
 	s := x.r.log.Standing(o.LatestEpoch)
 	if o.LogEnd < s.LocalStart || local > s.LocalStart || x.epochlessTailDiffers(t, o) {
-		return s, partition.Copied{LogStart: -1, LogEnd: -1, LatestEpoch: -1} // it has to begin again
+		return s, partition.Copied{LogStart: -1, LogEnd: -1, LatestEpoch: -1} // the copy must start over
 	}
 	return s, partition.Copied{LogStart: o.LogStart, LogEnd: o.LogEnd, LatestEpoch: o.LatestEpoch}
 }
@@ -56,8 +56,8 @@ func original(s storage.Standing) partition.Original {
 	return partition.Original{LogStart: s.LogStart, LogEnd: s.LogEnd, Epoch: s.Epoch, EpochEnd: s.EpochEnd}
 }
 
-// correct makes the copy a prefix of the log.
-func (x *move) correct(t *task.T, look storage.Standing, d partition.MoveDecision) error {
+// correct makes the future log a prefix of the current log.
+func (x *move) correct(t *task.T, source storage.Standing, d partition.MoveDecision) error {
 	f := x.future
 	from := f.LogEndOffset()
 	err := destroy.Check(0, from, destroy.UnfinishedCopy{Unfinished: f.Future()})
@@ -68,7 +68,7 @@ func (x *move) correct(t *task.T, look storage.Standing, d partition.MoveDecisio
 	case partition.MoveTruncate:
 		err = f.TruncateTo(t, d.Offset)
 	case partition.MoveRestart:
-		err = x.r.log.RestartCopy(t, f, d.Offset, look)
+		err = x.r.log.RestartCopy(t, f, d.Offset, source)
 	case partition.MoveRaise:
 		return f.MoveLogStart(t, d.Offset)
 	}
@@ -78,8 +78,8 @@ func (x *move) correct(t *task.T, look storage.Standing, d partition.MoveDecisio
 	return err
 }
 
-// copy copies a chunk. What was read counts only if nothing was cut off the log since the look.
-func (x *move) copy(t *task.T, look storage.Standing) error {
+// copy copies one chunk. It discards the chunk if the log was truncated since source was read.
+func (x *move) copy(t *task.T, source storage.Standing) error {
 	log, f := x.r.log, x.future
 	at := f.LogEndOffset()
 	b, err := log.ReadInto(t, at, x.r.m.env.Config().ReplicaFetchMaxBytes, storage.ToLogEnd, true, x.buf)
@@ -87,14 +87,14 @@ func (x *move) copy(t *task.T, look storage.Standing) error {
 		x.buf = b[:0]
 	}
 	switch {
-	case !log.Stands(look), errors.Is(err, storage.ErrOffsetOutOfRange), errors.Is(err, storage.ErrNotLocal):
+	case !log.Stands(source), errors.Is(err, storage.ErrOffsetOutOfRange), errors.Is(err, storage.ErrNotLocal):
 		return nil
 	case err != nil:
 		return err
 	}
 	info, err := f.AppendFollower(t, b)
 	if errors.Is(err, storage.ErrUnexpectedOffset) {
-		info, err = x.appendMisfit(t, look, b, err)
+		info, err = x.appendStraddling(t, source, b, err)
 	}
 	if err != nil {
 		return err
@@ -103,41 +103,42 @@ func (x *move) copy(t *task.T, look storage.Standing) error {
 		return errNothingCopied
 	}
 	x.r.m.env.Copied(int64(len(b)), t.Now())
-	f.SetHighWatermark(look.HighWatermark)
+	f.SetHighWatermark(source.HighWatermark)
 	return nil
 }
 
 var errNothingCopied = errors.New("the log has no complete batch at the future replica's end offset")
 
-// appendMisfit begins the copy where the batch does that the log begins in the middle of.
-func (x *move) appendMisfit(t *task.T, look storage.Standing, b []byte, why error) (storage.AppendInfo, error) {
+// appendStraddling handles a batch that straddles the log start offset, by restarting the future log at the
+// batch's base offset. For any other batch it returns why.
+func (x *move) appendStraddling(t *task.T, source storage.Standing, b []byte, why error) (storage.AppendInfo, error) {
 	h, err := record.ParseHeader(b)
 	if err != nil {
 		return storage.AppendInfo{}, why
 	}
 	o := x.future.Offsets()
-	d := partition.AfterMisfit(partition.Replica{LogStart: o.LogStart, LogEnd: o.LogEnd}, look.LogStart, h.BaseOffset, h.LastOffset())
+	d := partition.AfterMisfit(partition.Replica{LogStart: o.LogStart, LogEnd: o.LogEnd}, source.LogStart, h.BaseOffset, h.LastOffset())
 	if d.Step != partition.RestartAt {
 		return storage.AppendInfo{}, why
 	}
-	if err := destroy.Check(o.LogStart, o.LogEnd, destroy.RecordedStart{Offset: look.LogStart}); err != nil {
+	if err := destroy.Check(o.LogStart, o.LogEnd, destroy.RecordedStart{Offset: source.LogStart}); err != nil {
 		return storage.AppendInfo{}, err
 	}
-	if err := x.r.log.RestartCopy(t, x.future, d.Offset, look); err != nil {
+	if err := x.r.log.RestartCopy(t, x.future, d.Offset, source); err != nil {
 		return storage.AppendInfo{}, err
 	}
 	return x.future.AppendFollower(t, b)
 }
 
-// complete copies what the log has got since the last look; nothing comes meanwhile.
+// complete copies the last records while appends are blocked. It reports whether the future log has caught up.
 func (x *move) complete(t *task.T) (bool, error) {
 	for range task.Knob(t.Runtime(), "move-chunks", 1, completeChunks) {
-		look, copied := x.look(t)
-		switch d := partition.Reconcile(original(look), copied, copyEpochs{x.future}); d.Step {
+		source, copied := x.positions(t)
+		switch d := partition.Reconcile(original(source), copied, copyEpochs{x.future}); d.Step {
 		case partition.MoveSwap:
 			return true, nil
 		case partition.MoveCopy:
-			if err := x.copy(t, look); err != nil {
+			if err := x.copy(t, source); err != nil {
 				return false, err
 			}
 		default:

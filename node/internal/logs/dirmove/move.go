@@ -11,30 +11,30 @@ import (
 )
 
 const (
-	// announceAgain is how long a move waits for the controller before it is told again.
+	// announceAgain is how long a move waits for the controller before it resends the assignment.
 	announceAgain = 2 * time.Second
-	// throttlePause is how long a throttled move waits before it looks at the rate again.
+	// throttlePause is how long a throttled move waits before it checks the rate again.
 	throttlePause = 100 * time.Millisecond
 )
 
-// move is one replica's way to another directory. All but r, target and future is guarded by
-// Replica.steps.
+// move is the move of one replica to another directory. Replica.steps guards all fields except r, target and
+// future.
 type move struct {
 	r      *Replica
 	target Dir
 	future *storage.Log
 
-	state    partition.Move
-	ending   bool // the replica stays: the copy goes once the controller knows
-	exposed  bool // the controller may have heard that it is in the other directory
-	then     *Dir // where it moves after that, or nil
-	over     bool
-	notUntil clock.Instant // nothing is done
-	tellAt   clock.Instant // the controller is told again
-	buf      []byte
+	state       partition.Move
+	ending      bool // cancelled; the future log is deleted once the controller knows
+	exposed     bool // the controller may have assigned the replica to target
+	nextTarget  *Dir // the target of a move to begin after the cancellation, or nil
+	over        bool
+	pausedUntil clock.Instant // the move pauses until then
+	resendAt    clock.Instant // when to resend the assignment
+	buf         []byte
 }
 
-// step does what is next, and returns when there is more to do.
+// step takes the move's next step, and returns the time at which another is due.
 func (x *move) step(t *task.T) (next clock.Instant, over bool) {
 	x.r.steps.Enter(t)
 	defer x.r.steps.Leave(t)
@@ -46,69 +46,69 @@ func (x *move) step(t *task.T) (next clock.Instant, over bool) {
 		return clock.Never, false
 	case x.ending:
 		x.end(t)
-		return x.tellAt, x.over
-	case x.notUntil > now:
-		return x.notUntil, false
+		return x.resendAt, x.over
+	case x.pausedUntil > now:
+		return x.pausedUntil, false
 	}
 	next, err := x.advance(t)
 	if err != nil && !t.Stopping() {
 		x.r.host.Failed(err)
-		x.notUntil = t.Now().Add(time.Duration(x.r.m.env.Config().ReplicaFetchBackoffMs) * time.Millisecond)
-		next = x.notUntil
+		x.pausedUntil = t.Now().Add(time.Duration(x.r.m.env.Config().ReplicaFetchBackoffMs) * time.Millisecond)
+		next = x.pausedUntil
 	}
 	return next, x.over
 }
 
-// advance takes the step that the core decides on, and returns when there is more to do.
+// advance takes the step that partition.Move chooses, and returns the time at which another is due.
 func (x *move) advance(t *task.T) (next clock.Instant, err error) {
 	m, f := x.r.m, x.future
-	look, copied := x.look(t)
-	d := x.state.Next(original(look), copied, copyEpochs{f}, x.assigned())
+	source, copied := x.positions(t)
+	d := x.state.Next(original(source), copied, copyEpochs{f}, x.assigned())
 	switch d.Step {
 	case partition.MoveCopy:
 		if m.env.Throttled(t.Now()) {
-			x.notUntil = t.Now().Add(throttlePause)
-			return x.notUntil, nil
+			x.pausedUntil = t.Now().Add(throttlePause)
+			return x.pausedUntil, nil
 		}
-		if err := x.admit(t, look); err != nil {
+		if err := x.admit(t, source); err != nil {
 			return 0, err
 		}
-		return 0, x.copy(t, look)
+		return 0, x.copy(t, source)
 	case partition.MoveAnnounce, partition.MoveAwait:
 		x.announce(t)
-		return x.tellAt, nil
+		return x.resendAt, nil
 	case partition.MoveSwap:
 		return 0, x.swap(t)
 	}
-	return 0, x.correct(t, look, d)
+	return 0, x.correct(t, source, d)
 }
 
-// assigned reports whether the controller has the replica in the new directory, as far as it
-// knows directories: it said so, and the metadata does.
+// assigned reports whether both the controller's response and the metadata assign the replica to the target
+// directory. It is also true if the metadata does not track directories.
 func (x *move) assigned() bool {
 	state := x.r.metadata()
 	if state == nil || !slices.Contains(state.Replicas, x.r.m.env.Self) {
 		return false
 	}
 	is, known := AssignedTo(state, x.r.m.env.Self, x.target.ID)
-	return !known || is && x.r.isTold()
+	return !known || is && x.r.isConfirmed()
 }
 
-// announce has the controller told where the replica is about to be.
+// announce asks the controller to assign the replica to the target directory.
 func (x *move) announce(t *task.T) {
 	x.r.setAnnounced(true)
-	x.tell(t)
+	x.sendAssignment(t)
 }
 
-// tell has the controller told where the replica is to be, unless that was just done.
-func (x *move) tell(t *task.T) {
-	if now := t.Now(); now >= x.tellAt {
-		x.tellAt = now.Add(announceAgain)
+// sendAssignment sends the replica's directory to the controller, at most once per announceAgain.
+func (x *move) sendAssignment(t *task.T) {
+	if now := t.Now(); now >= x.resendAt {
+		x.resendAt = now.Add(announceAgain)
 		x.r.host.TellPlace()
 	}
 }
 
-// swap lets the copy take the log's place. Most of it is synced before appends have to wait.
+// swap replaces the log with the future log. It syncs most of the data before it blocks appends.
 func (x *move) swap(t *task.T) error {
 	if err := x.future.Flush(t); err != nil {
 		return err
@@ -135,8 +135,8 @@ func (x *move) finish() {
 	x.r.mu.Unlock()
 }
 
-// stall leaves the copy for the next start: the log or the copy is offline. The replica is
-// where it was, and so the controller has to know.
+// stall suspends the move until the next startup, because one of the two logs is offline. The replica stays in
+// its directory, so an announced assignment is withdrawn.
 func (x *move) stall() {
 	if x.state.Abandon() {
 		x.r.setAnnounced(false)
@@ -144,29 +144,29 @@ func (x *move) stall() {
 	}
 }
 
-// end ends the move where it began. A copy that the controller was told of stays until it knows
-// better: if the broker started without the log's directory, and there were no copy, nothing would
-// tell that the replica was never in the other one.
+// end cancels the move. If the move was announced, the future log stays until the controller has assigned the
+// replica back. Otherwise a broker that restarted without the source directory would have no evidence that the
+// replica never reached the target.
 func (x *move) end(t *task.T) {
 	if !x.ending {
-		x.ending, x.exposed, x.tellAt = true, x.state.Abandon(), 0
+		x.ending, x.exposed, x.resendAt = true, x.state.Abandon(), 0
 		x.r.setAnnounced(false)
 	}
-	if x.exposed && !(x.unassigned() && x.r.isTold()) {
-		x.tell(t)
+	if x.exposed && !(x.unassigned() && x.r.isConfirmed()) {
+		x.sendAssignment(t)
 		return
 	}
 	x.finish()
 	x.r.host.Delete(t, x.future)
 	x.r.host.Report(Cancelled, x.target.Dir, x.r.log.LogEndOffset())
-	if x.then != nil {
-		if err := x.r.begin(t, *x.then); err != nil {
+	if x.nextTarget != nil {
+		if err := x.r.begin(t, *x.nextTarget); err != nil {
 			x.r.host.Failed(err)
 		}
 	}
 }
 
-// unassigned reports that the metadata does not have the replica in the copy's directory.
+// unassigned reports whether the metadata does not assign the replica to the target directory.
 func (x *move) unassigned() bool {
 	state := x.r.metadata()
 	if state == nil {

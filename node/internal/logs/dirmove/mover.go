@@ -1,11 +1,11 @@
-// Package dirmove moves replicas between the log directories of a broker (KIP-113). One task for each
-// target directory fills the copies there, and takes one step for each move in turn:
+// Package dirmove moves replicas between the log directories of a broker (KIP-113). Each target directory has
+// one task, which fills its future logs by taking one step for each move in turn:
 //
-//	look at log and copy --> copy a chunk, truncate, restart, raise the start
+//	compare the two logs --> copy a chunk, truncate, restart, raise the start
 //	                    \--> caught up: announce --> assigned: Exchange
 //
-// partition.Move decides each step. A move that fails waits by itself, and one of which a log is
-// offline waits for the next start. The package knows nothing of leaders and followers.
+// partition.Move decides each step. A failing move backs off without delaying the others. A move with an
+// offline log waits for the next startup. The package knows nothing of leaders and followers.
 package dirmove
 
 import (
@@ -43,7 +43,7 @@ type Manager struct {
 	env Env
 
 	mu     task.Mutex
-	movers map[*storage.Dir]*mover // by the directory that they move to
+	movers map[*storage.Dir]*mover // by target directory
 }
 
 // New returns a Manager. It starts a directory's task with the first move there.
@@ -71,7 +71,7 @@ func (m *Manager) add(x *move) {
 	v.changed.Raise()
 }
 
-// Wake lets the moves look at the metadata and the directories again.
+// Wake makes all moves check the metadata and the directories again.
 func (m *Manager) Wake() {
 	for _, d := range m.env.Dirs {
 		m.mu.Lock()
@@ -83,7 +83,7 @@ func (m *Manager) Wake() {
 	}
 }
 
-// mover is the task that fills the copies in one directory.
+// mover is the task that fills the future logs in one directory.
 type mover struct {
 	changed task.Signal
 
@@ -97,7 +97,7 @@ func (v *mover) moves() []*move {
 	return v.list
 }
 
-// run moves until t's group stops.
+// run advances the moves until t's group stops.
 func (v *mover) run(t *task.T) {
 	for !t.Stopping() {
 		seen := v.changed.Generation()

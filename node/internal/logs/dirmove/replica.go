@@ -13,7 +13,7 @@ import (
 // ErrNoReplica means that the broker does not host the partition.
 var ErrNoReplica = errors.New("this broker has no replica of the partition")
 
-// Stage is a point in the life of a move.
+// Stage is a milestone of a move.
 type Stage uint8
 
 // The stages. Began and Resumed are reported before the move can take a step.
@@ -26,14 +26,15 @@ const (
 
 // Host is the owner of one replica.
 type Host interface {
-	// TellPlace has the controller told where the replica is, or is about to be. It must not wait.
+	// TellPlace queues the replica's directory assignment for the controller. It must not wait.
 	TellPlace()
-	// Swapped says that the log is now in another directory, and synced.
+	// Swapped is called once the log is synced in its new directory.
 	Swapped(from, to *storage.Dir)
-	// Delete deletes a copy of the log.
+	// Delete deletes a future log.
 	Delete(t *task.T, future *storage.Log)
 
-	// Report, Diverged and Failed are for the operator. offset is the end of the log, or of a resumed copy.
+	// Report, Diverged and Failed emit events for the operator. offset is the log end offset, or that of the
+	// future log for a resumed move.
 	Report(stage Stage, to *storage.Dir, offset int64)
 	Diverged(from, to int64, step partition.MoveStep)
 	Failed(err error)
@@ -45,14 +46,14 @@ type Replica struct {
 	host Host
 	log  *storage.Log
 
-	// steps orders what is done about the move. It comes before all of the host's locks.
+	// steps serializes the operations on the move. It is entered before any of the host's locks.
 	steps task.Gate
 
-	mu        *task.Mutex // the host's
+	mu        *task.Mutex // shared with the host
 	closed    bool
 	move      *move // or nil
-	announced bool  // the controller is to have the replica in the move's directory
-	told      bool  // the controller knows where it is to have the replica
+	announced bool  // the wanted assignment is the move's target directory
+	confirmed bool  // the controller has accepted the wanted assignment
 }
 
 // Init prepares a replica. mu is the lock of the host's own state, so that no move can start once
@@ -62,7 +63,7 @@ func (r *Replica) Init(m *Manager, host Host, log *storage.Log, mu *task.Mutex) 
 	r.steps.Init(m.rt, "dirmove.Replica.steps")
 }
 
-// MoveTo makes the move to the directory the replica's, in place of whatever other there is.
+// MoveTo moves the replica to dir, and cancels any move to another directory.
 func (r *Replica) MoveTo(t *task.T, dir Dir) error {
 	r.steps.Enter(t)
 	defer r.steps.Leave(t)
@@ -70,9 +71,9 @@ func (r *Replica) MoveTo(t *task.T, dir Dir) error {
 		if x.target == dir && !x.ending {
 			return nil
 		}
-		x.then = nil
+		x.nextTarget = nil
 		if r.log.Dir() != dir.Dir {
-			x.then = &dir
+			x.nextTarget = &dir
 		}
 		x.end(t)
 		return nil
@@ -80,8 +81,8 @@ func (r *Replica) MoveTo(t *task.T, dir Dir) error {
 	return r.begin(t, dir)
 }
 
-// begin begins a move. While a directory is offline there is none: a copy of the replica may
-// be in it. Under steps.
+// begin begins a move. It fails while any directory is offline, because that directory may hold a future log
+// of the replica. The caller holds steps.
 func (r *Replica) begin(t *task.T, dir Dir) error {
 	if r.isClosed() {
 		return r.errClosed()
@@ -108,8 +109,8 @@ func (r *Replica) begin(t *task.T, dir Dir) error {
 	return nil
 }
 
-// Resume goes on with a copy that was being made before the start. If the controller has the replica
-// there already, it was told so, and hears no other.
+// Resume continues a move from before the restart. If the metadata already assigns the replica to the future
+// log's directory, the move counts as announced, so the assignment is not reverted.
 func (r *Replica) Resume(t *task.T, future *storage.Log, state *meta.Partition) {
 	future.SetConfig(r.log.Config())
 	for _, d := range r.m.env.Dirs {
@@ -124,7 +125,7 @@ func (r *Replica) Resume(t *task.T, future *storage.Log, state *meta.Partition) 
 	}
 }
 
-// start starts a move. If the replica is closed, it deletes the copy and returns false.
+// start starts a move. If the replica is closed, it deletes the future log and returns false.
 func (r *Replica) start(t *task.T, x *move) bool {
 	r.mu.Lock()
 	if r.closed {
@@ -132,14 +133,14 @@ func (r *Replica) start(t *task.T, x *move) bool {
 		r.host.Delete(t, x.future)
 		return false
 	}
-	r.move, r.announced, r.told = x, x.state.Announced(), false
+	r.move, r.announced, r.confirmed = x, x.state.Announced(), false
 	r.mu.Unlock()
 	r.m.add(x)
 	return true
 }
 
-// CloseLocked refuses further moves. If one is under way, it returns a function that cancels it and
-// deletes the copy. Otherwise the copy stays for the next start.
+// CloseLocked rejects further moves. If a move is under way, it returns a function that cancels it and deletes
+// the future log. Unless that function is called, the future log stays for the next startup.
 func (r *Replica) CloseLocked() (cancel func(*task.T)) {
 	r.closed = true
 	if r.move == nil {
@@ -180,7 +181,7 @@ func (r *Replica) moving() *move {
 // MovingLocked reports whether a move is under way.
 func (r *Replica) MovingLocked() bool { return r.move != nil }
 
-// Future returns the copy that is being made, or nil.
+// Future returns the future log, or nil if no move is under way.
 func (r *Replica) Future() *storage.Log {
 	if x := r.moving(); x != nil {
 		return x.future
@@ -188,7 +189,7 @@ func (r *Replica) Future() *storage.Log {
 	return nil
 }
 
-// AnnouncedLocked returns the directory that the replica is about to be in, once the controller is to know.
+// AnnouncedLocked returns the move's target directory, once the move is announced to the controller.
 func (r *Replica) AnnouncedLocked() (dir meta.UUID, ok bool) {
 	if r.move == nil || !r.announced {
 		return dir, false
@@ -196,25 +197,25 @@ func (r *Replica) AnnouncedLocked() (dir meta.UUID, ok bool) {
 	return r.move.target.ID, true
 }
 
-// PlaceTold notes that the controller knows where it is to have the replica.
+// PlaceTold records that the controller has accepted the wanted assignment.
 func (r *Replica) PlaceTold() {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	r.told = true
+	r.confirmed = true
 }
 
-func (r *Replica) isTold() bool {
+func (r *Replica) isConfirmed() bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	return r.told
+	return r.confirmed
 }
 
-// setAnnounced changes what the controller is to know, and forgets that it does.
+// setAnnounced sets the wanted assignment. A change needs a new confirmation from the controller.
 func (r *Replica) setAnnounced(is bool) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if r.announced != is {
-		r.announced, r.told = is, false
+		r.announced, r.confirmed = is, false
 	}
 }
 

@@ -16,11 +16,11 @@ const (
 	// chunk is how much of a log is verified in one turn. Logs take turns, so that a large one
 	// does not delay the small ones.
 	chunk = 1 << 20
-	// minCharge is what a turn costs at least, for its seek.
+	// minCharge is the minimum number of bytes charged for a turn, to account for its seek.
 	minCharge = 32 << 10
 	// pollMax is how soon the scrubber notices new partitions and settings.
 	pollMax = 5 * time.Second
-	// pollPerLog delays that on a broker with many logs, because each poll looks at all of them.
+	// pollPerLog lengthens the poll interval on a broker with many logs, because each poll visits all of them.
 	pollPerLog = time.Millisecond
 )
 
@@ -42,14 +42,14 @@ type scrubber struct {
 
 type entry struct {
 	position
-	round int64 // the last one that listed the log
+	round int64 // the last round that listed the log
 }
 
 // position is the scrubber's place in one log.
 type position struct {
 	next, end int64 // the offsets that are left of this pass
 	bytes     int64
-	finished  clock.Instant // the last pass, or 0
+	finished  clock.Instant // when the last pass ended, or 0
 }
 
 // Run scrubs until t's group stops.

@@ -26,7 +26,7 @@ func (e scanFailed) Fields(f *event.Fields) {
 	f.Str("remedy", "Make the folder readable, or move it out of the log directory.")
 }
 
-// fillsDisk says that more is set aside in a log directory than its disk has free.
+// fillsDisk reports that a log directory's set-aside data exceeds the free space of its disk.
 type fillsDisk struct {
 	dir         string
 	bytes, free int64

@@ -27,11 +27,11 @@ type Env struct {
 	Events event.Sink
 }
 
-// Keeper has the inventories of one node.
+// Keeper tracks the set-aside data in all log directories of a node.
 type Keeper struct {
 	env         Env
 	gate        task.Gate
-	inventories []*storage.Inventory // as env.Dirs, behind gate
+	inventories []*storage.Inventory // in the order of env.Dirs; guarded by gate
 	items       task.Published[[]health.SetAsideItem]
 }
 

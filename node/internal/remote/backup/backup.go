@@ -36,7 +36,7 @@ type Env struct {
 	Interval func() time.Duration
 	// Retention returns the broker's current default retention.
 	Retention func() *bucket.Retention
-	// HighWatermark is that of this broker's replica of a partition, or -1.
+	// HighWatermark returns the high watermark of the local replica, or -1 if there is none.
 	HighWatermark func(topic meta.UUID, partition int32) int64
 	// Offsets returns the sorted offsets of a partition of __consumer_offsets, or an error code.
 	Offsets func(t *task.T, partition int32) ([]group.CommittedOffset, int16)
@@ -58,7 +58,7 @@ type Writer struct {
 	failingSince clock.Instant
 }
 
-// position is the state of the log that an object was last made from.
+// position is the state of the source log when an object was last written.
 type position struct {
 	topic  meta.UUID
 	epoch  int32

@@ -79,7 +79,7 @@ func (b *broker) commit(offset int64) {
 	b.committed = group.Offset{Offset: offset, CommitTimestampMs: b.task.UnixMilli()}
 }
 
-// after waits, and returns the requests and writes of that time.
+// after sleeps for d, and returns the number of requests and writes during that time.
 func (b *broker) after(d time.Duration) (requests, writes int64) {
 	before := b.store.Counts(simstore.All)
 	b.task.Sleep(b.task.Now().Add(d))

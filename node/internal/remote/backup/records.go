@@ -9,8 +9,8 @@ import (
 	"seedlog/node/meta"
 )
 
-// MetadataRecords returns what a restore needs of an image. That excludes secrets, and whatever describes
-// a particular node or changes with its health.
+// MetadataRecords returns the records of an image that a restore needs. It omits secrets, and all data that
+// describes a particular node or changes with its health.
 func MetadataRecords(image *meta.Image) (records []bucket.Record) {
 	for r := range image.Records() {
 		switch b := r.Body.(type) {

@@ -94,7 +94,7 @@ func precedes(owner, self Owner, image *meta.Image) bool {
 		(owner.InstanceID == "" || slices.Contains(image.FormerInstanceIDs(), owner.InstanceID))
 }
 
-// mayClaim decides about a prefix without an owner.
+// mayClaim returns nil if this broker may claim a prefix that has no owner.
 func (g *Guard) mayClaim(t *task.T, image *meta.Image, self Owner) error {
 	var backup Backup
 	switch _, err := Read(t, g.env.Objects, MetadataKey, &backup); {

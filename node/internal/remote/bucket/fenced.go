@@ -15,7 +15,7 @@ type Fenced struct {
 	Allow func(t *task.T, changes bool, until clock.Instant) error
 }
 
-// allow hides the kind of Allow's error, which must not be taken for the result of the request.
+// allow does not wrap Allow's error, so that callers cannot mistake it for the result of the request.
 func (f Fenced) allow(t *task.T, changes bool, until clock.Instant) error {
 	if err := f.Allow(t, changes, until); err != nil {
 		return fmt.Errorf("%w: %v", objstore.ErrNotReady, err)
@@ -55,7 +55,7 @@ func (f Fenced) List(t *task.T, prefix, token string, until clock.Instant) ([]ob
 	return f.Store.List(t, prefix, token, until)
 }
 
-// ownerMaxBytes is above the longest Owner.
+// ownerMaxBytes exceeds the size of any encoded Owner.
 const ownerMaxBytes = 4096
 
 // ReadOwner reads the owner in one request.

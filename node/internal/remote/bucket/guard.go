@@ -11,6 +11,7 @@ import (
 	"seedlog/disk/objstore"
 	"seedlog/node/event"
 	"seedlog/node/internal/failure/stuck"
+	"seedlog/node/internal/retry"
 	"seedlog/node/meta"
 )
 
@@ -25,13 +26,13 @@ type Env struct {
 	ClusterID string
 	Self      int32
 	Image     func() *meta.Image
-	// Disk and Dir hold the file that says that this node has used an object store.
+	// Disk and Dir are the location of MarkerFile.
 	Disk disk.Disk
 	Dir  string
 }
 
 const (
-	// readsTrusted is how long after the last look at the owner a read needs no new one.
+	// readsTrusted is how long reads may rely on the last check of the owner.
 	readsTrusted = 10 * time.Second
 	firstBackoff = 100 * time.Millisecond
 	lastBackoff  = 10 * time.Second
@@ -53,9 +54,9 @@ type Guard struct {
 	mu       task.Mutex
 	err      error // nil while the store may be used
 	owner    Owner
-	verified clock.Instant // when the last successful look at the owner began
+	verified clock.Instant // when the last successful check of the owner began
 
-	// Run's own.
+	// Only Run uses these.
 	probed, marked bool
 }
 
@@ -119,7 +120,8 @@ func (g *Guard) Run(t *task.T) {
 // acquire repeats the check until it succeeds or the task's group stops.
 func (g *Guard) acquire(t *task.T) bool {
 	reported, reportAt := "", clock.Instant(0)
-	for backoff := firstBackoff; !t.Stopping(); backoff = min(2*backoff, lastBackoff) {
+	pauses := retry.Backoff{Min: firstBackoff, Max: lastBackoff}
+	for backoff := pauses.Min; !t.Stopping(); backoff = pauses.Next(backoff) {
 		began := t.Now()
 		owner, err := g.check(t)
 		if err == nil {

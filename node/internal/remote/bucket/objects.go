@@ -44,7 +44,7 @@ type Owner struct {
 	RestoreID string `json:"restoreId"`
 }
 
-// Stamp says who wrote a backup, and of which state.
+// Stamp identifies the cluster that wrote a backup, and the state of its metadata.
 type Stamp struct {
 	Owner
 	// MetadataOffset is the last offset of the writer's metadata.
@@ -63,8 +63,8 @@ type Backup struct {
 	Retention *Retention    `json:"retention,omitempty"`
 }
 
-// Retention is what applies to a topic without overrides. It may come from a broker's own settings,
-// which are lost with the broker.
+// Retention is the retention of a topic without overrides. It is backed up because it may come from a broker's
+// static settings, which are lost with the broker.
 type Retention struct {
 	Ms    int64 `json:"ms"`
 	Bytes int64 `json:"bytes"`
@@ -154,7 +154,7 @@ func Read(t *task.T, s objstore.Store, key string, v any) (objstore.Version, err
 	}
 }
 
-// Write replaces the object of a version with v. An empty version creates it.
+// Write stores v if the object still has the given version. An empty version creates the object.
 func Write(t *task.T, s objstore.Store, key string, v any, version objstore.Version) error {
 	data := objstore.Bytes(Encode(v))
 	if data.Size() > maxObjectBytes {

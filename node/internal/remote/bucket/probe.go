@@ -11,8 +11,9 @@ import (
 // ErrNoConditions means that the store accepts writes whose condition does not hold, or refuses conditions.
 var ErrNoConditions = errors.New("the object store does not support conditional writes (If-Match and If-None-Match), which tiered storage needs")
 
-// Probe checks that the store honours both conditions, and allows listings and deletions. name is the
-// caller's own. Its object stays, so that a late request of an earlier probe cannot change the result.
+// Probe checks that the store honours If-Match and If-None-Match, and allows listings and deletions. name must
+// be unique to the caller. The probe object is kept, so that a late request of an earlier probe cannot change
+// the result.
 func Probe(t *task.T, s objstore.Store, name string, entropy func([]byte)) error {
 	key := ProbePrefix + name
 	put := func(cond objstore.Condition) (objstore.Version, error) {

@@ -32,8 +32,9 @@ func RegistrationOf(image *meta.Image, broker int32) *Registration {
 	return &Registration{broker, meta.UUIDString(b.IncarnationID)}
 }
 
-// contradicts reports whether a backup is of another history than the image: at the backup's offset,
-// another process of its writer was registered. No later one of self can be, because self is running.
+// contradicts reports whether a backup comes from a different metadata history than the image. That is so if
+// they disagree on which incarnation of the writer was registered at the backup's offset. If the writer is
+// self, the image need not have reached that offset, because the running incarnation is the latest.
 func (b *Backup) contradicts(image *meta.Image, self int32) bool {
 	if b.Writer == nil {
 		return false
@@ -43,8 +44,8 @@ func (b *Backup) contradicts(image *meta.Image, self int32) bool {
 		(now.Broker == self || image.Offset >= b.MetadataOffset)
 }
 
-// checkRollback refuses a store that holds what this cluster has forgotten. The cluster would take those
-// objects for garbage, and use their offsets again.
+// checkRollback rejects a store that is newer than the cluster's disks. The cluster would treat the newer
+// objects as garbage, and reuse their offsets.
 func (g *Guard) checkRollback(t *task.T, self Owner) error {
 	marker := path.Join(g.env.Dir, rollbackFile)
 	rolledBack := fmt.Errorf("%w (%s)", errRolledBack, marker)

@@ -22,7 +22,7 @@ var (
 
 // Limits of objects that are read into memory.
 const (
-	MaxManifestBytes = 64 << 20 // also of a page
+	MaxManifestBytes = 64 << 20 // also the limit of a page
 	MaxIndexBytes    = 1 << 30
 )
 
@@ -101,7 +101,7 @@ func (r *reader) close() error {
 	return r.err
 }
 
-// count reads the length of a list whose elements have the size.
+// count reads the length of a list whose elements have size bytes each.
 func (r *reader) count(size int) int {
 	n := int(r.Int32())
 	if r.require(n >= 0 && n <= len(r.Src)/size, "a list is longer than the object"); r.err != nil {
@@ -112,7 +112,7 @@ func (r *reader) count(size int) int {
 
 func (r *reader) id() ID { return ID{r.Int64(), r.Int64(), r.Uint32(), uint64(r.Int64())} }
 
-// entries reads entries that must end at the offset. It returns where they begin.
+// entries reads contiguous entries that must end at the offset end. base is their first offset.
 func (r *reader) entries(end int64) (list []Entry, base int64) {
 	for range r.count(entryBytes) {
 		list = append(list, Entry{r.id(), r.Int64(), r.Int64(), r.Int64(), r.Int64(), r.Int64(), r.Int64()})

@@ -8,7 +8,7 @@ import (
 	"seedlog/storage/index"
 )
 
-// ChunkBytes is the size from which a chunk takes no further batch.
+// ChunkBytes is the size at which a chunk is full. Its last batch may exceed it.
 const ChunkBytes = 4 << 20
 
 // Chunk is consecutive whole batches of a remote segment. It is the unit of downloads and checksums.
@@ -19,7 +19,7 @@ type Chunk struct {
 	CRC          uint32
 }
 
-// Check returns ErrDamaged unless b is the chunk.
+// Check returns ErrDamaged unless b has the chunk's size and CRC.
 func (c Chunk) Check(b []byte) error {
 	if sum := crc32.Checksum(b, castagnoli); int64(len(b)) != c.Bytes || sum != c.CRC {
 		return fmt.Errorf("%w: offsets [%d, %d) have %d bytes with CRC %08x instead of %d with %08x", ErrDamaged, c.Base, c.End, len(b), sum, c.Bytes, c.CRC)

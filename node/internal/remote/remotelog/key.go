@@ -42,7 +42,7 @@ func (l Location) Key(kind Kind, base int64, id ID) string {
 	return fmt.Sprintf("%s%020d-%d-%d-%08x-%016x.%s", l.Prefix(), base, id.Sequence, id.MetadataOffset, id.Cluster, id.Attempt, kind)
 }
 
-// Kind is the type of an object, as its key ends.
+// Kind is the type of an object, and the suffix of its key.
 type Kind string
 
 // The kinds of objects.
@@ -55,8 +55,8 @@ const (
 
 // ID identifies one attempt to change a manifest, and the objects that were written for it.
 type ID struct {
-	// Sequence is that of the manifest that commits the attempt. If another attempt gets that
-	// sequence, no manifest can ever list this one's objects.
+	// Sequence is the sequence number of the manifest that would commit the attempt. If another attempt commits
+	// that number, no manifest can ever list this attempt's objects.
 	Sequence int64
 	// MetadataOffset is an offset of Cluster's metadata log at which the topic existed.
 	MetadataOffset int64

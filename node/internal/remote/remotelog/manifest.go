@@ -15,12 +15,12 @@ const PageEntries = 512
 type Entry struct {
 	ID                ID
 	Base, End         int64
-	Bytes, IndexBytes int64 // of its two objects
+	Bytes, IndexBytes int64 // sizes of the segment object and the index object
 	MaxTimestamp      int64 // -1 if no record has one
 	UploadedMs        int64
 }
 
-// NewestMs is the time that retention.ms goes by.
+// NewestMs returns the timestamp that retention.ms applies to.
 func (e Entry) NewestMs() int64 {
 	if e.MaxTimestamp < 0 {
 		return e.UploadedMs
@@ -37,7 +37,7 @@ type Page struct {
 // Manifest lists the remote segments of a partition. Values share their slices, which are never changed.
 // The zero Manifest stands for one that was not written yet.
 type Manifest struct {
-	// ID is that of the write. Its Sequence begins at 1 and grows by one.
+	// ID identifies the write of this manifest. Its Sequence begins at 1 and grows by one.
 	ID          ID
 	Location    Location
 	TopicName   string
@@ -97,7 +97,8 @@ func (m *Manifest) Obsolete(o Object) bool {
 	return len(entries) == 0 || entries[0].ID != o.ID
 }
 
-// RaiseStart drops what lies below a log start offset. It returns the keys of the objects that m no longer lists.
+// RaiseStart drops the entries below a new log start offset. It returns the keys of the objects that m no
+// longer lists.
 func (m *Manifest) RaiseStart(start int64) (unlisted []string) {
 	if start <= m.Start {
 		return nil
@@ -145,8 +146,8 @@ func (m *Manifest) unpaged() []Entry {
 	return m.From(m.Pages[len(m.Pages)-1].End)
 }
 
-// CutPage moves entries to a new page if at least size of them are in none. The caller must write the
-// returned object before the manifest.
+// CutPage moves the unpaged entries to a new page if there are at least size of them. The caller must write
+// the returned object before the manifest.
 func (m *Manifest) CutPage(size int) (key string, body []byte) {
 	entries := m.unpaged()
 	if len(entries) < size {

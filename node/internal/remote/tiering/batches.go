@@ -10,7 +10,7 @@ import (
 )
 
 const (
-	// markInterval is the distance in bytes from which a batchTable notes another batch.
+	// markInterval is the minimum distance in bytes between the marks of a batchTable.
 	markInterval = 4096
 	// inflatedMaxBytes bounds the work that one batch may cost a look-up by time.
 	inflatedMaxBytes = 1 << 30
@@ -20,16 +20,16 @@ const (
 type batchTable struct {
 	size  int64
 	marks []mark
-	// emptyTail says that the last batch is empty. Consumers are sent it only if it ends what they may read.
+	// emptyTail means that the last batch is empty. Consumers receive it only at the end of their readable range.
 	emptyTail bool
 }
 
-// mark says that the batches before a position lie below an offset.
+// mark is a sparse index entry: all batches before pos have offsets below offset.
 type mark struct{ offset, pos int64 }
 
 // span is the part of a batch's header that locates it.
 type span struct {
-	next  int64 // the offset after it
+	next  int64 // the first offset after the batch
 	size  int64
 	empty bool
 }
@@ -94,7 +94,8 @@ func (b *batchTable) find(t *task.T, f chunkFile, offset int64) (pos, size int64
 	return b.size, 0, nil
 }
 
-// offsetAbove is an offset, at most end, that all batches which begin below a position lie below.
+// offsetAbove returns an exclusive upper bound, at most end, for the offsets of the batches that begin before
+// pos.
 func (b *batchTable) offsetAbove(pos, end int64) int64 {
 	if i := sort.Search(len(b.marks), func(i int) bool { return b.marks[i].pos >= pos }); i < len(b.marks) {
 		return min(b.marks[i].offset, end)
@@ -102,8 +103,8 @@ func (b *batchTable) offsetAbove(pos, end int64) int64 {
 	return end
 }
 
-// walkRecords visits the records from an offset on whose timestamp is at least the one that visit last
-// returned, at first since. It stops when that is negative.
+// walkRecords visits the records at or after the offset from whose timestamp is at least since. visit returns
+// the new value of since, or a negative value to stop.
 func walkRecords(b []byte, from, since int64, visit func(r *record.Record, leaderEpoch int32) int64) error {
 	var d record.Decompressor
 	for len(b) > 0 && since >= 0 {

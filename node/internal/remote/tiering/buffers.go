@@ -5,7 +5,7 @@ import (
 	"seedlog/node/internal/remote/remotelog"
 )
 
-// bufferBytes holds a chunk whose last batch has the default largest size.
+// bufferBytes fits a chunk whose last batch has the default maximum size.
 const bufferBytes = remotelog.ChunkBytes + 1<<20 + 4<<10
 
 // buffers keeps the buffers of finished downloads for the next ones, which saves clearing and collecting them.
@@ -14,7 +14,7 @@ type buffers struct {
 	free [][]byte
 }
 
-// get returns n bytes with any content.
+// get returns a buffer of n bytes, which is not zeroed.
 func (b *buffers) get(n int64) []byte {
 	if n < bufferBytes/2 || n > bufferBytes {
 		return make([]byte, n)
@@ -31,7 +31,7 @@ func (b *buffers) get(n int64) []byte {
 	return buf[:n]
 }
 
-// put takes back a result of get.
+// put returns a buffer from get to the pool.
 func (b *buffers) put(buf []byte) {
 	b.mu.Lock()
 	defer b.mu.Unlock()

@@ -18,25 +18,25 @@ import (
 )
 
 const (
-	// cacheDir is in each log directory. Kafka does not take the name for a partition's.
+	// cacheDir is a folder in each log directory. Kafka does not mistake this name for a partition.
 	cacheDir    = "/remote-log-index-cache"
 	chunkSuffix = ".chunk"
-	// memoryCacheBytes bounds the chunks that are kept in memory while no disk takes them.
+	// memoryCacheBytes bounds the chunks that are kept in memory while they cannot be written to any disk.
 	memoryCacheBytes = 64 << 20
-	// diskPause is how long that lasts after a disk has refused one.
+	// diskPause is how long new chunks are cached in memory after such a failure.
 	diskPause = time.Minute
 )
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
-// chunkKey names a chunk by the offset that it ends at, or with -1 an index.
+// chunkKey identifies a chunk by its end offset. An end of -1 identifies the segment's index.
 type chunkKey struct {
 	at  remotelog.Location
 	id  remotelog.ID
 	end int64
 }
 
-// chunk is the verified batches of a remotelog.Chunk that consumers are sent, in a file or in memory.
+// chunk holds the verified batches of a remotelog.Chunk that are visible to consumers, in a file or in memory.
 type chunk struct {
 	batchTable
 	crc    uint32
@@ -97,7 +97,8 @@ func (c *chunkCache) removeLeftovers(t *task.T) {
 	}
 }
 
-// trim gives back deleted records, the memory that is no longer needed, and all files if a directory is full.
+// trim drops the chunks of deleted records and releases unused memory. If a directory is full, it drops all
+// files.
 func (c *chunkCache) trim(t *task.T) {
 	c.buffers.release()
 	if bytes, _, _ := c.stats(); bytes > 0 {
@@ -130,10 +131,10 @@ func (c *chunkCache) current(now clock.Instant) *cache.Cache[chunkKey, *chunk] {
 	return c.files
 }
 
-// errNoDisk means that a chunk was downloaded in vain. The next read keeps it in memory.
+// errNoDisk means that a downloaded chunk could not be written to disk. The next read caches it in memory.
 var errNoDisk = fmt.Errorf("%w: no log directory takes the cache's files", ErrPending)
 
-// source is how a chunk gets into a cache.
+// source returns a chunk's cache key and loader.
 func (c *chunkCache) source(p *Partition, into *cache.Cache[chunkKey, *chunk], at remotelog.Location, e remotelog.Entry, want remotelog.Chunk) (chunkKey, cache.Source[*chunk]) {
 	load := func(t *task.T) (*chunk, error) {
 		var b []byte
@@ -230,7 +231,7 @@ func (c *chunkCache) open(t *task.T, p *Partition, at remotelog.Location, e remo
 	return nil, nil, ErrPending
 }
 
-// verify checks a file that has to be read from the device.
+// verify checks the size of a chunk file, and also its CRC unless the file is in the page cache.
 func (x *chunk) verify(t *task.T, f disk.File) error {
 	if size, err := f.Size(t); err != nil || size != x.size {
 		return errors.Join(disk.ErrIO, err)

@@ -11,6 +11,7 @@ import (
 	"seedlog/disk/objstore"
 	"seedlog/node/internal/remote/remotelog"
 	"seedlog/node/internal/remote/tiering/plan"
+	"seedlog/node/internal/retry"
 	"seedlog/storage"
 	"seedlog/storage/destroy"
 )
@@ -22,21 +23,22 @@ var (
 		"elect another leader, or give the remote records up with DeleteRecords")
 )
 
-// copierState is what a partition's passes remember.
+// copierState is the state that a partition keeps between passes of maintain.
 type copierState struct {
 	view     view // of the last pass
 	failures int
-	// divergedAt is the end of a remote log with another history. Once the log has passed it, their leader
-	// epochs may not show that, since disks that were put back from a backup use epochs again.
-	divergedAt int64
-	pending    *change // its commit has an unknown outcome, or may be repeated
-	littered   bool    // the store may have obsolete objects
-	sweepAt    clock.Instant
-	evictAt    clock.Instant
+	// divergedAt is the end offset of a remote log that has diverged from the local log. It is remembered because
+	// leader epochs may not reveal the divergence once the local log is longer: disks restored from a backup reuse
+	// epochs.
+	divergedAt     int64
+	pending        *change // a change whose commit has an unknown outcome, or may be retried
+	mayHaveGarbage bool    // the store may have obsolete objects
+	sweepAt        clock.Instant
+	evictAt        clock.Instant
 	// A leader's log end, and when a pass first saw it.
 	lastEnd    int64
 	appendedAt clock.Instant
-	// A follower whose log stays at idleEnd reads the manifest ever more seldom.
+	// While a follower's log end stays at idleEnd, it rereads the manifest with exponential back-off.
 	idleEnd   int64
 	idlePause time.Duration
 	rereadAt  clock.Instant
@@ -88,7 +90,7 @@ func (p *Partition) rollIdle(t *task.T) error {
 	return log.RollIfExpired(t)
 }
 
-// lead does a leader's work, and returns when there is more.
+// lead does a leader's pass, and returns the time at which more work is due.
 func (p *Partition) lead(t *task.T, v view) (again clock.Instant, err error) {
 	c, s := &p.copier, p.known(v.at)
 	if s == nil || s.readInEpoch < v.LeaderEpoch {
@@ -100,8 +102,8 @@ func (p *Partition) lead(t *task.T, v view) (again clock.Instant, err error) {
 	if err != nil {
 		return 0, err
 	}
-	// Another replica may have uploaded what this one has not synced. After a reassignment it may be
-	// the sole one, which does not ask the store after a crash.
+	// Another replica may have uploaded records that this replica has not synced. A reassignment may make this the
+	// only replica, and an only replica does not consult the store after a crash.
 	if err := p.replica.Log().SyncTo(t, s.End); err != nil {
 		return 0, err
 	}
@@ -112,7 +114,7 @@ func (p *Partition) lead(t *task.T, v view) (again clock.Instant, err error) {
 	if c.pending != nil {
 		return t.Now(), cmp.Or(p.commitPending(t, v), err)
 	}
-	if err == nil && (c.littered || t.Now() >= c.sweepAt) {
+	if err == nil && (c.mayHaveGarbage || t.Now() >= c.sweepAt) {
 		if fresh, err := p.refresh(t, v); err != nil || fresh.ID != s.ID { // an earlier leader may have written since
 			return t.Now(), err
 		}
@@ -123,11 +125,12 @@ func (p *Partition) lead(t *task.T, v view) (again clock.Instant, err error) {
 	return again, err
 }
 
-// applyRetention raises the log start, durably, before a manifest drops anything. It returns the log after that.
+// applyRetention durably raises the log start offset before a manifest drops anything. It returns the
+// resulting log.
 func (p *Partition) applyRetention(t *task.T, v view, s *stored) (plan.Log, error) {
 	l, retention := p.describe(t), plan.Limits{Ms: -1, Bytes: -1}
 	switch {
-	case !p.still(v):
+	case !p.isCurrent(v):
 		return l, storage.ErrInterrupted
 	case s.LeaderEpoch > v.LeaderEpoch:
 		return l, fmt.Errorf("%w: %d, and this leader has %d", errFenced, s.LeaderEpoch, v.LeaderEpoch)
@@ -184,8 +187,8 @@ func (p *Partition) newChange(v view, s *stored) *change {
 	return x
 }
 
-// prepare uploads a segment if one is due, and sets the pending change if the manifest needs one. Without
-// one, it returns when the quota allows the upload.
+// prepare uploads a segment if one is due, and sets the pending change if the manifest needs an update. If the
+// quota delays the upload, prepare returns the time to try again.
 func (p *Partition) prepare(t *task.T, v view, s *stored, l plan.Log) (again clock.Instant, err error) {
 	again = clock.Never
 	topic := p.replica.Settings().Tiering
@@ -217,7 +220,7 @@ func (p *Partition) commitPending(t *task.T, v view) error {
 	c, x := &p.copier, p.copier.pending
 	err := p.commit(t, v, x)
 	if errors.Is(err, errRaced) {
-		c.pending, c.littered = nil, true
+		c.pending, c.mayHaveGarbage = nil, true
 		return storage.ErrInterrupted
 	} else if err != nil {
 		return err
@@ -229,14 +232,14 @@ func (p *Partition) commitPending(t *task.T, v view) error {
 		p.m.env.Emit(Uploaded{p.id(), v.LeaderEpoch, e.Base, e.End, e.Bytes})
 	}
 	err = p.m.delete(t, x.unlisted)
-	c.littered = c.littered || err != nil
+	c.mayHaveGarbage = c.mayHaveGarbage || err != nil
 	return err
 }
 
 // commit replaces the manifest, unless it has changed since the change began. After any error but
 // errRaced the commit may still happen, and may be repeated.
 func (p *Partition) commit(t *task.T, v view, x *change) error {
-	if !p.still(v) {
+	if !p.isCurrent(v) {
 		return storage.ErrInterrupted
 	}
 	body := x.next.Encode()
@@ -250,7 +253,7 @@ func (p *Partition) commit(t *task.T, v view, x *change) error {
 	switch s, readErr := p.refresh(t, v); {
 	case readErr != nil:
 		return readErr
-	case s.ID == x.next.ID: // an earlier attempt has arrived
+	case s.ID == x.next.ID: // an earlier attempt of this commit has succeeded
 		return nil
 	case s.version == x.base.version:
 		return err
@@ -266,7 +269,7 @@ func (p *Partition) sweep(t *task.T, v view, s *stored) error {
 	err := p.m.list(t, v.at.Prefix(), func(o remotelog.Object) error {
 		if s.Obsolete(o) {
 			obsolete = append(obsolete, o.Key())
-		} else if o.ID.Sequence == s.ID.Sequence+1 { // unless a leader that this one has not heard of is at work
+		} else if o.ID.Sequence == s.ID.Sequence+1 { // abandoned, unless it comes from a leader with newer metadata
 			undecided = undecided || o.ID.MetadataOffset <= seen || o.ID.Cluster != remotelog.ClusterTag(p.m.env.ClusterID)
 		}
 		return nil
@@ -277,7 +280,7 @@ func (p *Partition) sweep(t *task.T, v view, s *stored) error {
 	if len(obsolete) > 0 {
 		p.m.env.Emit(Swept{v.at.Prefix(), int64(len(obsolete))})
 	}
-	if c.littered, c.sweepAt = undecided, t.Now().Add(millis(p.m.config().SweepIntervalMs)); undecided {
+	if c.mayHaveGarbage, c.sweepAt = undecided, t.Now().Add(millis(p.m.config().SweepIntervalMs)); undecided {
 		c.pending = p.newChange(v, s)
 	}
 	return nil
@@ -321,7 +324,7 @@ func (p *Partition) evictSegments(t *task.T, v view, l plan.Log, unwanted []plan
 			c.idleEnd, c.idlePause = l.End, 0
 		}
 		c.rereadAt = t.Now().Add(c.idlePause)
-		c.idlePause = min(max(2*c.idlePause, millis(p.m.env.Config().RetentionCheckMs)), millis(p.m.config().SweepIntervalMs))
+		c.idlePause = retry.Backoff{Min: millis(p.m.env.Config().RetentionCheckMs), Max: millis(p.m.config().SweepIntervalMs)}.Next(c.idlePause)
 	}
 	if s == nil {
 		return nil

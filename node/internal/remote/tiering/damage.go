@@ -14,11 +14,11 @@ const (
 	// lostAfter is how often in a row an object has to be missing or damaged before it counts as lost.
 	// A single response may be wrong.
 	lostAfter = 10
-	// suspicionLife is how long fewer failures are remembered in favour of those of another object.
-	suspicionLife = 10 * time.Second
+	// suspectTTL is how long after its last failure a suspect that is not yet lost may be replaced by another.
+	suspectTTL = 10 * time.Second
 )
 
-// isLoss reports whether the store has answered, but not with the object that was written.
+// isLoss reports whether err means that an object is missing or damaged.
 func isLoss(err error) bool {
 	return errors.Is(err, objstore.ErrNotExist) || errors.Is(err, remotelog.ErrDamaged)
 }
@@ -38,7 +38,7 @@ func (p *Partition) noteDownload(now clock.Instant, key chunkKey, from, to int64
 	start := p.replica.Log().LogStartOffset()
 	p.mu.Lock()
 	x := p.suspect
-	if x != nil && (x.to <= start || x.key.at != key.at || x.key == key && err == nil || x.key != key && x.lost == nil && now.Sub(x.last) > suspicionLife) {
+	if x != nil && (x.to <= start || x.key.at != key.at || x.key == key && err == nil || x.key != key && x.lost == nil && now.Sub(x.last) > suspectTTL) {
 		x = nil
 	}
 	if x == nil && isLoss(err) && to > start {

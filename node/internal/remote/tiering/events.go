@@ -94,7 +94,7 @@ func (e ObjectLost) Fields(f *event.Fields) {
 	f.Err(e.Err)
 }
 
-// Failed reports that a partition's background work has failed so many times in a row. It is tried again.
+// Failed reports consecutive failures of a partition's background work. The work is retried.
 type Failed struct {
 	LogID
 	Failures int64
@@ -113,7 +113,7 @@ func (e Failed) Fields(f *event.Fields) {
 type ReadFailed struct {
 	LogID
 	Part   string // "index" or "records"
-	Offset int64  // the first that the part covers
+	Offset int64  // the first offset that the part covers
 	Err    error
 }
 
@@ -125,7 +125,7 @@ func (e ReadFailed) Fields(f *event.Fields) {
 	f.Err(e.Err)
 }
 
-// Swept reports that objects were found and deleted that no manifest needs.
+// Swept reports the deletion of objects that no manifest needs.
 type Swept struct {
 	Prefix  string
 	Objects int64

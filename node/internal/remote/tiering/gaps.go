@@ -9,8 +9,8 @@ import (
 // maxGaps is how many gaps a partition remembers.
 const maxGaps = 8
 
-// gap is a range [from, to) of remote offsets that compaction has left without records. A fetch that waits for a
-// download starts again at its own offset, so without this memory it could not cross a gap that exceeds the cache.
+// gap is a range [from, to) of remote offsets that compaction has left without records. A fetch restarts at
+// its own offset after each download, so it can cross a gap larger than the cache only if gaps are remembered.
 type gap struct {
 	at       remotelog.Location
 	from, to int64
@@ -30,7 +30,7 @@ func (p *Partition) noteGap(g gap) {
 	p.gaps = append(p.gaps[max(len(p.gaps)+1-maxGaps, 0):], g)
 }
 
-// skipGap moves a read past a known gap, unless the gap ends what the consumer may read.
+// skipGap moves a read past a known gap, unless the gap reaches the end of the consumer's readable range.
 func (p *Partition) skipGap(at remotelog.Location, r *fetch) bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()

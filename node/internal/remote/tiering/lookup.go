@@ -14,14 +14,14 @@ import (
 
 // The look-ups of this file wait for the store. At their deadline they return ErrPending.
 
-// errLogChanged has a look-up begin again.
+// errLogChanged restarts a look-up.
 var errLogChanged = errors.New("the log start has moved")
 
 func noRecord() storage.TimeOffset {
 	return storage.TimeOffset{Timestamp: -1, Offset: -1, LeaderEpoch: -1}
 }
 
-// await repeats try until it succeeds. It gives up once the offset is deleted, unless that is negative.
+// await repeats try until it succeeds. If offset is not negative, it gives up once that offset is deleted.
 func (p *Partition) await(t *task.T, until clock.Instant, offset int64, try func() error) error {
 	for {
 		seen := p.loaded.Generation()
@@ -59,8 +59,8 @@ func (p *Partition) UploadedEnd(t *task.T, until clock.Instant) (end int64, err 
 	return end, err
 }
 
-// lookUp runs a search over both tiers, again if the border between them moves. remote are the entries
-// with offsets in [start, local start).
+// lookUp runs a search over both tiers, and repeats it if their boundary moves. search receives the remote
+// entries with offsets in [start, local start).
 func (p *Partition) lookUp(t *task.T, until clock.Instant, search func(s *stored, remote []remotelog.Entry, start int64) (storage.TimeOffset, error)) (storage.TimeOffset, error) {
 	for {
 		l, found := p.offsets(), noRecord()

@@ -40,9 +40,9 @@ type Env struct {
 	Config func() *config.Config
 	Image  func() *meta.Image
 	Emit   func(event.Event)
-	// Failures is told which work keeps failing (package stuck). It may be nil.
+	// Failures receives the work that keeps failing; see package stuck. It may be nil.
 	Failures event.Sink
-	// Partitions yields those of tiered topics, once their settings are current.
+	// Partitions yields the partitions of tiered topics, once their settings are current.
 	Partitions iter.Seq[*Partition]
 }
 
@@ -130,7 +130,7 @@ func (m *Manager) random() uint64 {
 	return m.env.Rand.Uint64()
 }
 
-// backoff is the pause after so many failures in a row.
+// backoff returns the pause after a number of consecutive failures.
 func (m *Manager) backoff(failures int) time.Duration {
 	cfg := m.config()
 	return plan.Backoff(millis(cfg.BackoffMs), millis(cfg.BackoffMaxMs), failures, cfg.JitterPPM, m.random())

@@ -13,11 +13,11 @@ import (
 )
 
 const (
-	// requestTimeout is the time for a request, besides that for its bytes.
+	// requestTimeout is the timeout of a request, not counting the time to transfer its bytes.
 	requestTimeout = 10 * time.Second
-	// slowBytesPerSecond is the lowest rate at which a transfer is allowed to finish.
+	// slowBytesPerSecond is the slowest transfer that does not time out.
 	slowBytesPerSecond = 256 << 10
-	// deleters is how many objects one piece of work deletes at once.
+	// deleters is the number of parallel requests in one call of Manager.delete.
 	deleters = 8
 )
 
@@ -25,13 +25,14 @@ func deadline(t *task.T, bytes int64) clock.Instant {
 	return t.Now().Add(requestTimeout + time.Duration(bytes/slowBytesPerSecond)*time.Second)
 }
 
-// ReadManifest reads a partition's manifest with its pages. If there is none, the result does not exist.
+// ReadManifest reads a partition's manifest with its pages. If there is none, the result's Exists method
+// reports false.
 func ReadManifest(t *task.T, s objstore.Store, at remotelog.Location) (remotelog.Manifest, error) {
 	m, _, err := readManifest(t, s, &remotelog.Manifest{Location: at})
 	return m, err
 }
 
-// readManifest reads the manifest that has taken the place of a known one.
+// readManifest reads the current manifest. It reuses the entries of known, an earlier manifest, to skip pages.
 func readManifest(t *task.T, s objstore.Store, known *remotelog.Manifest) (remotelog.Manifest, objstore.Version, error) {
 	key := known.Location.ManifestKey()
 	b, info, err := objstore.ReadAll(t, s, key, remotelog.MaxManifestBytes, deadline(t, 0))
@@ -91,7 +92,7 @@ func (m *Manager) delete(t *task.T, keys []string) error {
 	return cmp.Or(errs...)
 }
 
-// list visits the objects below a prefix whose keys are ours.
+// list visits the objects below a prefix whose keys remotelog.ParseKey accepts.
 func (m *Manager) list(t *task.T, prefix string, visit func(remotelog.Object) error) error {
 	for token := ""; ; {
 		page, next, err := m.env.Objects.List(t, prefix, token, deadline(t, 0))

@@ -19,12 +19,12 @@ type Replica interface {
 	Log() *storage.Log
 	Settings() *config.Topic
 	Role() Role
-	// Changed has waiting requests look at the partition again.
+	// Changed makes waiting requests check the partition again.
 	Changed()
 	// WhileNotLeading calls change and holds up changes of role meanwhile. It returns
 	// storage.ErrInterrupted if the replica leads, or is in another leader epoch.
 	WhileNotLeading(t *task.T, leaderEpoch int32, change func() error) error
-	// Recovered lets a replica lead that has waited for the remote log of a generation.
+	// Recovered lets an elected replica start leading, once its log continues the remote log of the generation.
 	Recovered(t *task.T, leaderEpoch int32, generation int64)
 }
 
@@ -32,7 +32,7 @@ type Replica interface {
 type Role struct {
 	LeaderEpoch int32
 	Leads       bool
-	// Recovers says that it was elected, and does not lead before its log continues the remote log.
+	// Recovers means that the replica was elected, but may not lead until its log continues the remote log.
 	Recovers bool
 	Gone     bool
 }
@@ -42,17 +42,17 @@ type Partition struct {
 	m       *Manager
 	replica Replica
 	loads   task.Int64  // counts the calls of Loaded
-	loaded  task.Signal // raised by them
+	loaded  task.Signal // raised by Loaded
 
-	copier copierState // of the task in Manager.copiers
-	// Of the task in Manager.followers.
+	copier copierState // owned by the task in Manager.copiers
+	// The task in Manager.followers owns these fields.
 	catchUpFailures int
 	lostIndex       remotelog.ID
-	lostIndexReads  int // in a row
+	lostIndexReads  int // consecutive failed reads of lostIndex
 
 	mu           task.Mutex // guards what follows
-	stored       *stored    // the newest that was read or written; nil before
-	reload       bool       // a reader wants it read again
+	stored       *stored    // the newest manifest that was read or written, or nil
+	reload       bool       // a reader needs the manifest to be read again
 	reloadAt     clock.Instant
 	readers      [4]reader // the most recent first
 	gaps         []gap     // the most recent last
@@ -94,8 +94,8 @@ func (p *Partition) view() (view, bool) {
 	return v, cfg.Tiered && !v.Gone && log.Err() == nil
 }
 
-// still reports whether a view is current.
-func (p *Partition) still(v view) bool {
+// isCurrent reports whether a view is current.
+func (p *Partition) isCurrent(v view) bool {
 	now, ok := p.view()
 	return ok && now == v
 }
@@ -158,18 +158,18 @@ func (p *Partition) Loaded() {
 	p.replica.Changed()
 }
 
-// Loads changes when a read that was pending may succeed.
+// Loads returns a counter that changes whenever a pending read may succeed.
 func (p *Partition) Loads() int64 { return p.loads.Load() }
 
 // offsets describes the log without its segments.
 func (p *Partition) offsets() plan.Log {
 	log := p.replica.Log()
-	local := log.LocalStartOffset() // first: it is never below the log start
+	local := log.LocalStartOffset() // read first; if the log start passes it meanwhile, the max below corrects it
 	o := log.Offsets()
 	return plan.Log{Start: o.LogStart, LocalStart: max(local, o.LogStart), LastStable: o.LastStable, HighWatermark: o.HighWatermark, End: o.LogEnd, EpochAt: log.EpochAt}
 }
 
-// describe describes the log.
+// describe returns the log's offsets and segments.
 func (p *Partition) describe(t *task.T) plan.Log {
 	l := p.offsets()
 	for _, s := range p.replica.Log().Spans(t) {
@@ -188,7 +188,8 @@ type Stats struct {
 	RemoteEnd, RemoteBytes, RemoteSegments int64
 	// LagBytes and LagSegments are a leader's sealed segments that are not known to be uploaded.
 	LagBytes, LagSegments int64
-	// Failing is how long the background work has been failing, or an object has been lost, most recently with Err.
+	// Failing is how long the background work has been failing, or an object has been lost. Err is the latest
+	// error.
 	Failing time.Duration
 	Err     error
 }
@@ -225,7 +226,7 @@ func (p *Partition) Stats() Stats {
 // finish notes the outcome of background work, counts the failures in a row, and returns when to try again.
 func (p *Partition) finish(t *task.T, v view, err error, failures *int) (retryAt clock.Instant) {
 	now := t.Now()
-	if err != nil && (t.Stopping() || errors.Is(err, storage.ErrInterrupted) || !p.still(v)) {
+	if err != nil && (t.Stopping() || errors.Is(err, storage.ErrInterrupted) || !p.isCurrent(v)) {
 		return now.Add(p.m.backoff(1))
 	}
 	p.mu.Lock()
@@ -242,7 +243,7 @@ func (p *Partition) finish(t *task.T, v view, err error, failures *int) (retryAt
 	}
 	*failures++
 	p.m.count(&p.m.totals.TaskErrors, 1)
-	if n := *failures; n&(n-1) == 0 { // ever more seldom
+	if n := *failures; n&(n-1) == 0 { // report only at powers of two
 		p.m.env.Emit(Failed{p.id(), int64(n), err})
 	}
 	return now.Add(p.m.backoff(*failures))

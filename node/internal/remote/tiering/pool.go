@@ -8,23 +8,23 @@ import (
 	"seedlog/clock/task"
 )
 
-// pool runs one kind of work for partitions in turn, and for each in one task at a time.
+// pool runs one kind of work for partitions in turn. At most one task works on a partition at a time.
 type pool struct {
 	tasks *task.Group
 	name  string
 	size  func() int
-	// work returns when it wants to run again, or clock.Never.
+	// work returns the time at which to run it again, or clock.Never.
 	work    func(p *Partition, t *task.T) clock.Instant
 	delayed task.Signal
 
 	mu      task.Mutex          // guards what follows
 	pending map[*Partition]bool // queued, running or delayed; true if it was added again meanwhile
 	queue   []*Partition
-	later   []retry // by time
+	later   []delayedRun // sorted by time
 	workers int
 }
 
-type retry struct {
+type delayedRun struct {
 	p  *Partition
 	at clock.Instant
 }
@@ -36,7 +36,7 @@ func newPool(g *task.Group, name string, size func() int, work func(*Partition, 
 	return q
 }
 
-// add has the work done once more. It does not cut a pause short.
+// add schedules another run for p. It does not shorten a back-off.
 func (q *pool) add(p *Partition) {
 	q.mu.Lock()
 	_, known := q.pending[p]
@@ -67,7 +67,7 @@ func (q *pool) runWorker(t *task.T) {
 		q.mu.Lock()
 		switch {
 		case at != clock.Never:
-			q.later = slices.Insert(q.later, q.due(at), retry{p, at})
+			q.later = slices.Insert(q.later, q.due(at), delayedRun{p, at})
 		case q.pending[p]:
 			q.queue = append(q.queue, p)
 		default:

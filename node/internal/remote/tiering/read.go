@@ -52,7 +52,7 @@ func (p *Partition) Read(t *task.T, offset int64, maxBytes int32, bound storage.
 			return err
 		case r.offset < s.Start:
 			if p.m.copiers.add(p); p.replica.Role().Leads {
-				return ErrPending // until it has adopted that start, ListOffsets would send the consumer back here
+				return ErrPending // until the replica adopts the manifest's start, ListOffsets would send the consumer back here
 			}
 			return fmt.Errorf("%w: the remote log starts at %d, asked for %d", storage.ErrOffsetOutOfRange, s.Start, r.offset)
 		case r.offset >= s.End:
@@ -67,7 +67,7 @@ func (p *Partition) Read(t *task.T, offset int64, maxBytes int32, bound storage.
 	return nil
 }
 
-// readError makes a wait of every failure but damage.
+// readError converts every error to ErrPending, except for a damaged object or an unknown format.
 func readError(err error) error {
 	if err == nil || errors.Is(err, remotelog.ErrDamaged) || errors.Is(err, remotelog.ErrVersion) {
 		return err
@@ -78,8 +78,8 @@ func readError(err error) error {
 // errGap makes a consumer go back to the leader, which may have the records.
 var errGap = errors.New("the offset is neither in this replica nor in the remote log")
 
-// covering returns a manifest that reaches beyond an offset below the local start. A leader also gets
-// one that ends earlier if the offsets between are lost.
+// covering returns a manifest that covers offset, which is below the local start. On a leader, the manifest
+// may end earlier if the offsets in between are lost.
 func (p *Partition) covering(t *task.T, offset, local int64) (*stored, error) {
 	v, ok := p.view()
 	if !ok {
@@ -98,7 +98,7 @@ func (p *Partition) covering(t *task.T, offset, local int64) (*stored, error) {
 	return nil, ErrPending
 }
 
-// requestReload has the manifest read again, unless that has just been done.
+// requestReload schedules a read of the manifest, unless one is pending or has just finished.
 func (p *Partition) requestReload(now clock.Instant) {
 	p.mu.Lock()
 	due := !p.reload && now >= p.reloadAt
@@ -116,7 +116,7 @@ type fetch struct {
 	out                   *storage.Fetched
 }
 
-// readChunk answers a read from the chunk that has its offset, or else moves the offset past that chunk.
+// readChunk serves a read from the chunk that contains its offset, or else moves the offset past that chunk.
 func (p *Partition) readChunk(t *task.T, s *stored, r *fetch) (done bool, err error) {
 	e := s.From(r.offset)[0]
 	index, err := p.index(t.Now(), s.Location, e)
@@ -165,14 +165,15 @@ func (p *Partition) readChunk(t *task.T, s *stored, r *fetch) (done bool, err er
 	return true, nil
 }
 
-// readAhead prefetches the chunks after c. A reader that may just be looking at one offset gets one.
+// readAhead prefetches the chunks after c. It prefetches only one until the consumer is seen to read
+// sequentially.
 func (p *Partition) readAhead(now clock.Instant, s *stored, c remotelog.Chunk, offset int64) {
 	window := 1
 	if p.readFrom(c, offset) {
 		window = task.Knob(p.m.tasks.Runtime(), "remote-read-ahead", 1, readAheadChunks)
 	}
 	into, local := p.m.chunks.current(now), p.replica.Log().LocalStartOffset()
-	indexes := 2 * window // further ahead, so that they are there when their chunks are due
+	indexes := 2 * window // indexes are fetched further ahead, so that they arrive before their chunks are needed
 	for _, e := range s.From(c.End) {
 		if indexes <= 0 || e.Base >= local {
 			return
@@ -229,7 +230,7 @@ func (p *Partition) indexSource(at remotelog.Location, e remotelog.Entry) cache.
 	}}
 }
 
-// download reads and verifies a chunk. b has its size.
+// download reads and verifies a chunk. b must have the chunk's size.
 func (p *Partition) download(t *task.T, at remotelog.Location, e remotelog.Entry, c remotelog.Chunk, b []byte) error {
 	key := at.Key(remotelog.SegmentObject, e.Base, e.ID)
 	n, _, err := p.m.env.Objects.Get(t, key, c.Pos, b, deadline(t, c.Bytes))
@@ -257,7 +258,7 @@ func (p *Partition) downloaded(t *task.T, e remotelog.Entry, bytes int64, outcom
 	if _, tiered := p.view(); !tiered || t.Stopping() || e.End <= p.replica.Log().LogStartOffset() {
 		return err
 	}
-	if isLoss(err) { // it may have expired
+	if isLoss(err) { // retention may have deleted the object
 		p.requestReload(now)
 	}
 	m.mu.Lock()

@@ -14,7 +14,7 @@ import (
 	"seedlog/storage/record"
 )
 
-// catchUpDoublings bounds the pause between attempts that a replica or a client waits for.
+// catchUpDoublings limits the growth of catchUp's back-off, because a replica or a client is waiting.
 const catchUpDoublings = 3
 
 // restartRequest is a follower whose log ends below its leader's local start.
@@ -24,8 +24,8 @@ type restartRequest struct {
 	leaderLocalStart int64
 }
 
-// Restart has a follower's log begin again after a remote segment, in the background. The fetcher repeats
-// the call for as long as its log ends below the leader's local start.
+// Restart restarts a follower's log after a remote segment, in the background. The fetcher repeats the call
+// for as long as its log ends below the leader's local start.
 func (p *Partition) Restart(leaderEpoch int32, logEnd, leaderLocalStart int64) {
 	p.mu.Lock()
 	p.restart = &restartRequest{leaderEpoch, logEnd, leaderLocalStart}
@@ -33,10 +33,10 @@ func (p *Partition) Restart(leaderEpoch int32, logEnd, leaderLocalStart int64) {
 	p.m.followers.add(p)
 }
 
-// Recover starts the work that a replica waits for whose Role says Recovers.
+// Recover starts the recovery of a replica whose [Role] has Recovers set.
 func (p *Partition) Recover() { p.m.followers.add(p) }
 
-// catchUp does the work that somebody waits for, which must not queue behind uploads.
+// catchUp does the work that a replica or a client waits for, which must not queue behind uploads.
 func (p *Partition) catchUp(t *task.T) clock.Instant {
 	p.mu.Lock()
 	restart, reload := p.restart, p.reload
@@ -62,7 +62,7 @@ func (p *Partition) catchUp(t *task.T) clock.Instant {
 	return t.Now().Add(p.m.backoff(min(p.catchUpFailures, catchUpDoublings)))
 }
 
-// endReload lets readers ask for the manifest again after a pause, if they had.
+// endReload completes a requested reload of the manifest. Readers may request the next one after a pause.
 func (p *Partition) endReload(t *task.T, asked bool) {
 	at := t.Now().Add(millis(p.m.config().BackoffMs))
 	p.mu.Lock()

@@ -20,9 +20,10 @@ import (
 // allGenerations is above every generation of a topic.
 const allGenerations = math.MaxInt64
 
-// sweeper deletes the objects of deleted topics, and of generations in which tiering was disabled. The
-// unfenced broker with the lowest ID does so when it sees the change. It also lists the whole store when
-// it takes that task over and at an interval, for what was missed or arrived late.
+// sweeper deletes the objects of deleted topics, and of generations that ended when tiering was disabled.
+//
+// The unfenced broker with the lowest ID deletes them when it sees the change. To find objects that were
+// missed or arrived late, it also lists the whole store when it takes over this duty, and at an interval.
 type sweeper struct {
 	m       *Manager
 	changed task.Signal
@@ -31,7 +32,8 @@ type sweeper struct {
 	dead []deadObjects
 }
 
-// deadObjects are a topic's generations below a number. Neither a topic ID nor a generation ever comes back.
+// deadObjects identifies the objects of a topic's generations below a bound. Topic IDs and generations are
+// never reused.
 type deadObjects struct {
 	topic meta.UUID
 	below int64
@@ -76,7 +78,8 @@ func (m *Manager) MetadataChanged(d *meta.Delta) {
 	}
 }
 
-// checkAbandoned is called by a leader after it may have written to a location.
+// checkAbandoned queues a location for deletion if its topic or generation is gone. A leader calls it after it
+// may have written there.
 func (s *sweeper) checkAbandoned(at remotelog.Location) {
 	image := s.m.env.Image()
 	if topic := image.TopicByID(at.Topic); topic == nil {
@@ -138,8 +141,9 @@ func (s *sweeper) run(t *task.T) {
 	}
 }
 
-// scan looks for dead objects in the whole store. A topic that the metadata lacks may be newer than
-// this broker knows, or another cluster's. It is dead only if one of its objects proves otherwise.
+// scan searches the whole store for dead objects. A topic that is not in the metadata may be newer than this
+// broker's image, or belong to another cluster. It counts as deleted only if the ID of one of its objects
+// rules out both.
 func (s *sweeper) scan(t *task.T) error {
 	image, cluster := s.m.env.Image(), remotelog.ClusterTag(s.m.env.ClusterID)
 	found := map[meta.UUID]bool{}

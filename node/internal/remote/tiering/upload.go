@@ -13,9 +13,9 @@ import (
 	"seedlog/storage/record"
 )
 
-// patientAfter is the number of failures after which an upload has the time of the slowest link. The first
-// attempt has a sixteenth of it, so that one that hangs does not hold the partition up for an hour.
-const patientAfter = 4
+// fullTimeoutAfter is the number of failures after which an upload gets the full timeout for the slowest link. The
+// first attempt gets a sixteenth of that, so that a hung upload does not block the partition for an hour.
+const fullTimeoutAfter = 4
 
 // upload writes the objects of the local segment that continues x.next, and adds them to x.
 func (p *Partition) upload(t *task.T, x *change, l plan.Log) error {
@@ -40,9 +40,9 @@ func (p *Partition) upload(t *task.T, x *change, l plan.Log) error {
 	}
 	next.Append(entry, export.Epochs)
 
-	littered := p.copier.littered
-	p.copier.littered = true
-	until := deadline(t, entry.Bytes>>max(patientAfter-p.copier.failures, 0))
+	mayHaveGarbage := p.copier.mayHaveGarbage
+	p.copier.mayHaveGarbage = true
+	until := deadline(t, entry.Bytes>>max(fullTimeoutAfter-p.copier.failures, 0))
 	body := &checkedBatches{file: export.Batches, chunks: index.Chunks}
 	if _, err := p.m.env.Objects.Put(t, next.Location.Key(remotelog.SegmentObject, base, next.ID), body, objstore.Condition{}, until); err != nil {
 		return err
@@ -58,7 +58,7 @@ func (p *Partition) upload(t *task.T, x *change, l plan.Log) error {
 	if base < l.LocalStart {
 		p.m.env.Emit(Gap{p.id(), base, l.LocalStart})
 	}
-	x.next, x.uploaded, p.copier.littered = next, &entry, littered
+	x.next, x.uploaded, p.copier.mayHaveGarbage = next, &entry, mayHaveGarbage
 	return nil
 }
 
@@ -67,7 +67,7 @@ type checkedBatches struct {
 	file   *disk.Range
 	chunks []remotelog.Chunk
 	buf    []byte // one chunk
-	at     int64  // its position
+	at     int64  // the position of buf in the segment
 }
 
 func (b *checkedBatches) Size() int64 { return b.file.Len }

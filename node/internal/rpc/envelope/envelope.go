@@ -15,7 +15,7 @@ import (
 	"seedlog/node/conn"
 )
 
-// Client is who sent a forwarded request.
+// Client identifies the sender of a forwarded request.
 type Client struct{ Principal, Host, ID string }
 
 // principalVersion is the version of Kafka's DefaultPrincipalData.
@@ -38,7 +38,7 @@ func Wrap(req kmsg.Request, from Client) *kmsg.EnvelopeRequest {
 type Request struct {
 	From         Client
 	Key, Version int16
-	Body         []byte // part of the envelope
+	Body         []byte // points into the envelope
 	correlation  int32
 }
 

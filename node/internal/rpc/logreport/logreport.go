@@ -30,7 +30,7 @@ const (
 type Report struct {
 	Topic     [16]byte
 	Partition int32
-	// LeaderEpoch is the epoch without a leader. The log cannot grow while it lasts.
+	// LeaderEpoch is the partition's current epoch, which has no leader. The log cannot grow during it.
 	LeaderEpoch int32
 	// LastEpoch is the leader epoch of the last record, or -1.
 	LastEpoch        int32
@@ -45,7 +45,7 @@ type Report struct {
 type History struct {
 	// CommittedEpoch is the leader epoch of the last record below the high watermark.
 	CommittedEpoch int32
-	// PreviousEpoch is that of the record before LastEpochStart, the first offset of the last epoch.
+	// PreviousEpoch is the leader epoch of the record before LastEpochStart, the first offset of the last epoch.
 	PreviousEpoch  int32
 	LastEpochStart int64
 }

@@ -45,7 +45,7 @@ type connection struct {
 	users int       // under the pool's mu
 }
 
-// New returns a pool without connections. Errors and events call them name.
+// New returns a pool without connections. name identifies its connections in errors and events.
 func New(env Env, name string) *Pool {
 	p := &Pool{env: env, name: name, brokers: map[int32][]*connection{}}
 	p.limit = task.Knob(env.RT, "txn-connections", 1, connectionsMax)

@@ -1,8 +1,9 @@
-// Package producersync copies the state of producers whose batches are deleted from one replica to another.
+// Package producersync copies producer state between replicas, for producers whose batches have been deleted.
 //
-// The request is a ListOffsets with a tagged field in each partition: the topic ID, and the int64 offset of the
-// asker's first segment. Any replica responds with the same field, which holds a [producer.State.Encode], or is
-// empty if the asker should try again. Kafka and earlier releases ignore it, and the asker does without.
+// The request is a ListOffsets with a tagged field in each partition: the topic ID, and the int64 offset of
+// the requester's first segment. Any replica responds with the same field, which holds a
+// [producer.State.Encode], or is empty if the requester should retry. Kafka and earlier releases ignore the
+// field, and the requester then continues without the state.
 package producersync
 
 import (
@@ -18,9 +19,9 @@ import (
 
 const (
 	tag = 10021
-	// ResponseBytes is the size from which a response takes no further state.
+	// ResponseBytes is the size at which a response is full.
 	ResponseBytes = 8 << 20
-	// stateBytesMax keeps a response within what a peer reads. It is about 700,000 producers.
+	// stateBytesMax keeps a response within the peer client's size limit. It is about 700,000 producers.
 	stateBytesMax = 80 << 20
 
 	earliestTimestamp = -2
@@ -82,7 +83,8 @@ func Only(topic *kmsg.ListOffsetsRequestTopic) bool {
 	return len(topic.Partitions) > 0
 }
 
-// Respond adds the log's state to a response and returns its size. Without a log, the asker tries again.
+// Respond adds the log's producer state to a response and returns its size. If log is nil, the requester must
+// retry.
 func (q Query) Respond(t *task.T, log *storage.Log, out *kmsg.ListOffsetsResponseTopicPartition) int {
 	var value []byte
 	if log != nil {

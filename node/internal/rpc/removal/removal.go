@@ -18,7 +18,7 @@ import (
 const (
 	tag        = 10050
 	entryBytes = 16 + 4 + 4 + 1 + 8
-	// MaxEntries is the most that one request may have.
+	// MaxEntries is the maximum number of entries in one request.
 	MaxEntries = 2000
 )
 
@@ -41,7 +41,7 @@ type Entry struct {
 	Below       int64
 }
 
-// Request asks to record the entries. Repeating it does no harm.
+// Request returns the request that records the entries. It is idempotent.
 func Request(broker int32, brokerEpoch int64, entries []Entry) *kmsg.AlterPartitionRequest {
 	b := make([]byte, 0, len(entries)*entryBytes)
 	for _, e := range entries {
@@ -55,7 +55,7 @@ func Request(broker int32, brokerEpoch int64, entries []Entry) *kmsg.AlterPartit
 	return req
 }
 
-// Is reports whether a request is of this package.
+// Is reports whether an AlterPartition request carries removals.
 func Is(req *kmsg.AlterPartitionRequest) bool {
 	return len(req.Topics) == 0 && len(field(&req.UnknownTags)) > 0
 }

@@ -6,10 +6,10 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// attemptTag is a tagged field of a topic in WriteTxnMarkers, by which a leader recognizes a late marker of
-// protocol version 1. It has the request's int64 serial number, and for each partition the int32 leader epoch
-// that it is sent to. If its retry succeeded in that epoch, the leader has seen a higher number. Otherwise the
-// epoch is over. Kafka and earlier releases ignore the field.
+// attemptTag is a tagged field of a topic in WriteTxnMarkers. It lets a leader recognize a delayed marker
+// under transaction protocol version 1. It holds the request's int64 serial number, and each partition's int32
+// leader epoch. If a retry of the marker has succeeded in that epoch, the leader has seen a higher serial
+// number. If it succeeded later, that epoch is over. Kafka and earlier releases ignore the field.
 const attemptTag = 10020
 
 // stamp sets attemptTag on the topics of a marker.

@@ -47,7 +47,8 @@ type Broker struct {
 	self int32
 	// An enlistment may wait for markers, so the two must not share connections.
 	enlistments, markers *peerpool.Pool
-	// serial numbers the requests for attemptTag. A restart raises the coordinator epoch, which counts first.
+	// serial numbers the requests for attemptTag. It need not survive a restart, which raises the coordinator
+	// epoch, because leaders compare that epoch first.
 	serial task.Int64
 }
 
@@ -79,7 +80,7 @@ func (b *Broker) Close() {
 	b.markers.Close()
 }
 
-// delayInSimulation stands for a slow network, also where the request is a function call.
+// delayInSimulation simulates a slow network, even if the request is a local function call.
 func delayInSimulation(t *task.T, point string) {
 	if task.Buggify(t.Runtime(), point) {
 		t.Sleep(t.Now().Add(100 * time.Millisecond))

@@ -15,9 +15,9 @@ import (
 type Transaction struct {
 	ID       string
 	Producer txn.Producer
-	// V2: the request adds its partitions itself. Otherwise the client must have added them.
+	// V2 means that the request adds its partitions implicitly. Otherwise the client must have added them.
 	V2 bool
-	// Abortable: the client knows the error TRANSACTION_ABORTABLE.
+	// Abortable means that the client supports the error TRANSACTION_ABORTABLE.
 	Abortable bool
 }
 
@@ -26,7 +26,7 @@ type Write struct {
 	Partition *replica.Partition
 	FirstSeq  int32
 
-	// Enlist sets the rest. If Code is 0, append with Check in LeaderEpoch.
+	// Enlist sets the remaining fields. If Code is 0, the caller appends the batch with LeaderEpoch and Check.
 	Code        int16
 	LeaderEpoch int32
 	Check       producer.TxnCheck
@@ -68,7 +68,7 @@ func (b *Broker) Enlist(t *task.T, tx Transaction, writes ...*Write) {
 	}
 }
 
-// clientCode translates the coordinator's answer for the producer.
+// clientCode translates the coordinator's error code for the producer.
 func (tx *Transaction) clientCode(code int16) int16 {
 	switch code {
 	case kerr.ProducerFenced.Code:

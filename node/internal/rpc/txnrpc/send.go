@@ -10,13 +10,14 @@ import (
 	"seedlog/clock/task"
 	"seedlog/node/event"
 	"seedlog/node/internal/failure/stuck"
+	"seedlog/node/internal/retry"
 	"seedlog/node/txn"
 )
 
 const (
 	backoffMin = 10 * time.Millisecond
 	backoffMax = 500 * time.Millisecond
-	// warnEvery is how often the operator hears of a marker that cannot be written.
+	// warnEvery is how often a marker that cannot be written is logged.
 	warnEvery = 30 * time.Second
 )
 
@@ -31,14 +32,15 @@ type delivery struct {
 func (b *Broker) SendMarkers(t *task.T, m txn.Markers, coordinatorEpoch int32) bool {
 	warnAt := t.Now().Add(warnEvery)
 	var failing MarkerDelayed // of the last attempt
-	for backoff := backoffMin; !t.Stopping(); backoff = min(2*backoff, backoffMax) {
+	pauses := retry.Backoff{Min: backoffMin, Max: backoffMax}
+	for backoff := pauses.Min; !t.Stopping(); backoff = pauses.Next(backoff) {
 		deliveries := b.route(m.Partitions)
 		b.deliverAll(t, m, coordinatorEpoch, deliveries)
 		var left []txn.Partition
 		delayed := MarkerDelayed{ID: m.ID}
 		for _, d := range deliveries {
 			for _, p := range d.partitions {
-				// A partition that has seen a later epoch has no use for the marker.
+				// A partition that has seen a later producer epoch does not need the marker.
 				if code := d.codes.of(p); code != 0 && code != kerr.InvalidProducerEpoch.Code {
 					left, delayed.Partition, delayed.Code = append(left, p), p, code
 				}

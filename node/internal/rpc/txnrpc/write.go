@@ -21,8 +21,8 @@ type markerWrite struct {
 	coord.TxnWrite
 	marker record.EndTxnMarker
 	part   *replica.Partition
-	next   int64  // the offset behind the marker
-	code   *int16 // in the response
+	next   int64  // the offset after the marker
+	code   *int16 // points into the response
 }
 
 // WriteMarkers appends the markers of a request and waits until they are committed.
@@ -136,7 +136,7 @@ func (w *markerWrite) Ready() bool {
 	return done
 }
 
-// commitWait is a marker's place in the purgatory.
+// commitWait waits in the purgatory for a marker to be committed.
 type commitWait struct {
 	*markerWrite
 	delayed replica.Delayed

@@ -63,7 +63,7 @@ func TestHosts(t *testing.T) {
 	}
 }
 
-// A connection caches the decisions for only so many topics.
+// Decisions must be cheap, because a connection caches them only for a limited number of topics.
 func TestADecisionDoesNotAllocate(t *testing.T) {
 	s := subjectWith(t, "::1",
 		Entry{ResourceName: "t", PatternType: prefixed, Principal: "User:0", Host: "0:0:0:0:0:0:0:1", Operation: int8(Read), PermissionType: allow})

@@ -28,7 +28,7 @@ func SamePattern(a, b *Entry) bool {
 // IsRange reports whether the host of an ACL is in CIDR notation.
 func IsRange(host string) bool { return strings.Contains(host, "/") }
 
-// Check returns what is wrong with a new ACL.
+// Check validates a new ACL.
 func Check(e *Entry) error {
 	switch kind := kmsg.ACLResourceType(e.ResourceType); {
 	case kind <= kmsg.ACLResourceTypeAny || kind > kmsg.ACLResourceTypeUser:

@@ -18,7 +18,7 @@ type Subject struct {
 	ACLs            *meta.ACLs
 	// API is the key of the current request, for the log.
 	API int16
-	// Log is told of the denials of Authorize; it may be nil.
+	// Log receives the denials of Authorize. It may be nil.
 	Log func(Denied)
 
 	addr           netip.Addr
@@ -106,7 +106,7 @@ func (s *Subject) addWiderPatterns(v *verdict, r Resource) {
 	}
 }
 
-// nextName returns the least name of a pattern that is not less than r's.
+// nextName returns the smallest resource name, at or after r's, that has an ACL of the pattern type.
 func (s *Subject) nextName(pattern int8, r Resource) (name string, ok bool) {
 	for e := range s.ACLs.From(Entry{ResourceType: int8(r.Type), PatternType: pattern, ResourceName: r.Name}) {
 		return e.ResourceName, e.ResourceType == int8(r.Type) && e.PatternType == pattern

@@ -1,6 +1,6 @@
-// Package authn turns a node's settings into the TLS and SASL configuration of its listeners and
-// of its connections to other nodes. It reloads that when settings or key store files change, except
-// that a running listener never allows more in TLS than it did when it started.
+// Package authn turns a node's settings into the TLS and SASL configuration of its listeners and of its
+// connections to other nodes. It reloads the configuration when settings or key store files change. A reload
+// never makes a listener's TLS weaker than it was at startup.
 //
 // node/conn and node/peer run the exchanges, and node/sasl implements the mechanisms.
 package authn
@@ -22,10 +22,10 @@ import (
 // Provider does the I/O and cryptography that cannot replay from a seed. PLAIN and SCRAM work
 // without one.
 type Provider interface {
-	// LoadTLS reads the stores that the settings name. previous is what the result will replace,
-	// or nil. It is returned if nothing has changed.
+	// LoadTLS reads the stores that the settings name. previous is the configuration in use, or nil. LoadTLS
+	// returns previous if nothing has changed.
 	LoadTLS(t *task.T, s config.Security, previous net.TLS) (net.TLS, error)
-	// LoginModules returns the first of the sections that the JAAS file has, or nil.
+	// LoginModules returns the modules of the first named section that exists in the JAAS file, or nil.
 	LoginModules(sections ...string) ([]sasl.LoginModule, error)
 	// TokenValidator returns a function that verifies OAUTHBEARER tokens.
 	TokenValidator(t *task.T, s config.Security, m sasl.LoginModule) (func(t *task.T, token string) (sasl.Identity, error), error)
@@ -49,7 +49,7 @@ type Manager struct {
 
 	reloading task.Gate // guards cfg and listener.failure
 	cfg       *config.Config
-	warned    []string // about the latest settings, so that each is logged once
+	warned    []string // the warnings about the latest settings, so that each is logged once
 }
 
 // listener is a listener that the node serves, connects to on other nodes, or both.
@@ -60,7 +60,7 @@ type listener struct {
 	loginSetting string
 	role         peerRole
 	state        task.Published[state]
-	failure      string // of the last reload, so that it is logged once
+	failure      string // the error of the last reload, so that it is logged once
 }
 
 const (

@@ -45,7 +45,7 @@ func checkClientAuth(listener string, cfg *config.Config) error {
 		listener, clientAuth, set, used)
 }
 
-// limitTLS returns next, except for the TLS settings that allow more than started, which may be nil.
+// limitTLS returns next, but keeps each TLS setting of started that next would weaken. started may be nil.
 func limitTLS(next, started config.Security) config.Security {
 	if started == nil {
 		return next
@@ -68,8 +68,8 @@ func limitTLS(next, started config.Security) config.Security {
 	return s
 }
 
-// limitList returns the entries of the allow list next that started has too, or started if there are
-// none. An empty list allows everything.
+// limitList returns the intersection of two allow lists, or started if they have nothing in common. An empty
+// list allows everything.
 func limitList(next, started string) string {
 	wanted, allowed := config.SplitList(next), config.SplitList(started)
 	both := slices.DeleteFunc(slices.Clone(wanted), func(name string) bool { return !slices.Contains(allowed, name) })

@@ -17,10 +17,10 @@ const mappingRules = "ssl.principal.mapping.rules"
 
 var errNoProvider = errors.New("TLS and OAUTHBEARER need node.Host.Security")
 
-// state is what new connections of a listener use. It is never changed.
+// state is the immutable configuration for a listener's new connections.
 type state struct {
 	started  config.Security // in effect when the node began to serve; nil before
-	cfg      *config.Config  // that the SASL mechanisms were loaded from
+	cfg      *config.Config  // the settings that the SASL mechanisms were loaded from
 	settings config.Security // in effect
 	server   conn.Security
 	login    login

@@ -42,7 +42,7 @@ func compileJava(text string) (p *javaPattern, err error) {
 	return p, nil
 }
 
-// checkPortable refuses the syntax that both accept with different meanings.
+// checkPortable rejects syntax that Java and RE2 both accept, but with different meanings.
 func checkPortable(text string) error {
 	inClass := false
 	for _, token := range regexp.MustCompile(`(?s)\\Q.*?(?:\\E|$)|\\.|\[\^?\]?|\]|&&|\(\?[a-zA-Z-]*U`).FindAllString(text, -1) {
@@ -56,8 +56,9 @@ func checkPortable(text string) error {
 	return nil
 }
 
-// template translates a Java replacement string for regexp.Expand. A group number takes as many
-// digits as still name a group. Kafka makes a missing group literal text if the pattern has any.
+// template translates a Java replacement string for regexp.Expand. A group reference takes the longest run of
+// digits that names an existing group. As in Kafka, a reference to a missing group is literal text if the
+// pattern has any group.
 func (p *javaPattern) template(replacement string) (template string, err error) {
 	groups := p.first.NumSubexp()
 	template = regexp.MustCompile(`(?s)\\.|\$\{\w+\}|\$\d{0,4}`).ReplaceAllStringFunc(replacement, func(token string) string {

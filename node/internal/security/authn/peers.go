@@ -21,7 +21,7 @@ type peerRole struct {
 	strict bool
 	// needsCertificate is set if controllers may ask this broker for a certificate.
 	needsCertificate bool
-	host             string // that other nodes verify; "" if it is unknown
+	host             string // the host name that other nodes verify, or "" if it is unknown
 }
 
 func newPeerRole(l *listener, cfg *config.Config) peerRole {
@@ -57,7 +57,8 @@ func unusableBetweenNodes(err error) error {
 		"be accepted by the trust store, and allow serverAuth and, with ssl.client.auth, clientAuth", err)
 }
 
-// refuses reports whether Kafka too would refuse stores whose handshake with themselves fails so.
+// refuses reports whether Kafka would also reject stores that fail a handshake with themselves with this
+// error.
 func (r peerRole) refuses(failure error) bool {
 	return r.strict && failure != nil && !errors.Is(failure, net.ErrUnsupportedCertificate)
 }

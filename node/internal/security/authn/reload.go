@@ -14,7 +14,7 @@ import (
 // watchInterval is how often key store and trust store files are checked for changes.
 const watchInterval = 2 * time.Second
 
-// Check says why a request for these settings must be refused. It changes nothing.
+// Check validates the settings that a request would apply. It changes nothing.
 func (m *Manager) Check(t *task.T, cfg *config.Config) error {
 	for _, l := range m.listeners {
 		if err := m.checkListener(t, l, cfg); err != nil {

@@ -63,8 +63,8 @@ func sizeOf(r *record.Record) int {
 	return size
 }
 
-// build returns a batch of the first dead letters, and the last source offset in it. A dead letter that cannot be made
-// is an error only if it is the first.
+// build returns a batch with the job's first dead letters, and the last source offset in it. A dead letter
+// that cannot be built ends the batch, and is an error only if it is the first.
 func (w *Writer) build(t *task.T, job Job, settings *config.Topic) (batch []byte, last int64, err error) {
 	opts := record.NewOptions(0)
 	if codec, err := record.ParseCodec(settings.CompressionType); err == nil {
@@ -95,8 +95,8 @@ func (w *Writer) build(t *task.T, job Job, settings *config.Topic) (batch []byte
 // source reads the records of ascending offsets.
 type source struct {
 	led     *replica.Partition
-	records []record.Record // from the offset that was asked for last
-	end     int64           // below which records has all that the log has
+	records []record.Record // starts at the offset that was last requested
+	end     int64           // records is complete below this offset
 	bytes   int
 }
 

@@ -157,7 +157,7 @@ func (w *Writer) produce(t *task.T, leader int32, topic string, index int32, bat
 	return refusal
 }
 
-// append is produce for a partition that this broker leads.
+// append writes a batch to a partition that this broker leads, and waits until it is committed.
 func (w *Writer) append(t *task.T, key replica.Key, batch []byte, settings *config.Topic) error {
 	led, err := w.env.Replicas.Partition(key)
 	if err != nil {

@@ -9,18 +9,18 @@ import (
 // Batch is the offsets of one record batch in the log.
 type Batch struct {
 	First, Last int64
-	// Hidden means that it has nothing to deliver: it is empty, aborted or a control batch.
+	// Hidden means that the batch has nothing to deliver: it is empty, aborted or a control batch.
 	Hidden bool
 }
 
-// Request is what one ShareFetch wants of the partition.
+// Request holds a ShareFetch's parameters for one partition.
 type Request struct {
 	Holder   Holder
 	Deadline clock.Instant // of the locks
 	// MaxRecords may be exceeded to complete a batch, unless Exact is set (KIP-1206).
 	MaxRecords int64
 	Exact      bool
-	// BatchSize is the size from which a range of first deliveries ends with its batch.
+	// BatchSize splits first deliveries: a range with this many offsets ends at the next batch boundary.
 	BatchSize int64
 }
 
@@ -38,7 +38,7 @@ const offsetsMax = 32_000
 // failed write makes its records available again.
 func (w *Window) room() int64 { return w.Rules.MaxLocks - (w.end - w.storedStart) }
 
-// Reach returns the last offset that a request for so many records needs, if every offset has a record.
+// Reach returns the last offset needed to acquire the given number of records, if every offset has a record.
 func (w *Window) Reach(records int64) int64 {
 	for i := w.find(w.summary.firstAcquirable); i < len(w.spans); i++ {
 		if s := &w.spans[i]; s.acquirable() {
@@ -51,8 +51,9 @@ func (w *Window) Reach(records int64) int64 {
 	return w.end + min(records, max(w.room(), 0)) - 1
 }
 
-// Acquire locks records of the batches, and appends their ranges to out in ascending order. The batches are those that
-// a read of the log from an offset that Next returned has found. Offsets between them are archived.
+// Acquire locks records of the batches, and appends their ranges to out in ascending order. batches must
+// result from reading the log at from, an offset that Next has returned. Offsets between the batches are
+// archived.
 func (w *Window) Acquire(r Request, from int64, batches []Batch, out []Range) []Range {
 	a := acquisition{Request: r, w: w, out: out[len(out):]}
 	for _, b := range batches {
@@ -114,7 +115,7 @@ type acquisition struct {
 	suspects int16
 }
 
-// takeBatch acquires what it may of one batch, and reports whether the next batch may follow.
+// takeBatch acquires as much of one batch as is allowed, and reports whether to continue with the next batch.
 func (a *acquisition) takeBatch(first, last int64) bool {
 	if a.MaxRecords <= 0 {
 		return false
@@ -138,7 +139,7 @@ func (a *acquisition) takeBatch(first, last int64) bool {
 	return true
 }
 
-// spanAt returns the state of the offsets from first on, as far as it is the same. ok is false at the lock limit.
+// spanAt returns the run of offsets with equal state that begins at first. ok is false at the lock limit.
 func (a *acquisition) spanAt(first, last int64) (s span, ok bool) {
 	if w := a.w; first < w.end {
 		s = w.spans[w.find(first)]
@@ -154,8 +155,8 @@ func (a *acquisition) spanAt(first, last int64) (s span, ok bool) {
 	return s, true
 }
 
-// admit shortens s to what the request may have of it. Records that have often failed go out without others and in
-// shrinking numbers, which isolates a poison record.
+// admit shortens s to the part that the request may acquire. Records that have failed often are delivered
+// separately and in shrinking numbers, which isolates a poison record.
 func (a *acquisition) admit(s *span) bool {
 	most, suspect := a.w.Rules.redeliverySize(s)
 	if suspect && len(a.out) == 0 {
@@ -170,7 +171,8 @@ func (a *acquisition) admit(s *span) bool {
 	return s.size() > 0
 }
 
-// redeliverySize halves with each attempt from half the delivery limit on, and is 1 for the last attempt.
+// redeliverySize limits how many records of s are delivered together. From half the delivery limit on, the
+// number halves with each attempt. It is 1 for the last attempt.
 func (r *Rules) redeliverySize(s *span) (most int64, limited bool) {
 	threshold := max(2, (r.DeliveryLimit+1)/2)
 	switch {

@@ -11,7 +11,7 @@ type DeadLetters struct {
 // PendingDeadLetters counts the offsets whose dead letters are not written yet.
 func (w *Window) PendingDeadLetters() int64 { return w.summary.archiving }
 
-// DueDeadLetters returns the lowest offsets, at most so many, whose Archiving state is stored.
+// DueDeadLetters returns the lowest offsets whose Archiving state is stored. most limits their number.
 func (w *Window) DueDeadLetters(most int64) (due []DeadLetters) {
 	for i := 0; i < len(w.spans) && most > 0 && w.summary.archiving > 0; i++ {
 		if s := &w.spans[i]; s.State == Archiving && s.storage == stored {

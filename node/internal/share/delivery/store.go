@@ -7,8 +7,8 @@ type storage uint8
 
 const (
 	stored  storage = iota
-	writing         // the write in flight has it
-	changed         // the next write will have it
+	writing         // part of the write in flight
+	changed         // part of the next write
 )
 
 // WriteID numbers the writes of one window from 1.
@@ -23,8 +23,8 @@ type Update struct {
 	Finished int32
 }
 
-// Load returns the window of a stored state, whose ranges ascend. Offsets between them have not been delivered, as far
-// as anybody knows.
+// Load returns the window of a stored state, whose ranges ascend. Offsets between the ranges count as never
+// delivered.
 func Load(rules Rules, start int64, ranges []Range) *Window {
 	w := &Window{Rules: rules, start: start, end: start, storedStart: start}
 	for _, r := range ranges {

@@ -55,11 +55,11 @@ type Rules struct {
 	DeadLetters bool
 }
 
-// span is a Range with what only the leader knows.
+// span is a Range with the state that only the leader holds.
 type span struct {
 	Range
 	storage  storage
-	rejected bool // why it is Archiving
+	rejected bool // an Archiving span was rejected, and did not reach the delivery limit
 	// width is the size of the range in which the offsets were first delivered. Redeliveries shrink from it.
 	width    int32
 	holder   Holder
@@ -135,8 +135,8 @@ func (w *Window) splitAt(offset int64) int {
 	return i + 1
 }
 
-// cut returns the spans of exactly the offsets from first to last that are not below the start offset. The window
-// grows to cover them. The result is valid until the next cut.
+// cut splits spans as needed and returns those that cover exactly [first, last], leaving out offsets below the
+// start offset. The window grows to cover them. The result is valid until the next cut.
 func (w *Window) cut(first, last int64) []span {
 	if last < max(first, w.start) {
 		return nil
@@ -159,7 +159,7 @@ func (w *Window) advance() {
 	w.spans = slices.Delete(w.spans, 0, n)
 }
 
-// settle ends every change: it moves the start offset, joins equal neighbours and updates the summary.
+// settle must follow every change. It moves the start offset, joins equal neighbours and updates the summary.
 func (w *Window) settle() {
 	w.advance()
 	w.summary = summary{firstAcquirable: w.end, expiry: clock.Never}

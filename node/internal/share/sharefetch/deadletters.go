@@ -83,7 +83,8 @@ func (p *partition) archive(job deadletter.Job, window *delivery.Window, last in
 	}
 }
 
-// recheckState finds out whether the group has been deleted or reset, which nothing else would show while it is stuck.
+// recheckState rereads the stored state. While dead letters keep failing, nothing else would reveal that the
+// group was deleted or reset.
 func (p *partition) recheckState() {
 	p.mu.Lock()
 	p.wantsRead = true

@@ -83,7 +83,7 @@ func (e DeadLettersDropped) Fields(f *event.Fields) {
 	f.Int("last", e.Last)
 }
 
-// RecordsAcquired is the fact, for the simulator, that a leader has locked offsets for a member.
+// RecordsAcquired reports to the simulator that a leader has locked offsets for a member.
 type RecordsAcquired struct {
 	Group, Member          string
 	Topic                  [16]byte

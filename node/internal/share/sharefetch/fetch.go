@@ -10,17 +10,17 @@ import (
 	"seedlog/clock/task"
 )
 
-// minBytesPoll is how often a fetch looks again while there are records, but fewer bytes than it wants.
+// minBytesPoll is how often a fetch checks again while it has records, but fewer than MinBytes.
 const minBytesPoll = 20 * time.Millisecond
 
-// Limits are those of a ShareFetch.
+// Limits holds the limits of a ShareFetch request.
 type Limits struct {
 	Deadline              clock.Instant
 	MinBytes, MaxBytes    int64
 	MaxRecords, BatchSize int64
 	// Exact forbids exceeding MaxRecords to complete a batch.
 	Exact bool
-	// ErrorCode translates an error of a log.
+	// ErrorCode converts a log's error to a Kafka error code.
 	ErrorCode func(error) int16
 }
 
@@ -29,9 +29,9 @@ type fetch struct {
 	*Operation
 	Limits
 	acquired bool     // the response has records
-	failed   bool     // it has an error that the client should act on now
+	failed   bool     // the response has an error that the client should act on now
 	final    bool     // the fetch will not wait again
-	resting  []*entry // they have an error that another visit would only repeat
+	resting  []*entry // entries with an error that another visit would only repeat
 }
 
 // Fetch acquires records from the session's partitions. It waits for some until the deadline.
@@ -67,8 +67,9 @@ func endOffers(offers []offer) {
 	}
 }
 
-// visitReady acquires from the ready entries until the response is full. Those that gave records go to the end of the
-// order. So the limits starve no partition, and one whose batch did not fit comes first in a later response.
+// visitReady acquires from the ready entries until the response is full. Entries that returned records move to
+// the end of the order. The limits therefore starve no partition, and a partition whose batch did not fit
+// comes first in a later response.
 func (f *fetch) visitReady(t *task.T) {
 	ready := f.s.takeReady()
 	var served []*entry
@@ -107,8 +108,8 @@ type verdict uint8
 
 const (
 	readNow    verdict = iota
-	staysReady         // with an error
-	leftReady          // it is in a queue of its partition, or resting
+	staysReady         // the entry has an error
+	leftReady          // the entry is in a queue of its partition, or in fetch.resting
 )
 
 // prepare connects an entry to its partition, and queues it there if it has nothing to read.
@@ -135,13 +136,13 @@ func (f *fetch) prepare(e *entry) verdict {
 	return leftReady
 }
 
-// rest reports an error without ending the wait, because the client would ask again at once.
+// rest records an entry's error without completing the fetch, because the client would retry at once.
 func (f *fetch) rest(e *entry, why Failure) verdict {
 	f.result(e.key).Failure, f.resting = why, append(f.resting, e)
 	return leftReady
 }
 
-// acquireFrom reports whether the entry gave records.
+// acquireFrom acquires records from an entry's partition, and reports whether there were any.
 func (f *fetch) acquireFrom(t *task.T, e *entry) bool {
 	p, r := e.partition, f.s.m.takeReader()
 	p.reading.Enter(t)

@@ -8,6 +8,7 @@ import (
 	"seedlog/clock"
 	"seedlog/clock/task"
 	"seedlog/node/internal/failure/stuck"
+	"seedlog/node/internal/retry"
 	"seedlog/node/internal/share/delivery"
 	"seedlog/node/internal/share/sharestate"
 	"seedlog/node/replica"
@@ -19,8 +20,9 @@ const (
 	storeTimeout = 10 * time.Second
 	backoffMin   = 20 * time.Millisecond
 	backoffMax   = 2 * time.Second
-	// trustTime is for how long after a call the state is written without reading it first. It is far below a session
-	// timeout, after which the group of a silent member can be deleted and created again with the same state epoch.
+	// trustTime is how long after a call to the share coordinator the state may be written without reading it
+	// first. It is far below a session timeout, after which the group of a silent member can be deleted and
+	// created again with the same state epoch.
 	trustTime = 10 * time.Second
 )
 
@@ -30,7 +32,7 @@ type keeper struct {
 	stateEpoch  int32
 	stamp       sharestate.Stamp
 	storedStart int64
-	storedEnd   int64 // after the last range that is stored
+	storedEnd   int64 // the offset after the last stored range
 	justRead    bool
 	readAfter   clock.Instant
 	failures    backoff
@@ -44,7 +46,7 @@ type backoff struct {
 }
 
 func (b *backoff) fail(now clock.Instant) (retryAt clock.Instant, warn bool) {
-	b.delay = min(max(2*b.delay, backoffMin), backoffMax)
+	b.delay = retry.Backoff{Min: backoffMin, Max: backoffMax}.Next(b.delay)
 	if warn = now >= b.warnAfter; warn {
 		b.warnAfter = now.Add(warnInterval)
 	}
@@ -114,7 +116,7 @@ func (k *keeper) choose(now clock.Instant) (next duty, until clock.Instant) {
 	}
 	reads := k.wantsRead && now >= k.readAfter && k.closed.Code == 0
 	switch {
-	case unwritten && (k.justRead || !reads): // neither starves the other
+	case unwritten && (k.justRead || !reads): // reads and writes alternate, so neither starves
 		k.justRead = false
 		return writeState, 0
 	case reads:
@@ -178,7 +180,7 @@ func (k *keeper) write(t *task.T) {
 // keptRanges bounds the buffer that is kept between writes.
 const keptRanges = 64
 
-// ackFailure is what an acknowledgement gets for a write that has failed.
+// ackFailure converts a failed write to the error for its acknowledgements.
 func ackFailure(r sharestate.Result) Failure {
 	switch r.Code {
 	case kerr.FencedLeaderEpoch.Code, kerr.FencedStateEpoch.Code:
@@ -189,7 +191,7 @@ func ackFailure(r sharestate.Result) Failure {
 	return Failure{kerr.UnknownServerError.Code, r.Message}
 }
 
-// failed closes the partition if the error will last, and otherwise has the state read again.
+// failed closes the partition if the error is permanent. Otherwise it schedules another read of the state.
 func (k *keeper) failed(t *task.T, operation string, r sharestate.Result) {
 	var lasting Failure
 	var warn bool

@@ -27,7 +27,7 @@ import (
 	"seedlog/node/replica"
 )
 
-// What is charged to share.delivery.memory.max.bytes, besides group IDs and the ranges of windows.
+// The sizes charged to share.delivery.memory.max.bytes, in addition to group IDs and the ranges of windows.
 const (
 	sessionBytes   = 1 << 10
 	entryBytes     = 256
@@ -65,7 +65,7 @@ type Manager struct {
 	sessions   map[sessionKey]*session
 	partitions map[sharestate.Key]*partition
 	holders    delivery.Holder
-	readers    []*reader // unused ones
+	readers    []*reader // idle readers for reuse
 	warnAfter  clock.Instant
 }
 
@@ -127,8 +127,8 @@ func stateKey(group string, k replica.Key) sharestate.Key {
 	return sharestate.Key{Group: group, Topic: k.Topic, Partition: k.Partition}
 }
 
-// join makes e a user of its group's state of a replica that leads in the epoch. It returns false if that state is new
-// and there is no memory for it.
+// join attaches e to its group's delivery state for a leader replica and epoch. It returns false if that state
+// must be created and there is no memory for it.
 func (m *Manager) join(e *entry, led *replica.Partition, epoch int32) bool {
 	key := stateKey(e.session.key.group, e.key)
 	m.mu.Lock()
@@ -144,7 +144,7 @@ func (m *Manager) join(e *entry, led *replica.Partition, epoch int32) bool {
 	p.add(e, led, epoch)
 	m.partitions[key] = p
 	m.env.Tasks.Go("share partition "+led.String(), func(t *task.T) {
-		if previous != nil { // its last write must not come after the first read
+		if previous != nil { // the previous state's last write must precede the new state's first read
 			previous.ended.Wait(t, clock.Never)
 			previous = nil
 		}

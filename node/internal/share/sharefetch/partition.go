@@ -27,25 +27,25 @@ type partition struct {
 	ended                      task.Event
 
 	reading        task.Gate // held from choosing an offset to acquiring it, so that fetches do not read the same records
-	bytesPerOffset int64     // of the last read; under reading
+	bytesPerOffset int64     // measured in the last read; guarded by reading
 
 	mu          task.Mutex
 	window      *delivery.Window // nil before the first read
-	windowBytes int64            // as charged
+	windowBytes int64            // the memory charged for window
 	usable      bool             // the window is the stored state plus changes that will be written
-	closed      Failure          // why it serves nobody any more
+	closed      Failure          // why the partition was closed; zero while it is open
 	settings    settingsCache
 	users       int
 	sleepsUntil clock.Instant // the task's deadline, or 0 while it works
 
-	waiting []*entry      // for records, in order of arrival
+	waiting []*entry      // entries that wait for records, in order of arrival
 	offered *entry        // see offer
-	retryAt clock.Instant // not 0 after a read of the log that has found nothing
+	retryAt clock.Instant // when to repeat a read of the log that found nothing, or 0
 
-	loading               []*entry // for a read of the state
+	loading               []*entry // entries that wait for a read of the state
 	wantsRead             bool
 	readsBegun, readsDone int64
-	trustedUntil          clock.Instant // from then on, a read precedes the next write
+	trustedUntil          clock.Instant // after this time, the state must be read before the next write
 
 	confirmations []confirmation // in order of their writes
 	archiving     bool           // a task writes dead letters
@@ -71,8 +71,9 @@ func newPartition(m *Manager, key sharestate.Key, led *replica.Partition, epoch 
 
 func (p *partition) fixedBytes() int64 { return partitionBytes + int64(len(p.key.Group)) }
 
-// add makes an entry a user, or closes the partition if it is of another leadership. The entry gets no records before
-// the state has been read again: an operator may have reset the offsets while the group had no members.
+// add attaches an entry, or closes the partition if its replica or leader epoch is outdated. The entry gets no
+// records until the state has been read again, because an operator may have reset the offsets while the group
+// had no members.
 func (p *partition) add(e *entry, led *replica.Partition, epoch int32) bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -88,7 +89,7 @@ func (p *partition) add(e *entry, led *replica.Partition, epoch int32) bool {
 	return true
 }
 
-// leave ends an entry's use, and releases its records.
+// leave detaches an entry, and releases its records.
 func (p *partition) leave(e *entry) {
 	p.dequeue(e)
 	p.mu.Lock()
@@ -116,7 +117,7 @@ func (p *partition) isHeldBy(h delivery.Holder) bool {
 	return p.window != nil && p.closed.Code == 0 && p.window.Holds(h)
 }
 
-// close ends the service. Changes that were made before are still written. mu is held.
+// close stops serving the partition. Earlier changes are still written. mu is held.
 func (p *partition) close(why Failure) {
 	if p.closed.Code == 0 {
 		p.closed = why
@@ -151,7 +152,7 @@ func (p *partition) configure() *settings {
 	s := p.settings.get(&p.m.env, p.key.Group)
 	if p.window != nil {
 		if p.window.Rules = s.rules; p.m.memoryExhausted() {
-			p.window.Rules.MaxLocks = 1 // the window drains
+			p.window.Rules.MaxLocks = 1 // lets the window drain, which frees memory
 		}
 	}
 	return s
@@ -169,7 +170,7 @@ func (p *partition) hasRecords() bool {
 	return ok && next < s.end(p.led.Log())
 }
 
-// changed follows every change of the window. mu is held.
+// changed must be called after every change of the window. mu is held.
 func (p *partition) changed() {
 	w := p.window
 	if bytes := w.Bytes(); bytes != p.windowBytes {
@@ -212,7 +213,7 @@ func (p *partition) offer() {
 	p.waiting = slices.Delete(p.waiting, 0, n)
 }
 
-// endOffer passes an offer on, if the entry still has it.
+// endOffer passes the offer to the next waiting entry, if e still holds it.
 func (p *partition) endOffer(e *entry) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -222,7 +223,8 @@ func (p *partition) endOffer(e *entry) {
 	}
 }
 
-// admit lets an entry read, or queues it, or says why the partition is closed. An impatient one does not wait for others.
+// admit lets an entry read, queues it, or returns why the partition is closed. If impatient is set, the entry
+// does not queue behind others.
 func (p *partition) admit(e *entry, impatient bool) (admitted bool, closed Failure) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -239,7 +241,8 @@ func (p *partition) admit(e *entry, impatient bool) (admitted bool, closed Failu
 	return false, Failure{}
 }
 
-// acknowledge applies acknowledgements. Their outcome is in r now, or when the session has been confirmed.
+// acknowledge applies acknowledgements. It stores their outcome in r, either at once or through
+// session.confirm.
 func (p *partition) acknowledge(now clock.Instant, s *session, r *Result, acks []delivery.Ack) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -271,7 +274,7 @@ func (p *partition) acknowledge(now clock.Instant, s *session, r *Result, acks [
 	p.changed()
 }
 
-// confirmStored answers the acknowledgements whose write has completed. mu is held.
+// confirmStored completes the acknowledgements whose write has finished. mu is held.
 func (p *partition) confirmStored() {
 	n := 0
 	for ; n < len(p.confirmations) && p.window.Stored(p.confirmations[n].write); n++ {

@@ -17,9 +17,9 @@ import (
 )
 
 const (
-	// emptyReadRetry is how soon a read is repeated that has found nothing, for example because of a download.
+	// emptyReadRetry is the pause after a read that found nothing, for example because a download is pending.
 	emptyReadRetry = 100 * time.Millisecond
-	// A read asks for the bytes that its records took last time, and for at least readBytesMin.
+	// A read's size is estimated from the record sizes of the previous read, and is at least readBytesMin.
 	readBytesMin   = 64 << 10
 	firstReadBytes = 1 << 20
 	// Headers are read one by one, except after a batch of at most smallBatchBytes: then scanBytes are read at once.
@@ -34,7 +34,7 @@ const (
 type reader struct {
 	fetched storage.Fetched
 	batches []delivery.Batch
-	places  []place // of the batches
+	places  []place // the file position of each batch
 	aborted map[int64]bool
 	buf     []byte
 }
@@ -103,7 +103,7 @@ func (r *reader) read(t *task.T, led *replica.Partition, pl plan, bytes int64, m
 	return err
 }
 
-// readableBytes returns how many bytes a fetch would find, at most so many.
+// readableBytes returns how many bytes a fetch would find, up to most.
 func (p *partition) readableBytes(t *task.T, most int64) int64 {
 	pl := p.plan(1)
 	if pl.window == nil {
@@ -112,7 +112,7 @@ func (p *partition) readableBytes(t *task.T, most int64) int64 {
 	r := p.m.takeReader()
 	defer p.m.putReader(r)
 	if r.read(t, p.led, pl, most, true) != nil {
-		return most // the fetch is to report it now
+		return most // ends the wait, so that the fetch reports the error now
 	}
 	return r.fetched.Size
 }
@@ -158,7 +158,7 @@ func (p *partition) lockRecords(t *task.T, r *reader, f *fetch, pl plan) []deliv
 	return acquired
 }
 
-// bytesPerOffset is the density of the batches, or 0.
+// bytesPerOffset returns the average size of an offset in the batches, or 0.
 func (r *reader) bytesPerOffset() int64 {
 	if len(r.batches) == 0 {
 		return 0
@@ -175,7 +175,7 @@ func (r *reader) scan(t *task.T, pl plan) error {
 	slices.SortFunc(r.fetched.Aborted, func(a, b storage.AbortedTxn) int { return cmp.Compare(a.FirstOffset, b.FirstOffset) })
 	aborts, next, missing := r.fetched.Aborted, pl.first, pl.last-pl.first+1
 	for _, in := range r.fetched.Ranges {
-		var ahead []byte // read from pos on
+		var ahead []byte // the bytes already read, starting at pos
 		for pos, size := int64(0), int64(math.MaxInt32); pos < in.Len; pos += size {
 			if missing <= 0 || len(r.batches) == batchesMax {
 				return nil
@@ -204,7 +204,8 @@ func (r *reader) scan(t *task.T, pl plan) error {
 	return nil
 }
 
-// fill returns the bytes from pos on: a header if the range has one, and with more a buffer full.
+// fill returns the bytes from pos on. Unless ahead already holds a header, it reads one, or scanBytes if more
+// is set.
 func (r *reader) fill(t *task.T, in *disk.Range, pos int64, ahead []byte, more bool) ([]byte, error) {
 	if len(ahead) >= record.HeaderSize {
 		return ahead, nil

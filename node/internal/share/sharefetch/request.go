@@ -21,7 +21,7 @@ type Request struct {
 	Renewal    bool
 	Partitions []PartitionAcks
 	Forgotten  []replica.Key
-	// Resolve authorizes a partition, and returns its replica and the epoch in which that leads, or an error code.
+	// Resolve authorizes a partition, and returns its leader replica and leader epoch, or an error code.
 	Resolve func(replica.Key) (led *replica.Partition, epoch int32, code int16)
 }
 
@@ -41,7 +41,7 @@ type Result struct {
 	Bytes   int64
 }
 
-// Operation is a request that has its session's turn. It must be ended.
+// Operation is a request that has exclusive use of its session. The caller must call End.
 type Operation struct {
 	s       *session
 	resolve func(replica.Key) (*replica.Partition, int32, int16)

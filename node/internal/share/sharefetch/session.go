@@ -14,7 +14,7 @@ import (
 	"seedlog/node/replica"
 )
 
-// The session epochs with a meaning of their own.
+// The session epochs with a special meaning.
 const (
 	OpenEpoch  = 0
 	CloseEpoch = -1
@@ -32,7 +32,7 @@ type session struct {
 	turn      task.Gate // held by the current request; guards the next group of fields
 	epoch     int32     // of the next request
 	entries   map[replica.Key]*entry
-	forgotten []*entry // they stay while they hold locks
+	forgotten []*entry // entries that the client has removed, but that still hold locks
 	settings  settingsCache
 	closed    bool
 
@@ -40,7 +40,7 @@ type session struct {
 	mu          task.Mutex
 	ready       []*entry // may have records or an error; visited in this order
 	parked      bool     // a fetch waits for an entry to become ready
-	offers      []offer  // made while parked
+	offers      []offer  // the offers received while parked
 	unconfirmed int      // acknowledgements of the current request that wait for a write
 	contenders  int      // requests that wait for the turn
 }
@@ -51,7 +51,7 @@ type entry struct {
 	session   *session
 	key       replica.Key
 	partition *partition // nil until it is visited
-	read      int64      // it waits for this read of the partition's state
+	read      int64      // the number of the state read that the entry waits for
 	forgotten bool
 }
 
@@ -67,7 +67,7 @@ func (c *Connection) Disconnected(t *task.T) {
 	}
 }
 
-// enter takes the session's turn. A fetch that has it stops waiting.
+// enter acquires s.turn. If a waiting fetch holds it, that fetch returns early.
 func (s *session) enter(t *task.T) {
 	if s.turn.TryEnter(t) {
 		return
@@ -84,7 +84,7 @@ func (s *session) addContender(n int) {
 	s.mu.Unlock()
 }
 
-// take returns a member's session with its turn, or nil.
+// take returns a member's session with its turn gate held, or nil.
 func (m *Manager) take(t *task.T, key sessionKey) *session {
 	for {
 		m.mu.Lock()
@@ -100,7 +100,7 @@ func (m *Manager) take(t *task.T, key sessionKey) *session {
 	}
 }
 
-// resume takes the session for a request after its first.
+// resume acquires an existing session, and validates the request's epoch.
 func (m *Manager) resume(t *task.T, key sessionKey, epoch int32) (*session, Failure) {
 	s := m.take(t, key)
 	switch {
@@ -116,8 +116,8 @@ func (m *Manager) resume(t *task.T, key sessionKey, epoch int32) (*session, Fail
 	return s, Failure{}
 }
 
-// open takes a new session. A member that starts over on the same connection keeps its locks. On another one it may
-// have missed a response, so they are released.
+// open creates and acquires a session. A member that starts over on the same connection keeps its locks. On
+// another connection it may have missed a response, so its locks are released.
 func (m *Manager) open(t *task.T, key sessionKey, c *Connection) (*session, Failure) {
 	for {
 		s := m.take(t, key)
@@ -143,7 +143,8 @@ func (m *Manager) open(t *task.T, key sessionKey, c *Connection) (*session, Fail
 	}
 }
 
-// insert adds a session unless another request has just done so, or it meets the limit that is described.
+// insert adds a session, unless another request has just added it or a limit is reached. limit describes that
+// limit.
 func (m *Manager) insert(s *session) (added bool, limit string) {
 	most := m.env.Config().ShareGroups.MaxSessions
 	m.mu.Lock()
@@ -212,7 +213,7 @@ func (s *session) add(key replica.Key) bool {
 	return true
 }
 
-// forget ends the fetching from partitions, and removes those without locks.
+// forget stops fetching from partitions, and removes the entries that hold no locks.
 func (s *session) forget(keys []replica.Key) {
 	s.forgotten = slices.DeleteFunc(s.forgotten, func(e *entry) bool { return !e.forgotten })
 	for _, key := range keys {
@@ -235,7 +236,8 @@ func (s *session) forget(keys []replica.Key) {
 	})
 }
 
-// offer is a partition's promise to keep its records for an entry until the entry's fetch has looked at them.
+// offer reserves a partition's available records for an entry until the entry's fetch has visited the
+// partition.
 type offer struct {
 	from *partition
 	to   *entry

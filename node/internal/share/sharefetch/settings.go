@@ -11,7 +11,7 @@ import (
 	"seedlog/storage"
 )
 
-// settings are those of one group.
+// settings holds the delivery settings of one share group.
 type settings struct {
 	rules           delivery.Rules
 	lock            time.Duration

@@ -99,7 +99,7 @@ func (g *Group) State() string {
 // Subscribes reports whether any member subscribes to the topic.
 func (g *Group) Subscribes(topic string) bool { return g.subscribed[topic] > 0 }
 
-// CheckFetch lets every OffsetFetch pass. It finds no offsets.
+// CheckFetch accepts every OffsetFetch, which finds no offsets for a share group.
 func (g *Group) CheckFetch(string, int32) int16 { return 0 }
 
 // CheckCommit refuses every offset commit.
@@ -110,7 +110,7 @@ func (g *Group) CheckCommit(*meta.Image, *kmsg.OffsetCommitRequest) int16 {
 // Dump prints the records and the indexes in a fixed order.
 func (g *Group) Dump(b *strings.Builder) { g.DumpWith(b, g.subscribed) }
 
-// Describe answers ShareGroupDescribe.
+// Describe returns the group's entry in a ShareGroupDescribe response.
 func (g *Group) Describe(image *meta.Image) kmsg.ShareGroupDescribeResponseGroup {
 	d := kmsg.NewShareGroupDescribeResponseGroup()
 	d.GroupID, d.GroupState, d.Assignor = g.ID, g.State(), assignorName
@@ -158,7 +158,7 @@ func (c *Change) raiseEpochAbove(epoch int32) {
 	c.Put(typeEpoch, "", &groupEpochValue{max(c.Epoch(), firstEpoch, epoch) + 1, membership.MetadataHash(c.subscribedTopics())})
 }
 
-// subscribedTopics lists those that exist, by name.
+// subscribedTopics returns the subscribed topics that exist, sorted by name.
 func (c *Change) subscribedTopics() []*meta.Topic {
 	return membership.ExistingTopics(c.env.Image, membership.SortedKeys(c.subscribed))
 }

@@ -17,11 +17,11 @@ const (
 	assignorName = "simple"
 	// memberIDMax is the length of a UUID as text.
 	memberIDMax = 36
-	// waitingHeartbeatMs is the heartbeat interval of a member whose first partitions are on their way.
+	// waitingHeartbeatMs is the heartbeat interval of a member that waits for its first partitions.
 	waitingHeartbeatMs = 500
 )
 
-// CheckHeartbeat checks what does not depend on the group.
+// CheckHeartbeat validates the parts of a heartbeat that do not depend on the group.
 func CheckHeartbeat(req *kmsg.ShareGroupHeartbeatRequest) *membership.Error {
 	problem := ""
 	switch {
@@ -43,7 +43,8 @@ func CheckHeartbeat(req *kmsg.ShareGroupHeartbeatRequest) *membership.Error {
 	return membership.Errorf(kerr.InvalidRequest, "%s", problem)
 }
 
-// Heartbeat decides a checked heartbeat. After an error the records of the change must be discarded.
+// Heartbeat handles a heartbeat that has passed CheckHeartbeat. After an error, the records of the change must
+// be discarded.
 func (c *Change) Heartbeat(clientID, clientHost string, req *kmsg.ShareGroupHeartbeatRequest) (*kmsg.ShareGroupHeartbeatResponse, *membership.Error) {
 	id := req.MemberID
 	resp := &kmsg.ShareGroupHeartbeatResponse{Version: req.Version, MemberID: &id, MemberEpoch: req.MemberEpoch}
@@ -80,7 +81,8 @@ func (c *Change) Heartbeat(clientID, clientHost string, req *kmsg.ShareGroupHear
 	return resp, nil
 }
 
-// putMember takes over the fields that a heartbeat has, and reports whether the subscription is new.
+// putMember stores the fields that are present in a heartbeat, and reports whether the subscription has
+// changed.
 func (c *Change) putMember(clientID, clientHost string, req *kmsg.ShareGroupHeartbeatRequest) (resubscribed bool) {
 	old := cmp.Or(c.Members[req.MemberID], new(Member))
 	m := &Member{cmp.Or(req.RackID, old.RackID), clientID, clientHost, old.SubscribedTopicNames}
@@ -91,8 +93,8 @@ func (c *Change) putMember(clientID, clientHost string, req *kmsg.ShareGroupHear
 	return !slices.Equal(old.SubscribedTopicNames, m.SubscribedTopicNames)
 }
 
-// refresh plans the state of the subscribed partitions. It raises the group epoch if the subscriptions,
-// their topics or the initialized partitions have changed.
+// refresh marks subscribed partitions without state as initializing. It raises the group epoch if the
+// subscriptions, their topics or the initialized partitions have changed.
 func (c *Change) refresh(resubscribed bool) {
 	if c.checked == c.env.Image.Offset+1 {
 		return
@@ -140,8 +142,8 @@ func (c *Change) heartbeatIntervalMs(id string) int32 {
 	return c.env.Settings.HeartbeatIntervalMs
 }
 
-// assign computes the target assignment of the initialized partitions. The assignor knows a partition
-// by its place among those of its topic.
+// assign computes the target assignment of the initialized partitions. The assignor identifies a partition by
+// its index among its topic's initialized partitions.
 func (c *Change) assign() {
 	topics := c.subscribedTopics()
 	sizes, byName, places := make([]int32, len(topics)), map[string]int{}, map[partition]assignor.Partition{}

@@ -10,8 +10,8 @@ import (
 	"seedlog/node/meta"
 )
 
-// Job is a request to the share coordinator. It has only one of its lists. A group runs one job at a
-// time, so that a deletion and an initialization cannot overtake each other.
+// Job is a request to the share coordinator. Only one of its lists is set. A group runs one job at a time, so
+// that a deletion and an initialization cannot overtake each other.
 type Job struct {
 	Inits   []sharestate.Init
 	Deletes []sharestate.Key
@@ -29,7 +29,7 @@ type Start struct {
 	Offset    int64
 }
 
-// Topics lists the topics that have state or may have.
+// Topics lists the topics that have, or may have, share state.
 func (g *Group) Topics() []meta.UUID { return g.topics.ids() }
 
 // HasTopic reports whether a topic is among Topics.
@@ -117,7 +117,7 @@ func (c *Change) Alter(starts []Start) (job Job) {
 	return job
 }
 
-// Forget marks those of the topics that an empty group has as deleting.
+// Forget marks topics of an empty group as deleting. It ignores topics that the group does not have.
 func (c *Change) Forget(topics []meta.UUID) {
 	if !c.HasEpoch() { // Kafka writes no epoch for a group that never had a member, but needs its tombstone
 		c.raiseEpochAbove(0)
@@ -132,9 +132,9 @@ func (c *Change) Forget(topics []meta.UUID) {
 	})
 }
 
-// Finish records what a job achieved. A fenced result has the stored state epoch, which a delayed request
-// for an earlier group of this name has left. Finish raises the group epoch above it, so that the next
-// attempt succeeds.
+// Finish records a job's results. A fenced result carries the stored state epoch, left by a delayed request
+// for an earlier group of the same name. Finish raises the group epoch above it, so that the next attempt
+// succeeds.
 func (c *Change) Finish(job Job, results []sharestate.Result) {
 	done, incomplete := map[meta.UUID][]int32{}, map[meta.UUID]bool{}
 	for i, k := range job.Deletes {

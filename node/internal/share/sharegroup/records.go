@@ -40,7 +40,7 @@ func newValue(typ int16) membership.Value {
 	return new(topicsValue)
 }
 
-// Member is what a member says about itself.
+// Member is a ShareGroupMemberMetadata record.
 type Member struct {
 	RackID               *string
 	ClientID             string

@@ -9,8 +9,8 @@ import (
 	"seedlog/node/meta"
 )
 
-// topicState says how far the share state of one topic is. The lists are sorted and disjoint, are never
-// changed in place, and are empty while the topic is deleting.
+// topicState tracks the initialization and deletion of one topic's share state. The lists are sorted and
+// disjoint, are never changed in place, and are empty while the state is being deleted.
 type topicState struct {
 	name                      string
 	initializing, initialized []int32
@@ -57,7 +57,8 @@ func (states topicStates) ids() []meta.UUID {
 	return slices.SortedFunc(maps.Keys(states), func(a, b meta.UUID) int { return bytes.Compare(a[:], b[:]) }) //order: sorted
 }
 
-// plan makes partitions initializing unless they have state. A deleting topic must finish that first.
+// plan marks partitions without state as initializing. It does nothing while the topic's state is being
+// deleted.
 func (states topicStates) plan(topic *meta.Topic, partitions []int32) {
 	if t := states[topic.ID]; !t.deleting {
 		t.name, t.initializing = topic.Name, without(slices.Concat(t.initializing, partitions), t.initialized)
@@ -65,7 +66,7 @@ func (states topicStates) plan(topic *meta.Topic, partitions []int32) {
 	}
 }
 
-// complete makes partitions of a known topic initialized.
+// complete marks partitions of a known topic as initialized.
 func (states topicStates) complete(id meta.UUID, partitions []int32) {
 	if t, ok := states[id]; ok {
 		t.initialized = membership.SortedSet(slices.Concat(t.initialized, partitions))
@@ -74,7 +75,7 @@ func (states topicStates) complete(id meta.UUID, partitions []int32) {
 	}
 }
 
-// editTopics writes the record of the group's topics as edit leaves them, without the deleted topics.
+// editTopics applies edit to the group's topic states, drops deleted topics, and writes the result.
 func (c *Change) editTopics(edit func(topicStates)) {
 	states := maps.Clone(c.topics)
 	edit(states)

@@ -19,7 +19,7 @@ type Reader struct {
 	Image     func() *meta.Image
 	Peers     *peerpool.Pool
 	Summarize func(t *task.T, keys []sharestate.Key, until clock.Instant) []sharestate.Result
-	// HighWatermark is that of this broker's replica of a partition, or -1.
+	// HighWatermark returns the high watermark of the local replica, or -1 if there is none.
 	HighWatermark func(topic meta.UUID, partition int32) int64
 }
 
@@ -60,7 +60,7 @@ type leaderQuery struct {
 	ends       map[partition]int64
 }
 
-// endOffsets asks all leaders at once. It leaves out the partitions whose leader does not answer.
+// endOffsets queries all leaders in parallel. It omits the partitions whose leader does not respond.
 func (r *Reader) endOffsets(t *task.T, partitions membership.Partitions, until clock.Instant) map[partition]int64 {
 	image, ends := r.Image(), map[partition]int64{}
 	var queries []*leaderQuery

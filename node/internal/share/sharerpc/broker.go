@@ -27,7 +27,7 @@ type Env struct {
 	Config func() *config.Config
 	Image  func() *meta.Image
 	Dial   func(name string) *peer.Client
-	// CreateTopic tries to create sharestate.Topic. Whether it worked is seen in the image.
+	// CreateTopic tries to create sharestate.Topic. The caller checks the image for the result.
 	CreateTopic func(t *task.T)
 }
 

@@ -119,7 +119,7 @@ func parseSummaryResult(p summaryResult) (plainResult, sharestate.State) {
 	return plainResult{Partition: p.Partition, ErrorCode: p.ErrorCode, ErrorMessage: p.ErrorMessage}, s
 }
 
-// decodeResponse returns results that do not refer to the response.
+// decodeResponse returns results that share no memory with the response.
 func decodeResponse(response kmsg.Response) answers {
 	all := answers{}
 	switch resp := response.(type) {

@@ -11,6 +11,7 @@ import (
 	"seedlog/clock"
 	"seedlog/clock/task"
 	"seedlog/node/coord"
+	"seedlog/node/internal/retry"
 	"seedlog/node/internal/share/sharestate"
 	"seedlog/node/peer"
 )
@@ -40,13 +41,14 @@ func newCalls(ops []sharestate.Op) ([]call, []sharestate.Result) {
 	return calls, results
 }
 
-// finish records the outcome of an attempt. Only success removes the doubt about an earlier one.
+// finish records the outcome of an attempt. Once an attempt is in doubt, only a success clears InDoubt.
 func (c call) finish(r sharestate.Result) {
 	r.InDoubt = r.Code != 0 && c.Kind != sharestate.Summarize && (r.InDoubt || c.result.InDoubt)
 	*c.result = r
 }
 
-// outcome is the result for a coordinator's code. One that ends or times out may have appended the record.
+// outcome returns the result for a coordinator's error code. A coordinator that unloads or times out may have
+// appended the record.
 func outcome(code int16) sharestate.Result {
 	switch code {
 	case coord.CodeNotCoordinator, coord.CodeNotAvailable, coord.CodeUnknownServerError, kerr.RequestTimedOut.Code:
@@ -65,7 +67,8 @@ func failAll(calls []call, r sharestate.Result) {
 // the time that a commit may take.
 func (b *Broker) do(t *task.T, ops []sharestate.Op, until clock.Instant) []sharestate.Result {
 	calls, results := newCalls(ops)
-	for backoff := backoffMin; len(calls) > 0; backoff = min(2*backoff, backoffMax) {
+	pauses := retry.Backoff{Min: backoffMin, Max: backoffMax}
+	for backoff := pauses.Min; len(calls) > 0; backoff = pauses.Next(backoff) {
 		if b.env.Image().Topic(sharestate.Topic) == nil {
 			b.env.CreateTopic(t)
 		}

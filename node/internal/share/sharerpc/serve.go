@@ -9,7 +9,7 @@ import (
 	"seedlog/node/internal/share/sharestate"
 )
 
-// Serve answers one of the requests 83 to 87 from this broker's coordinator.
+// Serve handles a share state request (API keys 83 to 87) with this broker's coordinator.
 func (b *Broker) Serve(t *task.T, req kmsg.Request) kmsg.Response {
 	ops, complete := decodeRequest(req)
 	if !complete {
@@ -33,7 +33,7 @@ func limitBatches(calls []call) {
 	}
 }
 
-// Refuse answers every partition of one of the requests 83 to 87 with an error.
+// Refuse returns the response to a share state request with an error for every partition.
 func Refuse(req kmsg.Request, code int16) kmsg.Response {
 	ops, _ := decodeRequest(req)
 	calls, _ := newCalls(ops)
@@ -41,7 +41,7 @@ func Refuse(req kmsg.Request, code int16) kmsg.Response {
 	return encodeResponse(req, calls)
 }
 
-// runHere hands each shard its operations.
+// runHere runs the operations on this broker's shards.
 func (b *Broker) runHere(t *task.T, calls []call) {
 	image := b.env.Image()
 	inParallel(t, calls, func(c call) int32 { return coord.SharePartition(image, c.Key) }, func(t *task.T, shard int32, calls []call) {

@@ -68,7 +68,8 @@ func from(list []Batch, offset int64) []Batch {
 	return list
 }
 
-// head is the part of the first batch from an offset on. An empty list has one beyond all offsets.
+// head returns the part of the first batch from offset on. For an empty list it returns a batch beyond all
+// offsets.
 func head(list []Batch, offset int64) Batch {
 	if len(list) == 0 {
 		return Batch{First: math.MaxInt64, Last: math.MaxInt64}

@@ -95,8 +95,8 @@ func (e *entry) summary() Result {
 	return r
 }
 
-// initialize replaces the state and keeps the leader's fence. Once a leader has advanced the state, a
-// request in the same state epoch is a delayed duplicate and must not move it back.
+// initialize replaces the state, but keeps the leader epoch. Once a leader has advanced the state, a request
+// in the same state epoch is a delayed duplicate and must not move it back.
 func (s *Shard) initialize(e *entry, op *Op) (*Record, Result) {
 	next := State{StateEpoch: op.StateEpoch, StartOffset: op.StartOffset, Stamp: s.stampAfter(op)}
 	if op.StartOffset == -1 {
@@ -137,7 +137,7 @@ func (s *Shard) write(e *entry, op *Op) (*Record, Result) {
 	return s.change(op.Key, e, next, within(next.Batches, written)), Result{}
 }
 
-// change returns the record that leads from e to next, which differ in the batches changed.
+// change returns the record that turns e into next. changed lists the batches in which they differ.
 func (s *Shard) change(k Key, e *entry, next State, changed []Batch) *Record {
 	if e.updates >= s.cfg.UpdatesPerSnapshot {
 		return s.nextSnapshot(k, e, next)
@@ -155,7 +155,7 @@ func (s *Shard) snapshot(k Key, e *entry, next State) *Record {
 	return r
 }
 
-// nextSnapshot is a snapshot that continues e.
+// nextSnapshot is like snapshot, but keeps track of whether a leader has advanced the state.
 func (s *Shard) nextSnapshot(k Key, e *entry, next State) *Record {
 	r := s.snapshot(k, e, next)
 	r.Advanced = e.advancedAt(next)

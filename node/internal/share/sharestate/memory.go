@@ -35,7 +35,7 @@ func (e *entry) bytes(k Key) int64 {
 // set replaces an entry, or removes it if e is nil.
 func (s *Shard) set(k Key, e *entry) { s.charge(store(s.entries, k, e), 0) }
 
-// setDeleted does the same for the stamp of a deletion.
+// setDeleted stores the stamp of a deletion, or removes it if e is nil.
 func (s *Shard) setDeleted(k Key, e *entry) { s.charge(0, store(s.deleted, k, e)) }
 
 func store(in map[Key]*entry, k Key, e *entry) (growth int64) {
@@ -57,8 +57,9 @@ func (s *Shard) forgetDeletions(match func(Key, *entry) bool) {
 	}
 }
 
-// limitDeletions drops this shard's stamps of deletions if the broker's take more than an eighth of the limit.
-// They do not count as share state, because a shard that needs room could not drop those of the others.
+// limitDeletions drops this shard's deletion stamps if those of all shards exceed an eighth of the memory
+// limit. They are counted apart from share state, because a shard that needs room cannot drop another shard's
+// stamps.
 func (s *Shard) limitDeletions() {
 	if len(s.deleted) > 0 && s.cfg.DeletedMemory.Add(0) > s.cfg.MemoryMaxBytes/8 {
 		s.forgetDeletions(func(Key, *entry) bool { return true })

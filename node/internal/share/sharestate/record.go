@@ -21,9 +21,9 @@ const (
 
 const (
 	completedTag = 0
-	// advancedTag is Seedlog's own and has no content. Kafka skips it.
+	// advancedTag is an empty tagged field for Record.Advanced. Only Seedlog knows it; Kafka skips it.
 	advancedTag = 10000
-	// stampTag is Seedlog's own too.
+	// stampTag is the tagged field for the Stamp. Only Seedlog knows it.
 	stampTag          = 10001
 	encodedBatchBytes = 20
 )

@@ -10,7 +10,7 @@ import (
 	"seedlog/node/meta"
 )
 
-// Config holds what a shard decides by.
+// Config holds a shard's settings and its view of the metadata.
 type Config struct {
 	config.ShareCoordinator
 	// Metadata must be at least as new as the change that made this broker the coordinator.
@@ -34,7 +34,7 @@ type Now struct {
 type Effects struct {
 	// Records are appended as one batch. [Shard.Appended] or [Shard.Refused] must follow.
 	Records []Encoded
-	// Results answers the request, in the order of its operations, if it is not nil.
+	// Results, if not nil, completes the request. It is in the order of the request's operations.
 	Results []Result
 	Timers  []Timer
 	Events  []event.Event
@@ -71,7 +71,7 @@ type Shard struct {
 	// The step in progress.
 	now       Now
 	fx        Effects
-	ops       []Op // the first one is being appended
+	ops       []Op // the remaining operations; the record of the first is being appended
 	results   []Result
 	appending []Encoded
 }
@@ -81,7 +81,7 @@ func NewShard(cfg Config) *Shard {
 	return &Shard{cfg: cfg, entries: map[Key]*entry{}, deleted: map[Key]*entry{}}
 }
 
-// SetConfig takes over new settings and metadata.
+// SetConfig applies new settings and metadata.
 func (s *Shard) SetConfig(cfg Config) { s.cfg = cfg }
 
 // Replay applies a record of the log.
@@ -102,7 +102,7 @@ func (s *Shard) Replay(offset int64, key, value []byte) error {
 			s.setDeleted(r.Key, &entry{State: State{Stamp: old.Stamp}, stampedAt: old.stampedAt, snapshotOffset: old.snapshotOffset})
 		}
 	case r.Type == SnapshotType || old == nil:
-		// An update without a snapshot is what pruning left before a later snapshot or tombstone.
+		// An update can lack its snapshot after pruning. A later snapshot or tombstone then replaces it.
 		s.replace(r, offset)
 	default:
 		s.set(r.Key, old.updated(r.State))
@@ -169,7 +169,7 @@ func (s *Shard) Refused(code int16, now Now) Effects {
 
 func (s *Shard) afterAppend(r Result) Effects {
 	if s.appending = nil; len(s.ops) == 0 {
-		return s.finish() // the records were upkeep
+		return s.finish() // the records came from upkeep, not from a request
 	}
 	if op := &s.ops[0]; op.Kind == Read && r.Code == 0 {
 		r.State = s.entries[op.Key].State

@@ -30,7 +30,7 @@ type world struct {
 	log     []Encoded
 	start   int64
 	deleted map[meta.UUID]bool
-	refuse  bool // the log takes nothing
+	refuse  bool // the log rejects appends
 	due     map[Job]bool
 	now     Now
 }

@@ -7,7 +7,7 @@ import (
 )
 
 const (
-	// deletedFor is how long the stamp of a deletion is kept. Its sender gives up after seconds.
+	// deletedFor is how long the stamp of a deletion is kept. The requests that it fences time out within seconds.
 	deletedFor = time.Hour
 	// metadataLagMax is how long this broker may take to see the metadata offset of a stamp.
 	metadataLagMax = 30 * time.Second
@@ -16,7 +16,8 @@ const (
 // Stamp orders the initializations and deletions of a share-partition. Epochs cannot, because they begin
 // again when a group is deleted and created again. The zero value is no stamp: Kafka sends none.
 type Stamp struct {
-	// MetadataOffset is one at which the sender was the group's coordinator. Its successors have higher ones.
+	// MetadataOffset is an offset at which the sender was the group's coordinator. Later coordinators use higher
+	// offsets.
 	MetadataOffset int64
 	// Sequence rises within the sender's process.
 	Sequence int64
@@ -29,7 +30,7 @@ func (s Stamp) Append(b []byte) []byte {
 
 const stampBytes = 16
 
-// ParseStamp is the inverse of [Stamp.Append]. Anything else is no stamp.
+// ParseStamp is the inverse of [Stamp.Append]. It returns the zero Stamp for malformed input.
 func ParseStamp(b []byte) Stamp {
 	if len(b) != stampBytes {
 		return Stamp{}
@@ -37,12 +38,12 @@ func ParseStamp(b []byte) Stamp {
 	return Stamp{int64(binary.BigEndian.Uint64(b)), int64(binary.BigEndian.Uint64(b[8:]))}
 }
 
-// before is false unless both are stamps.
+// before reports whether s is older than o. It is false if either is zero.
 func (s Stamp) before(o Stamp) bool {
 	return s != Stamp{} && o != Stamp{} && cmp.Or(cmp.Compare(s.MetadataOffset, o.MetadataOffset), cmp.Compare(s.Sequence, o.Sequence)) < 0
 }
 
-// stamped returns the state of a share-partition, or else what its deletion has left, or nil.
+// stamped returns the entry of a share-partition, or else the entry of its deletion, or nil.
 func (s *Shard) stamped(k Key) *entry { return cmp.Or(s.entries[k], s.deleted[k]) }
 
 // age is for how long this shard has known an entry's stamp.
@@ -58,7 +59,7 @@ func (s *Shard) overtaken(op *Op) bool {
 	return e.Stamp.MetadataOffset <= s.cfg.MetadataOffset || s.age(e) < metadataLagMax
 }
 
-// stampAfter is the stamp that an initialization or a deletion leaves.
+// stampAfter returns the stamp to store for an initialization or a deletion.
 func (s *Shard) stampAfter(op *Op) Stamp {
 	if e := s.stamped(op.Key); e != nil {
 		return cmp.Or(op.Stamp, e.Stamp)

@@ -9,7 +9,7 @@ import (
 	"seedlog/node/meta"
 )
 
-// Topic stores the state.
+// Topic is the internal topic that stores share state.
 const Topic = meta.ShareStateTopic
 
 // Key names a share-partition: one partition as one group consumes it.
@@ -66,7 +66,7 @@ type State struct {
 	// Completed counts the finished offsets from StartOffset on (KIP-1226); -1 is unknown.
 	Completed int32
 	Batches   []Batch
-	// Stamp is that of the last initialization. A write has the one that its leader has read.
+	// Stamp is the stamp of the last initialization. A write carries the stamp that its leader has read.
 	Stamp Stamp
 }
 
@@ -104,7 +104,7 @@ type Op struct {
 type Result struct {
 	Code    int16
 	Message string
-	// InDoubt means that an operation that failed may be stored all the same, even later.
+	// InDoubt means that the failed operation may have been stored, or may still be.
 	InDoubt bool
 	State
 }

@@ -76,8 +76,8 @@ func (s *Shard) firstNeeded() int64 {
 	return first
 }
 
-// findCold queues the entries of deleted topics, and those without a snapshot since its last run. It
-// leaves the latter alone while the log has at most twice the records that they need: an idle shard writes nothing.
+// findCold queues the entries of deleted topics, and the entries without a snapshot since its last run. It
+// skips the latter while the log has at most twice the records that it needs, so an idle shard writes nothing.
 func (s *Shard) findCold() {
 	u := &s.upkeep
 	s.forgetDeletions(func(k Key, e *entry) bool { return s.age(e) >= deletedFor || !s.exists(k) })

@@ -13,7 +13,8 @@ import (
 // sessionTimeout is the default of broker.session.timeout.ms.
 const sessionTimeout = 9 * time.Second
 
-// checkSessions follows the controller's timer. It fences exactly the brokers that were silent for a session.
+// checkSessions runs after the controller's timer. Exactly the brokers that were silent for a session must be
+// fenced.
 func (m *machine) checkSessions(before *meta.Image) {
 	for b := range m.image.Brokers() {
 		n := m.nodes[b.ID]
@@ -26,7 +27,8 @@ func (m *machine) checkSessions(before *meta.Image) {
 	}
 }
 
-// staleHeartbeat comes from an earlier process, or from one that has not read its own registration.
+// staleHeartbeat sends a heartbeat from an earlier process, or from one that has not read its own
+// registration.
 func (m *machine) staleHeartbeat() {
 	b := m.image.Broker(m.broker())
 	if b == nil {

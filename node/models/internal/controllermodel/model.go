@@ -1,5 +1,6 @@
-// Package controllermodel sends a controller whatever five brokers and an operator may ask, in any order, stale
-// and twice. It counts the records of each replica, and judges every decision by them.
+// Package controllermodel sends a controller the requests of five brokers and an operator, in any order,
+// including stale and duplicate ones. It tracks each replica's log length, and checks every decision against
+// those lengths.
 package controllermodel
 
 import (
@@ -58,7 +59,7 @@ func run(t *model.T) {
 }
 
 type machine struct {
-	ghost
+	oracle
 	activatedAt    clock.Instant
 	nextProducerID int64
 }
@@ -66,7 +67,7 @@ type machine struct {
 const brokers = 5
 
 func newMachine(t *model.T) *machine {
-	m := &machine{ghost: ghost{world: newWorld(t), nodes: map[int32]*node{}, logs: map[partitionKey]*ghostLog{}, joined: map[memberKey]int64{}}}
+	m := &machine{oracle: oracle{world: newWorld(t), nodes: map[int32]*node{}, logs: map[partitionKey]*trueLog{}, joined: map[memberKey]int64{}}}
 	m.before, m.reports = m.image, m.t.OneIn(2, "reports")
 	for id := int32(1); id <= brokers; id++ {
 		m.nodes[id] = &node{dirs: []meta.UUID{{9, byte(id), 1}, {9, byte(id), 2}}[:1+id%2]}
@@ -78,7 +79,7 @@ func newMachine(t *model.T) *machine {
 	return m
 }
 
-// ask has the controller decide, and judges.
+// ask sends a request to the controller and checks the resulting records.
 func (m *machine) ask(req kmsg.Request) kmsg.Response {
 	from := len(m.log)
 	resp := m.do(req)
@@ -108,8 +109,8 @@ func (m *machine) heartbeat(id int32, change func(*kmsg.BrokerHeartbeatRequest))
 
 func (m *machine) broker() int32 { return model.Range[int32](m.t, "broker", 1, brokers) }
 
-// one draws a partition.
-func (m *machine) one() (t *meta.Topic, k partitionKey, p *meta.Partition) {
+// drawPartition picks a random partition.
+func (m *machine) drawPartition() (t *meta.Topic, k partitionKey, p *meta.Partition) {
 	topics := slices.Collect(m.image.Topics())
 	t = topics[model.Range(m.t, "topic", 0, len(topics)-1)]
 	id := model.Range(m.t, "partition", 0, len(t.Partitions)-1)
@@ -117,12 +118,12 @@ func (m *machine) one() (t *meta.Topic, k partitionKey, p *meta.Partition) {
 }
 
 func (m *machine) produceSome() {
-	_, k, p := m.one()
+	_, k, p := m.drawPartition()
 	m.produce(k, p, model.Range(m.t, "records", 1, 3))
 }
 
 func (m *machine) replicateSome() {
-	_, k, p := m.one()
+	_, k, p := m.drawPartition()
 	for _, b := range p.Replicas {
 		if model.Range(m.t, "fetches", 0, 3) > 0 {
 			m.fetch(k, p, b)
@@ -130,10 +131,10 @@ func (m *machine) replicateSome() {
 	}
 }
 
-// proposeISR: the leader proposes those that have all it has, or drops some. Sometimes its
+// proposeISR sends a leader's AlterPartition, which adds caught-up replicas or drops some. Sometimes its
 // epochs are stale, or it names a partition twice.
 func (m *machine) proposeISR() {
-	t, k, p := m.one()
+	t, k, p := m.drawPartition()
 	if p.Leader < 0 || !m.serves(p, p.Leader) {
 		return
 	}
@@ -198,8 +199,8 @@ func (m *machine) wantFence() {
 	}
 }
 
-// wantShutdown stops a broker cleanly once it may; the others report how far they are now
-// and then.
+// wantShutdown requests a controlled shutdown, and stops the broker once it may. The other brokers sometimes
+// report their metadata offsets.
 func (m *machine) wantShutdown() {
 	id := m.broker()
 	if !m.registered(id) || !m.nodes[id].running {
@@ -222,7 +223,7 @@ func (m *machine) wantShutdown() {
 	}
 }
 
-// crash ends a broker's process; a power loss may take its tails.
+// crash ends a broker's process. Its logs may lose their tails, as in a power loss.
 func (m *machine) crash() {
 	id := m.broker()
 	n := m.nodes[id]
@@ -272,13 +273,13 @@ func (m *machine) boot(id int32, previous int64) {
 		m.t.Fatalf("broker %d: %v", id, kerr.ErrorForCode(resp.ErrorCode))
 	}
 	if n.running && !m.elrEnabled() {
-		m.forgive(id)
+		m.allowLoss(id)
 	}
 	m.judge(m.log[from:])
 }
 
-// forgive: without ELR the last member of an ISR may come back with less than it had.
-func (m *machine) forgive(id int32) {
+// allowLoss lowers the high watermark, because without ELR the last ISR member may return with fewer records.
+func (m *machine) allowLoss(id int32) {
 	for t := range m.image.Topics() {
 		for part, p := range t.Partitions {
 			if slices.Contains(p.ISR, id) {
@@ -302,10 +303,10 @@ func (m *machine) breakDir() {
 	m.heartbeat(id, nil)
 }
 
-// assignDirs: a broker says where a replica is that had no directory, or whose directory is
-// gone; that one is empty.
+// assignDirs assigns a directory to a replica that has none, or whose directory is gone. In the second case
+// the replica is empty.
 func (m *machine) assignDirs() {
-	t, k, p := m.one()
+	t, k, p := m.drawPartition()
 	b := model.Pick(m.t, "replica", p.Replicas)
 	n := m.nodes[b]
 	if !n.running || n.lossy || !m.registered(b) {
@@ -344,15 +345,15 @@ func (m *machine) time() {
 	m.checkSessions(before)
 }
 
-// failover: another controller replays the log and begins.
+// failover activates a new controller on the same metadata.
 func (m *machine) failover() {
 	m.activatedAt = m.now
 	m.state = controller.New(clusterID, m.static, m.image)
 	m.append(m.state.Activate(m.now, nil))
 }
 
-// heal brings everyone back and, in some partitions, all into the ISR: what comes next finds
-// a cluster with something to lose.
+// heal restarts all brokers and fills the ISR of some partitions, so that later faults have committed records
+// to lose.
 func (m *machine) heal() {
 	for id := int32(1); id <= brokers; id++ {
 		if !m.nodes[id].running {
@@ -371,8 +372,8 @@ func (m *machine) heal() {
 	}
 }
 
-// finish brings everyone back: everything must be led, move to its end and be in sync, and
-// the image must be what its log and its snapshot give.
+// finish restarts all brokers. Every partition must then get a leader, complete its reassignment and have a
+// full ISR. The image must equal a replay of its log and of its snapshot.
 func (m *machine) finish() {
 	for id := int32(1); id <= brokers; id++ {
 		n := m.nodes[id]
@@ -401,7 +402,7 @@ func (m *machine) finish() {
 	m.checkReplays()
 }
 
-// settlePartition gives a partition directories, and has its leader take all into the ISR.
+// settlePartition assigns directories to a partition's replicas, and has its leader add them all to the ISR.
 func (m *machine) settlePartition(t *meta.Topic, id int32) {
 	k := partitionKey{t.ID, id}
 	for _, b := range m.image.Partition(k.topic, id).Replicas {
@@ -435,7 +436,7 @@ func (m *machine) settlePartition(t *meta.Topic, id int32) {
 	m.ask(req)
 }
 
-// checkReplays is I31: one log, one image, with or without a snapshot on the way.
+// checkReplays checks invariant I31: replaying the log or a snapshot gives the same image.
 func (m *machine) checkReplays() {
 	img := m.image
 	fromLog, _, err := meta.Empty().Apply(m.log, img.Offset, 1)

@@ -23,7 +23,7 @@ func (m *machine) reassign() { m.alterReassignment(false) }
 func (m *machine) cancel() { m.alterReassignment(true) }
 
 func (m *machine) alterReassignment(cancel bool) {
-	t, k, p := m.one()
+	t, k, p := m.drawPartition()
 	req := kmsg.NewPtrAlterPartitionAssignmentsRequest()
 	req.Version, req.AllowReplicationFactorChange = 1, m.t.OneIn(2, "factor may change")
 	x := kmsg.NewAlterPartitionAssignmentsRequestTopic()
@@ -58,7 +58,7 @@ func (m *machine) elect() {
 	req := kmsg.NewPtrElectLeadersRequest()
 	req.Version, req.ElectionType = 2, int8(model.Range(m.t, "unclean", 0, 1))
 	if m.t.OneIn(2, "one") {
-		t, k, _ := m.one()
+		t, k, _ := m.drawPartition()
 		x := kmsg.NewElectLeadersRequestTopic()
 		x.Topic, x.Partitions = t.Name, []int32{k.id, k.id}
 		req.Topics = append(req.Topics, x)
@@ -79,7 +79,7 @@ func (m *machine) elect() {
 }
 
 func (m *machine) configure() {
-	t, _, _ := m.one()
+	t, _, _ := m.drawPartition()
 	req := kmsg.NewPtrIncrementalAlterConfigsRequest()
 	x := kmsg.NewIncrementalAlterConfigsRequestResource()
 	x.ResourceType, x.ResourceName = kmsg.ConfigResourceTypeTopic, t.Name
@@ -142,7 +142,7 @@ func (m *machine) create() {
 	m.ask(createRequest(name, model.Range[int32](m.t, "partitions", 1, 2), model.Range[int16](m.t, "factor", 1, 3)))
 }
 
-// unregister forgets a broker that is away.
+// unregister unregisters a stopped, fenced broker.
 func (m *machine) unregister() {
 	id := m.broker()
 	if model.Range(m.t, "really", 0, 3) > 0 {
@@ -154,5 +154,5 @@ func (m *machine) unregister() {
 	req := kmsg.NewPtrUnregisterBrokerRequest()
 	req.BrokerID = id
 	m.ask(req)
-	m.nodes[id].lossy = true // it is to be taken for new when it comes back
+	m.nodes[id].lossy = true // the controller must treat it as a new broker when it returns
 }

@@ -9,20 +9,21 @@ import (
 	"seedlog/node/meta"
 )
 
-// ghost is what the brokers of a cluster hold, beside what the controller decides about
-// them: the records of each replica, as a number, and the true high watermark. It is the
-// judge of the controller's decisions: whoever may be elected must have everything.
-type ghost struct {
+// oracle tracks the state that the controller cannot see: each replica's log end offset and the true high
+// watermark. It checks the controller's decisions against them: every electable replica must have all
+// committed records.
+type oracle struct {
 	*world
 	nodes map[int32]*node
-	logs  map[partitionKey]*ghostLog
-	// joined is the epoch a member of an ISR had when it joined.
+	logs  map[partitionKey]*trueLog
+	// joined is the broker epoch with which each ISR member joined.
 	joined map[memberKey]int64
-	// proposed: the present command is a leader's, which has the answer before the metadata.
+	// proposed means that the current command is an AlterPartition, whose leader sees the response before the
+	// metadata.
 	proposed bool
-	// forced: the present command is an operator's election.
+	// forced means that the current command is an operator's unclean election.
 	forced bool
-	// reports: the brokers report their logs, unlike Kafka's.
+	// reports means that the brokers send log reports, which Kafka's brokers do not.
 	reports bool
 	// voluntary is the partition whose reassignment the present command replaces or cancels.
 	voluntary partitionKey
@@ -45,33 +46,33 @@ type memberKey struct {
 type node struct {
 	incarnation byte
 	running     bool
-	lossy       bool // lost something in its last crash, and has not registered since
+	lossy       bool // may have lost records in its last crash, and has not registered since
 	dirs        []meta.UUID
 	broken      []meta.UUID
-	// knows is what it has read of the metadata, as far as it matters: the settings.
+	// knows is the metadata that the broker has read. Only its settings are used.
 	knows *meta.Image
 	// heardAt is the time of its last heartbeat.
 	heardAt clock.Instant
 }
 
-// ghostLog is a partition's truth.
-type ghostLog struct {
+// trueLog is the actual state of a partition's replicas.
+type trueLog struct {
 	hw   int
 	leo  map[int32]int
-	seen map[int32]int // what the leader knows of the others' logs
+	seen map[int32]int // the followers' log end offsets as the leader knows them
 }
 
-func (g *ghost) truth(k partitionKey) *ghostLog {
+func (g *oracle) truth(k partitionKey) *trueLog {
 	l := g.logs[k]
 	if l == nil {
-		l = &ghostLog{leo: map[int32]int{}, seen: map[int32]int{}}
+		l = &trueLog{leo: map[int32]int{}, seen: map[int32]int{}}
 		g.logs[k] = l
 	}
 	return l
 }
 
 // serves reports whether the broker's replica can be written and read.
-func (g *ghost) serves(p *meta.Partition, b int32) bool {
+func (g *oracle) serves(p *meta.Partition, b int32) bool {
 	n := g.nodes[b]
 	if n == nil || !n.running || n.lossy {
 		return false
@@ -80,8 +81,8 @@ func (g *ghost) serves(p *meta.Partition, b int32) bool {
 	return dir != meta.DirLost && !slices.Contains(n.broken, dir)
 }
 
-// produce appends to the leader and moves the high watermark by what it knows.
-func (g *ghost) produce(k partitionKey, p *meta.Partition, n int) {
+// produce appends to the leader, and advances the high watermark from the leader's view.
+func (g *oracle) produce(k partitionKey, p *meta.Partition, n int) {
 	if p.Leader < 0 || !g.serves(p, p.Leader) {
 		return
 	}
@@ -91,8 +92,8 @@ func (g *ghost) produce(k partitionKey, p *meta.Partition, n int) {
 	g.advance(k, p)
 }
 
-// fetch copies the leader's log to a replica, which first truncates what the leader has not.
-func (g *ghost) fetch(k partitionKey, p *meta.Partition, b int32) {
+// fetch makes a follower's log equal to the leader's, truncating it if necessary.
+func (g *oracle) fetch(k partitionKey, p *meta.Partition, b int32) {
 	if p.Leader < 0 || b == p.Leader || !g.serves(p, p.Leader) || !g.serves(p, b) {
 		return
 	}
@@ -102,7 +103,7 @@ func (g *ghost) fetch(k partitionKey, p *meta.Partition, b int32) {
 	g.advance(k, p)
 }
 
-func (g *ghost) advance(k partitionKey, p *meta.Partition) {
+func (g *oracle) advance(k partitionKey, p *meta.Partition) {
 	l, t := g.truth(k), g.image.TopicByID(k.topic)
 	if len(p.ISR) < min(g.minISRKnownTo(p.Leader, t.Name), len(p.Replicas)) {
 		return
@@ -114,13 +115,13 @@ func (g *ghost) advance(k partitionKey, p *meta.Partition) {
 	l.hw = max(l.hw, low)
 }
 
-// minISRKnownTo is the setting that the leader goes by: it may lag.
-func (g *ghost) minISRKnownTo(leader int32, topic string) int {
+// minISRKnownTo returns min.insync.replicas from the leader's metadata, which may lag.
+func (g *oracle) minISRKnownTo(leader int32, topic string) int {
 	return view{g.nodes[leader].knows, g.staticMinISR}.minISR(topic)
 }
 
-// lose cuts what a broker has in the directories that match.
-func (g *ghost) lose(b int32, keep func(leo int) int, match func(dir meta.UUID) bool) {
+// lose truncates a broker's replicas in the directories that match.
+func (g *oracle) lose(b int32, keep func(leo int) int, match func(dir meta.UUID) bool) {
 	for t := range g.image.Topics() {
 		for id, p := range t.Partitions {
 			dir, _ := p.Dir(b)
@@ -132,8 +133,8 @@ func (g *ghost) lose(b int32, keep func(leo int) int, match func(dir meta.UUID) 
 	}
 }
 
-// judge looks at what the last batch made of each partition.
-func (g *ghost) judge(records []meta.Record) {
+// judge checks the effect of the last batch of records on each partition.
+func (g *oracle) judge(records []meta.Record) {
 	changes := make(map[partitionKey][]*meta.PartitionChangeRecord)
 	for _, r := range records {
 		if c, ok := r.Body.(*meta.PartitionChangeRecord); ok {
@@ -146,7 +147,7 @@ func (g *ghost) judge(records []meta.Record) {
 			k := partitionKey{t.ID, int32(id)}
 			old := g.before.Partition(t.ID, int32(id))
 			if byLog := old == nil || old.Leader != p.Leader || old != p && !g.proposed; byLog && p.Leader >= 0 {
-				g.nodes[p.Leader].knows = g.image // it leads, or has another ISR, because it read so
+				g.nodes[p.Leader].knows = g.image // the leader must have read this change to act on it
 			}
 			if old == nil || old.PartitionEpoch != p.PartitionEpoch {
 				g.t.Logf("  %v: leader %d, replicas %v, ISR %v, ELR %v, last known ELR %v", k, p.Leader, p.Replicas, p.ISR, p.ELR, p.LastKnownELR)
@@ -168,8 +169,8 @@ func (g *ghost) judge(records []meta.Record) {
 	g.before = g.image
 }
 
-// judgeEpochs is I10, and that an epoch rises exactly when it must.
-func (g *ghost) judgeEpochs(k partitionKey, old, now *meta.Partition, changes []*meta.PartitionChangeRecord) {
+// judgeEpochs checks invariant I10, and that an epoch rises exactly when it must.
+func (g *oracle) judgeEpochs(k partitionKey, old, now *meta.Partition, changes []*meta.PartitionChangeRecord) {
 	if int(now.PartitionEpoch) != int(old.PartitionEpoch)+len(changes) {
 		g.t.Fatalf("%v: partition epoch %d after %d and %d changes", k, now.PartitionEpoch, old.PartitionEpoch, len(changes))
 	}
@@ -181,8 +182,8 @@ func (g *ghost) judgeEpochs(k partitionKey, old, now *meta.Partition, changes []
 	}
 }
 
-// judgeReassignment is I33.
-func (g *ghost) judgeReassignment(k partitionKey, topic string, old, now *meta.Partition) {
+// judgeReassignment checks invariant I33.
+func (g *oracle) judgeReassignment(k partitionKey, topic string, old, now *meta.Partition) {
 	if k == g.voluntary || !reassigning(old) {
 		return
 	}
@@ -208,9 +209,9 @@ func (g *ghost) judgeReassignment(k partitionKey, topic string, old, now *meta.P
 	}
 }
 
-// follow moves the ghost along: who leaves the replicas forgets, a new leader knows nothing
-// of the others yet, and an election that may lose says so.
-func (g *ghost) follow(k partitionKey, old, now *meta.Partition) {
+// follow applies a partition change to the oracle. A removed replica loses its log, and a new leader does not
+// know its followers' offsets. An election that may lose records lowers the high watermark.
+func (g *oracle) follow(k partitionKey, old, now *meta.Partition) {
 	l := g.truth(k)
 	for _, b := range without(old.Replicas, now.Replicas...) {
 		delete(l.leo, b)
@@ -223,17 +224,18 @@ func (g *ghost) follow(k partitionKey, old, now *meta.Partition) {
 		g.judgeElection(k, old, now)
 		g.judgeRecovery(k, old, now)
 		if now.LeaderRecoveryState == 1 || !g.elrEnabled() {
-			l.hw = min(l.hw, l.leo[now.Leader]) // lawful, and marked; or the hole that ELR closes
+			l.hw = min(l.hw, l.leo[now.Leader]) // permitted in an election marked as unclean, or without ELR
 		}
 		l.seen = map[int32]int{now.Leader: l.leo[now.Leader]}
 	}
 }
 
-// judgeElection: while there are eligible replicas, another leads only if the topic or an operator allows it.
-func (g *ghost) judgeElection(k partitionKey, old, now *meta.Partition) {
+// judgeElection checks that an eligible replica is preferred, unless the topic or an operator allows an
+// unclean election.
+func (g *oracle) judgeElection(k partitionKey, old, now *meta.Partition) {
 	eligible, topic := within(slices.Concat(old.ISR, old.ELR), now.Replicas), g.image.TopicByID(k.topic).Name
 	known := slices.Contains(eligible, now.Leader) || slices.Contains(old.LastKnownELR, now.Leader)
-	// One that has just registered again may have said that it lost records.
+	// A broker that has just registered again may have reported an unclean shutdown.
 	eligible = slices.DeleteFunc(eligible, func(b int32) bool {
 		was, is := g.before.Broker(b), g.image.Broker(b)
 		return was == nil || is == nil || was.Epoch != is.Epoch || !g.dirOnline(old, b)
@@ -243,9 +245,9 @@ func (g *ghost) judgeElection(k partitionKey, old, now *meta.Partition) {
 	}
 }
 
-// judgeRecovery: unless an unclean election was allowed, no last known ELR member has more than
-// the leader that a recovery elects.
-func (g *ghost) judgeRecovery(k partitionKey, old, now *meta.Partition) {
+// judgeRecovery checks that a recovery elects the last known ELR member with the longest log, unless an
+// unclean election was allowed.
+func (g *oracle) judgeRecovery(k partitionKey, old, now *meta.Partition) {
 	recovered := len(old.ISR)+len(old.ELR) == 0 && !g.nodes[now.Leader].lossy
 	if !recovered || !g.reports || g.forced || g.uncleanElection(g.image.TopicByID(k.topic).Name) {
 		return
@@ -257,8 +259,8 @@ func (g *ghost) judgeRecovery(k partitionKey, old, now *meta.Partition) {
 	}
 }
 
-// logReports is what a broker reports of its replicas without a leader.
-func (g *ghost) logReports(b int32) (reports []logreport.Report) {
+// logReports returns a broker's reports for its leaderless partitions.
+func (g *oracle) logReports(b int32) (reports []logreport.Report) {
 	for t := range g.image.Topics() {
 		for id, p := range t.Partitions {
 			if p.Leader < 0 && slices.Contains(p.Replicas, b) && g.serves(p, b) {
@@ -272,8 +274,8 @@ func (g *ghost) logReports(b int32) (reports []logreport.Report) {
 	return reports
 }
 
-// judgeMembers is I3, and that nobody stays in an ISR over a restart.
-func (g *ghost) judgeMembers(k partitionKey, p *meta.Partition) {
+// judgeMembers checks invariant I3, and that no broker stays in an ISR across a restart.
+func (g *oracle) judgeMembers(k partitionKey, p *meta.Partition) {
 	l := g.truth(k)
 	elr := g.elrEnabled()
 	for _, b := range slices.Concat(p.ISR, p.ELR) {
@@ -302,8 +304,8 @@ func (g *ghost) judgeMembers(k partitionKey, p *meta.Partition) {
 	}
 }
 
-// judgeLeader: nobody waits while somebody may lead.
-func (g *ghost) judgeLeader(p *meta.Partition) {
+// judgeLeader checks that a partition is leaderless only if no replica can be elected.
+func (g *oracle) judgeLeader(p *meta.Partition) {
 	if p.Leader >= 0 {
 		return
 	}

@@ -60,12 +60,12 @@ func (w *world) append(records []meta.Record) {
 	if w.image, _, err = w.image.Apply(records, int64(len(w.log)-1), 1); err != nil {
 		w.t.Fatalf("%v", err)
 	}
-	controller.Events(delta, w.heard)
+	controller.Events(delta, w.countEvent)
 	w.checkInvariants()
 }
 
-// heard counts events; elections also by how.
-func (w *world) heard(e event.Event) {
+// countEvent counts events by name, and elections also by their kind.
+func (w *world) countEvent(e event.Event) {
 	w.t.Reach(e.Name())
 	if l, ok := e.(controller.LeaderChanged); ok {
 		w.t.Reach(l.How)
@@ -78,7 +78,7 @@ func (w *world) do(req kmsg.Request) kmsg.Response {
 	return d.Response
 }
 
-// checkInvariants is I8, and that a partition's leader is in its ISR.
+// checkInvariants checks invariant I8, and that a partition's leader is in its ISR.
 func (w *world) checkInvariants() {
 	for t := range w.image.Topics() {
 		for id, p := range t.Partitions {

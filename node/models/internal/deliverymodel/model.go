@@ -359,7 +359,7 @@ func (x *machine) flush() {
 	}
 }
 
-// reload follows an uncertain write or a change of leader.
+// reload loads the window again, as after an uncertain write or a change of leader.
 func (x *machine) reload() {
 	if x.write != nil && x.t.OneIn(2, "stored") {
 		x.coordinator.store(*x.write)

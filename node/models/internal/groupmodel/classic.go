@@ -53,7 +53,7 @@ func runClassic(t *model.T) {
 	}
 }
 
-// wait lets time pass. No member outlasts a silence of all timeouts together.
+// wait advances time. A silence longer than all timeouts together must remove every member.
 func (m *classic) wait(*client) {
 	d := time.Duration(model.Pick(m.t, "ms", []int64{1, 500, 500, 3000, 3000, 9000, 70000})) * time.Millisecond
 	m.h.advance(d)
@@ -62,12 +62,12 @@ func (m *classic) wait(*client) {
 	}
 }
 
-// classic is a naive view of one group from outside: what was written, and what replies said.
+// classic observes one group through its records and responses, and checks these invariants:
 //
 //	I25  a partition has one owner in a generation
-//	I26  a generation that a reply names is written; generations never go back
-//	I27  memory is what the log replays to (checked by host after every append)
-//	I28  an offset changes only by an accepted commit or a lawful expiry; the stale are refused
+//	I26  a generation in a response is in the log; generations never decrease
+//	I27  the state in memory equals a replay of the log (checked by host after every append)
+//	I28  an offset changes only by an accepted commit or a valid expiry; stale commits are rejected
 type classic struct {
 	t *model.T
 	h *host
@@ -75,19 +75,19 @@ type classic struct {
 	generation int32
 	stable     bool
 	members    []string
-	// roster is the member set that a generation was made with, static renames aside.
+	// roster is the number of members with which each generation began.
 	roster map[int32]int
-	// owner is who was told to own a partition in a generation.
+	// owner is the member that was assigned a partition in a generation.
 	owner   map[string]string
 	offsets map[topicPartition]int64
-	commits map[topicPartition]int64 // when, wall clock
+	commits map[topicPartition]int64 // wall-clock time of the last commit
 	emptyAt int64                    // when the group was last written empty, wall clock
-	// What clients remember.
+	// The clients' own state.
 	clients []*client
 	syncs   map[group.Ticket]int32 // the generation that a sync asked for
 	joins   map[group.Ticket]*client
 	pending map[group.Ticket]commitTry
-	beat    *kmsg.HeartbeatRequest // the last one
+	beat    *kmsg.HeartbeatRequest // the last heartbeat
 	logged  int
 }
 
@@ -169,7 +169,8 @@ func (m *classic) groupRecord(value []byte, now int64) {
 	m.generation = v.Generation
 }
 
-// expired checks that a tombstone is lawful: nobody reads the topic, for long enough.
+// expired checks that an offset may expire: no member subscribes to its topic, and the retention time has
+// passed.
 func (m *classic) expired(tp topicPartition, now int64) {
 	last, ok := m.commits[tp]
 	if !ok {
@@ -183,8 +184,8 @@ func (m *classic) expired(tp topicPartition, now int64) {
 	delete(m.commits, tp)
 }
 
-// reply checks one against what is written; onReply runs before the log is read for the
-// step's own record, so the log is read first.
+// reply checks a response against the log. It reads the log first, because onReply runs before the step's own
+// record has been read.
 func (m *classic) reply(k group.Ticket, msg any) {
 	m.written()
 	switch r := msg.(type) {
@@ -263,8 +264,8 @@ func (m *classic) join(c *client) {
 	m.h.do(group.Join{Ticket: k, ClientID: c.name, ClientHost: "/h", Req: req})
 }
 
-// sync hands over an assignment of four partitions if the client was told to lead, and at
-// times although it was not.
+// sync sends a SyncGroup. The leader includes an assignment of four partitions, and sometimes another member
+// does too.
 func (m *classic) sync(c *client) {
 	req := kmsg.NewPtrSyncGroupRequest()
 	req.Group, req.Version, req.MemberID, req.Generation, req.InstanceID = "g", 3, c.id, c.generation, c.instance
@@ -287,7 +288,7 @@ func (m *classic) sync(c *client) {
 	m.h.do(group.Sync{Ticket: k, Req: req})
 }
 
-// stale is how many generations a client is behind what it was told.
+// stale draws the number of generations by which a request lags.
 func (m *classic) stale() int32 { return model.Pick(m.t, "stale", []int32{0, 0, 0, 0, 1}) }
 
 func (m *classic) heartbeat(c *client) {
@@ -313,9 +314,8 @@ func (m *classic) commit(c *client) {
 	m.h.do(group.Commit{Ticket: k, Req: req})
 }
 
-// mayCommit is the law: a member of the written generation whose assignment is written, as
-// long as the coordinator has it as a member; or anyone without a generation while the
-// group has no members.
+// mayCommit reports whether a commit must be accepted. The sender must be a current member of the stored
+// generation, whose assignment is stored. A commit without a generation is accepted while the group is empty.
 func (m *classic) mayCommit(req *kmsg.OffsetCommitRequest) bool {
 	d := m.h.describe(m.h.shard)
 	state, present := d.Group.State, slices.ContainsFunc(d.Group.Members, func(x kmsg.DescribeGroupsResponseGroupMember) bool {

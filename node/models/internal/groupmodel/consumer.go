@@ -133,7 +133,8 @@ func (h *host) joinClassic(member string, instance *string, owned ...int32) *kms
 	return r
 }
 
-// runBothProtocols sends arbitrary classic and consumer requests. In the end nothing may be left.
+// runBothProtocols sends arbitrary classic and consumer requests. At the end, the group must leave no state
+// behind.
 func runBothProtocols(t *model.T) {
 	h := consumerHost(t)
 	ids, epochs := []string{"a", "b"}, map[string]int32{}

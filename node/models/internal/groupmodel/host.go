@@ -39,7 +39,7 @@ func newHost(t *model.T, cfg group.Config) *host {
 	return h
 }
 
-// boot starts a shard from the log, as after a failure: who waited is forgotten.
+// boot starts a shard from the log, as after a failover. Pending requests are dropped.
 func (h *host) boot() {
 	h.cfg.Memory = new(task.Int64)
 	h.shard = group.NewShard(h.cfg, h.t.Rand)
@@ -124,7 +124,7 @@ func (h *host) finish(fx group.Effects) {
 	}
 }
 
-// advance moves time on, and fires what comes due in order.
+// advance advances time, and fires the due timers in order.
 func (h *host) advance(d time.Duration) {
 	end := h.now.Mono.Add(d)
 	for {
@@ -220,7 +220,7 @@ func (h *host) ask(c group.Command) (reply any) {
 	return reply
 }
 
-// refused is the code of an append that the log does not take.
+// refused is the error code of an append that the log rejects.
 const refused = 10
 
 // checkReplay compares the live shard with a replay of the whole, the partly compacted, or the compacted and shuffled log.

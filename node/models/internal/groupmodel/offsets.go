@@ -45,7 +45,7 @@ func (m *offsets) failOver() {
 	m.shard.Loaded(group.Now{})
 }
 
-// write handles a commit, and reports whether the log took it.
+// write handles a commit, and reports whether the log accepted it.
 func (m *offsets) write(c group.Command) bool {
 	fx, base, id := m.shard.Handle(c, group.Now{}), int64(len(m.log)), int64(-1)
 	if len(fx.Records) == 0 || len(fx.Replies) > 0 {

@@ -74,7 +74,7 @@ func streamsHost(t *model.T, standbys int32) *host {
 	return h
 }
 
-// streamThread is a member that does what it is told. Its process is the first letter of its id.
+// streamThread is a member that follows its assignments. Its process is the first letter of its id.
 type streamThread struct {
 	h               *host
 	id              string

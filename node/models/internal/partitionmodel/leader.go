@@ -15,7 +15,7 @@ import (
 // lagMax is replica.lag.time.max.ms.
 const lagMax = time.Second
 
-// leader is a leader's core, and what Kafka's leader would know in its place.
+// leader pairs a partition.Leader with a reference model of Kafka's leader.
 type leader struct {
 	m    *cluster
 	n    *replica
@@ -28,9 +28,9 @@ type leader struct {
 	respond    func() // delivers the controller's response; nil if none is on its way
 }
 
-// follower is what a follower's fetches have said in this leader epoch.
+// follower is the leader's view of a follower, from its fetches in this leader epoch.
 type follower struct {
-	offset, brokerEpoch   int64 // -1 before the first
+	offset, brokerEpoch   int64 // -1 before the first fetch
 	leaderEnd             int64 // at fetchedAt
 	fetchedAt, caughtUpAt clock.Instant
 }
@@ -47,7 +47,7 @@ func newLeader(m *cluster, n *replica, reg partition.Registration) *leader {
 	return l
 }
 
-// update takes over a newer partition epoch, which settles any proposal.
+// update applies a newer partition epoch, which ends any pending proposal.
 func (l *leader) update(reg partition.Registration) {
 	if reg.PartitionEpoch <= l.reg.PartitionEpoch {
 		return
@@ -108,7 +108,7 @@ func (l *leader) eligible(id int32) bool {
 	return l.m.brokers[id] == partition.Standing{Known: true, Epoch: l.followers[id].brokerEpoch}
 }
 
-// advance checks the high watermark, and what an acks=all request is told.
+// advance checks the high watermark, and the result of an acks=all request.
 func (l *leader) advance() {
 	m, least, before := l.m, l.n.end(), l.n.hw
 	for _, id := range l.reg.Replicas {
@@ -154,7 +154,7 @@ func (l *leader) alterPartition() {
 	}
 }
 
-// propose reports whether the leader asks for another ISR.
+// propose reports whether the leader proposes an ISR change.
 func (l *leader) propose() bool {
 	m := l.m
 	want := slices.DeleteFunc(slices.Clone(l.reg.Replicas), func(id int32) bool {

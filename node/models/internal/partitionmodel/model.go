@@ -1,5 +1,5 @@
-// Package partitionmodel runs the replication rules on logs in memory. Metadata reaches each replica in its own
-// time, responses are late or lost, and brokers lose their tails.
+// Package partitionmodel runs the replication rules on logs in memory. Metadata reaches each replica with a
+// different delay, responses are late or lost, and brokers lose the tails of their logs.
 package partitionmodel
 
 import (
@@ -21,7 +21,7 @@ var Model = model.Model{
 type cluster struct {
 	t         *model.T
 	nodes     [3]*replica
-	reg       partition.Registration // the controller's
+	reg       partition.Registration // as the controller has it
 	brokers   [3]partition.Standing
 	committed []entry
 	named     map[position]int
@@ -39,7 +39,7 @@ func run(t *model.T) {
 	for i := range m.nodes {
 		m.nodes[i] = &replica{id: int32(i), reg: partition.Registration{Leader: -1, LeaderEpoch: -1, PartitionEpoch: -1}}
 		m.brokers[i] = partition.Standing{Known: true, Epoch: 1}
-		m.hear(m.nodes[i])
+		m.applyMetadata(m.nodes[i])
 	}
 	onAny := func(do func(*replica)) func() { return func() { do(m.pick("broker")) } }
 	onLeader := func(do func(*replica)) func() {
@@ -54,7 +54,7 @@ func run(t *model.T) {
 		"produce":  {Weight: 8, Do: onLeader(m.produce)},
 		"fetch":    {Weight: 8, Do: onAny(m.fetch)},
 		"receive":  {Weight: 8, Do: onAny(m.receive)},
-		"metadata": {Weight: 5, Do: onAny(m.hear)},
+		"metadata": {Weight: 5, Do: onAny(m.applyMetadata)},
 		"alter":    {Weight: 10, Do: onLeader(func(n *replica) { n.leader.alterPartition() })},
 		"wait":     {Weight: 3, Do: func() { m.now = m.now.Add(lagMax / 2) }},
 		"elect":    {Weight: 1, Do: onAny(func(n *replica) { m.elect(n.id) })},
@@ -108,14 +108,14 @@ type replica struct {
 	log    []entry
 	epochs epoch.Cache
 	hw     int64
-	reg    partition.Registration // as far as it has heard
+	reg    partition.Registration // as the replica last saw it
 	leader *leader
 	inbox  *fetchResponse
 }
 
-// fetchResponse is a leader's answer on its way.
+// fetchResponse is a Fetch response in flight.
 type fetchResponse struct {
-	epoch  int32 // of the leadership it was asked in
+	epoch  int32 // the leader epoch of the request
 	offset int64
 	answer partition.Answer
 	data   []entry
@@ -131,8 +131,8 @@ func (m *cluster) pick(what string) *replica {
 	return m.nodes[model.Range(m.t, what, 0, 2)]
 }
 
-// hear lets a node learn the newest metadata.
-func (m *cluster) hear(n *replica) {
+// applyMetadata gives a node the newest metadata.
+func (m *cluster) applyMetadata(n *replica) {
 	reg := m.reg
 	reg.ISR = slices.Clone(reg.ISR)
 	switch {
@@ -152,7 +152,7 @@ func (m *cluster) hear(n *replica) {
 	m.advance(n)
 }
 
-// produce appends at a node that believes to lead.
+// produce appends on a node that considers itself the leader.
 func (m *cluster) produce(n *replica) {
 	for range model.Range(m.t, "records", 1, 3) {
 		m.next++
@@ -173,7 +173,7 @@ func (m *cluster) write(n *replica, e entry) {
 	n.log = append(n.log, e)
 }
 
-// fetch lets a follower ask whom it believes to lead; the answer waits in its inbox.
+// fetch sends a follower's Fetch to the leader in its metadata. The response waits in its inbox.
 func (m *cluster) fetch(n *replica) {
 	if n.leader != nil || n.reg.Leader < 0 || n.inbox != nil {
 		return
@@ -199,7 +199,7 @@ func (m *cluster) fetch(n *replica) {
 	in.answer = partition.Answer{HighWatermark: l.hw}
 }
 
-// receive lets a follower act on the answer.
+// receive lets a follower handle the response in its inbox.
 func (m *cluster) receive(n *replica) {
 	in := n.inbox
 	n.inbox = nil
@@ -242,7 +242,7 @@ func (m *cluster) decide(p partition.Proposal) (int16, partition.Registration) {
 	return 0, m.reg
 }
 
-// elect moves the leadership to a member of the ISR, maybe to the same again.
+// elect elects a member of the ISR, which may be the current leader.
 func (m *cluster) elect(to int32) {
 	if !slices.Contains(m.reg.ISR, to) {
 		return
@@ -255,8 +255,7 @@ func (m *cluster) elect(to int32) {
 	m.reg.PartitionEpoch++
 }
 
-// lose restarts a node without its tail: the controller takes it out of the ISR, where it
-// cannot be the last.
+// lose restarts a node without the tail of its log, and removes it from the ISR. It skips the last ISR member.
 func (m *cluster) lose(n *replica) {
 	if slices.Contains(m.reg.ISR, n.id) {
 		if len(m.reg.ISR) == 1 {
@@ -274,7 +273,7 @@ func (m *cluster) lose(n *replica) {
 	n.hw = min(n.hw, n.end())
 	n.leader, n.inbox = nil, nil
 	n.reg.PartitionEpoch = -1
-	m.hear(n)
+	m.applyMetadata(n)
 }
 
 func (m *cluster) check() {

@@ -63,10 +63,9 @@ func (l *batchLog) copied() partition.Copied {
 	return partition.Copied{LogStart: l.start, LogEnd: l.end(), LatestEpoch: l.latest()}
 }
 
-// A log that is written, cut, restarted and deleted from, and a copy of it that looks now and
-// then: whatever happened meanwhile, the copy takes the log's place only with the same records,
-// and gets there in a bounded number of steps once the log is left alone. What one epoch has at
-// an offset is always the same (I2), so the epochs are all there is to compare.
+// runMove appends to, truncates, restarts and deletes from a log while a future replica copies it. The future
+// replica may replace the log only with the same records, and must do so within a bounded number of steps once
+// the log stops changing. An epoch and an offset identify a record (I2), so comparing epochs is enough.
 func runMove(t *model.T) {
 	log, copied := &batchLog{}, &batchLog{}
 	var m partition.Move

@@ -15,10 +15,10 @@ type node struct {
 	m     *cluster
 	key   raft.ReplicaKey
 	disk  store
-	core  *raft.Core // nil: down
+	core  *raft.Core // nil while the node is down
 	boot  int
 	queue []raft.Event
-	// pending are requests that wait for their answer: who asked.
+	// pending holds the requests that await a response, with their senders.
 	pending map[uint64]envelope
 	nextID  uint64
 	install *raft.Install
@@ -26,10 +26,10 @@ type node struct {
 
 type envelope struct {
 	from, to int32
-	boot     int // of the sender of the request
+	boot     int // the incarnation of the request's sender
 	seq      uint64
 	body     raft.Message // a request
-	reply    *raft.Reply  // or an answer
+	reply    *raft.Reply  // or a response
 	records  []entry
 	snap     *snapshot
 }
@@ -45,7 +45,7 @@ type cluster struct {
 	calm    bool // no faults
 	busy    bool // more changes of the voters, no snapshots
 	nextRec int
-	ghost   ghost
+	oracle  oracle
 	t       *model.T
 }
 
@@ -54,7 +54,7 @@ type voteKey struct {
 	epoch int32
 }
 
-type ghost struct {
+type oracle struct {
 	committed []entry
 	leaders   map[int32]int32
 	votes     map[voteKey]raft.ReplicaKey
@@ -62,7 +62,7 @@ type ghost struct {
 
 func newCluster(t *model.T) *cluster {
 	m := &cluster{rnd: t.Rand, cut: map[[2]int32]bool{}, t: t}
-	m.ghost = ghost{leaders: map[int32]int32{}, votes: map[voteKey]raft.ReplicaKey{}}
+	m.oracle = oracle{leaders: map[int32]int32{}, votes: map[voteKey]raft.ReplicaKey{}}
 	voters, spares := 1+m.rnd.IntN(5), m.rnd.IntN(3)
 	m.level = int16(min(1, m.rnd.IntN(4)))
 	m.busy = m.rnd.IntN(2) == 0
@@ -126,10 +126,10 @@ func (n *node) start() {
 	n.step(raft.Start{}, nil)
 }
 
-// checkVoters: the node counts the voters, in the directories, that its log names, and has the
-// level of kraft.version at which a log names some.
+// checkVoters checks that the core's voters and their directories match the node's log. kraft.version must be
+// 1 exactly if the log has a voter set.
 func (n *node) checkVoters(after raft.Event) {
-	named, level := n.named(), int16(1)
+	named, level := n.storedVoters(), int16(1)
 	if !dynamic(named) {
 		level = 0
 	}
@@ -141,8 +141,8 @@ func (n *node) checkVoters(after raft.Event) {
 	}
 }
 
-// named are the voters that the node's log, its snapshot or its configuration names.
-func (n *node) named() []raft.Voter {
+// storedVoters returns the voters from the node's log, or else its snapshot or its configuration.
+func (n *node) storedVoters() []raft.Voter {
 	d := &n.disk
 	for i := len(d.entries) - 1; i >= 0; i-- {
 		if d.entries[i].voters != nil {
@@ -171,7 +171,7 @@ func (n *node) crash() {
 	n.m.t.Reach("crash")
 }
 
-// step steps an event and all that follow from it. records came with the event.
+// step handles an event and all events that result from it. records is the message that came with the event.
 func (n *node) step(e raft.Event, records *envelope) {
 	n.queue = append(n.queue, e)
 	for len(n.queue) > 0 && n.core != nil {
@@ -189,7 +189,7 @@ func (n *node) step(e raft.Event, records *envelope) {
 				n.m.t.Fatalf("node %d would truncate to %d below its high watermark %d (I35)", n.key.ID, note.Offset, n.core.HighWatermark())
 			}
 		}
-		n.carry(out, records)
+		n.apply(out, records)
 		if n.core != nil && len(n.queue) == 0 {
 			n.checkVoters(e)
 		}
@@ -199,9 +199,9 @@ func (n *node) step(e raft.Event, records *envelope) {
 	}
 }
 
-// carry does what the core asks for, and may be killed between any two of it.
-func (n *node) carry(out raft.Effects, records *envelope) {
-	voters := n.named() // a commit may release a waiting change, which comes after it
+// apply performs the core's effects. The node may crash between any two of them.
+func (n *node) apply(out raft.Effects, records *envelope) {
+	voters := n.storedVoters() // read first, because the commit may release a waiting voter change that follows it
 	stages := []func(){
 		func() { n.persist(out.Persist) },
 		func() { n.resigned(out) },
@@ -240,10 +240,10 @@ func (n *node) persist(s *raft.ElectionState) {
 // vote checks that a node votes once in an epoch (I9).
 func (m *cluster) vote(node raft.ReplicaKey, epoch int32, candidate raft.ReplicaKey) {
 	k := voteKey{node, epoch}
-	if old, ok := m.ghost.votes[k]; ok && old != candidate {
+	if old, ok := m.oracle.votes[k]; ok && old != candidate {
 		m.t.Fatalf("node %v votes for %v and %v in epoch %d (I9)", node, old, candidate, epoch)
 	}
-	m.ghost.votes[k] = candidate
+	m.oracle.votes[k] = candidate
 }
 
 func (n *node) resigned(out raft.Effects) {
@@ -265,7 +265,7 @@ func (n *node) cutLog(out raft.Effects, records *envelope) {
 	if out.Truncate != nil {
 		at := *out.Truncate
 		for o := at; o < d.end(); o++ {
-			if o < int64(len(n.m.ghost.committed)) && n.m.ghost.committed[o].id == d.entries[o-d.start].id {
+			if o < int64(len(n.m.oracle.committed)) && n.m.oracle.committed[o].id == d.entries[o-d.start].id {
 				n.m.t.Fatalf("node %d truncates to %d, and what it has at %d is committed (I35)", n.key.ID, at, o)
 			}
 		}
@@ -290,7 +290,7 @@ func (n *node) cutLog(out raft.Effects, records *envelope) {
 }
 
 func (n *node) namesVoters(offset int64, voters []raft.Voter) {
-	if !dynamic(n.named()) {
+	if !dynamic(n.storedVoters()) {
 		n.queue = append(n.queue, raft.KRaftVersionChanged{Offset: offset, Version: 1})
 	}
 	n.queue = append(n.queue, raft.VotersChanged{Offset: offset, Voters: voters})
@@ -304,13 +304,13 @@ func (n *node) append(epoch int32, voters []raft.Voter) {
 func (n *node) begin(out raft.Effects) {
 	d := &n.disk
 	if b := out.Begin; b != nil {
-		if old, ok := n.m.ghost.leaders[b.Epoch]; ok {
+		if old, ok := n.m.oracle.leaders[b.Epoch]; ok {
 			n.m.t.Fatalf("node %d begins epoch %d, and node %d did (I9)", n.key.ID, b.Epoch, old)
 		}
-		n.m.ghost.leaders[b.Epoch] = n.key.ID
+		n.m.oracle.leaders[b.Epoch] = n.key.ID
 		n.m.checkGranting(n, b)
-		for o := d.start; o < int64(len(n.m.ghost.committed)); o++ {
-			if o >= d.end() || d.entries[o-d.start].id != n.m.ghost.committed[o].id {
+		for o := d.start; o < int64(len(n.m.oracle.committed)); o++ {
+			if o >= d.end() || d.entries[o-d.start].id != n.m.oracle.committed[o].id {
 				n.m.t.Fatalf("leader %d of epoch %d lacks the committed offset %d", n.key.ID, b.Epoch, o)
 			}
 		}
@@ -341,28 +341,28 @@ func (n *node) sync() {
 	n.queue = append(n.queue, raft.Synced{End: n.disk.end()})
 }
 
-// checkGranting: a majority voted for the leader, each only for it.
+// checkGranting checks that a majority voted for the leader, and for no other candidate.
 func (m *cluster) checkGranting(n *node, b *raft.Begin) {
-	voters := n.named()
+	voters := n.storedVoters()
 	if len(b.Granting) <= len(voters)/2 {
 		m.t.Fatalf("leader %d of epoch %d has %d votes of %d", n.key.ID, b.Epoch, len(b.Granting), len(voters))
 	}
 	for _, g := range b.Granting {
 		for _, o := range m.nodes {
-			if g.Matches(o.key) && m.ghost.votes[voteKey{o.key, b.Epoch}] != n.key {
-				m.t.Fatalf("leader %d of epoch %d counts a vote of %v, which voted for %v (I9)", n.key.ID, b.Epoch, g, m.ghost.votes[voteKey{o.key, b.Epoch}])
+			if g.Matches(o.key) && m.oracle.votes[voteKey{o.key, b.Epoch}] != n.key {
+				m.t.Fatalf("leader %d of epoch %d counts a vote of %v, which voted for %v (I9)", n.key.ID, b.Epoch, g, m.oracle.votes[voteKey{o.key, b.Epoch}])
 			}
 		}
 	}
 }
 
-// committed checks a high watermark: what is below is the same everywhere, and a majority
-// of the voters has it durably (I35).
+// committed checks a high watermark. The records below it must be the same on all nodes, and durable on a
+// majority of the voters (I35).
 func (n *node) committed(hw int64, voters []raft.Voter) {
 	if hw < 0 {
 		return
 	}
-	d, g := &n.disk, &n.m.ghost
+	d, g := &n.disk, &n.m.oracle
 	if hw > d.end() {
 		n.m.t.Fatalf("node %d: high watermark %d beyond the log's end %d", n.key.ID, hw, d.end())
 	}

@@ -34,8 +34,8 @@ func run(t *model.T) {
 
 // isolateLeader cuts the leader off from the other voters, but not from observers. It must resign (KIP-996).
 func (m *cluster) isolateLeader() {
-	leader := m.nodes[m.ghost.leaders[slices.Max(slices.Collect(maps.Keys(m.ghost.leaders)))]-1]
-	voters := leader.named()
+	leader := m.nodes[m.oracle.leaders[slices.Max(slices.Collect(maps.Keys(m.oracle.leaders)))]-1]
+	voters := leader.storedVoters()
 	if len(voters) == 1 && isIn(voters, leader.key) {
 		return
 	}
@@ -73,7 +73,7 @@ func (m *cluster) deliver(i int) {
 	to.step(raft.Request{ID: to.nextID, Body: e.body}, nil)
 }
 
-// snapshotSeq marks the answers to FetchSnapshot, which the host sends by itself.
+// snapshotSeq marks FetchSnapshot exchanges, which the host starts without the core.
 const snapshotSeq = 1 << 60
 
 func (n *node) arrived(e envelope) {
@@ -106,7 +106,7 @@ func (n *node) arrived(e envelope) {
 	n.step(done, nil)
 }
 
-// chaos does one thing.
+// chaos performs one random step or fault.
 func (m *cluster) chaos() {
 	n := m.nodes[m.rnd.IntN(len(m.nodes))]
 	switch p := m.rnd.IntN(1000); {
@@ -169,7 +169,7 @@ func (m *cluster) tick() {
 	}
 }
 
-// work appends on a leader, and syncs what it left.
+// work may append on a leader, and may sync its log.
 func (m *cluster) work(n *node) {
 	if n.core == nil || n.core.Role() != raft.Leader {
 		return
@@ -183,7 +183,7 @@ func (m *cluster) work(n *node) {
 	}
 }
 
-// snapshot takes one at the node's high watermark, and removes the log below it or less.
+// snapshot takes a snapshot at the node's high watermark, and removes some or all of the log below it.
 func (m *cluster) snapshot(n *node) {
 	d := &n.disk
 	if n.core == nil || n.core.HighWatermark() <= d.start {
@@ -195,7 +195,7 @@ func (m *cluster) snapshot(n *node) {
 		s.voters = &raft.VoterSet{Offset: end - 1, Voters: n.core.VotersAt(end)}
 	}
 	if d.synced < int(end-d.start) {
-		return // a leader may be behind the majority with its sync
+		return // a leader's own sync may lag behind the majority
 	}
 	d.snap = s
 	gone := end - d.start
@@ -203,7 +203,7 @@ func (m *cluster) snapshot(n *node) {
 	m.t.Reach("snapshot")
 }
 
-// admin changes the voters, mostly at the leader and mostly in a way that makes sense.
+// admin requests a voter change, which is usually valid and sent to the leader.
 func (m *cluster) admin() {
 	leader := m.nodes[m.rnd.IntN(len(m.nodes))]
 	for _, n := range m.nodes {
@@ -216,7 +216,7 @@ func (m *cluster) admin() {
 		return
 	}
 	body := raft.Message(raft.AddVoter{Voter: raft.Voter{Key: who.key, Endpoints: who.voter().Endpoints}, Timeout: time.Second})
-	if isIn(leader.named(), who.key) != (m.rnd.IntN(5) == 0) {
+	if isIn(leader.storedVoters(), who.key) != (m.rnd.IntN(5) == 0) {
 		body = raft.RemoveVoter{Voter: who.key, Timeout: time.Second}
 	}
 	if m.level == 0 && m.rnd.IntN(3) == 0 {
@@ -233,7 +233,7 @@ func (m *cluster) heal() {
 	m.calm = true
 	clear(m.cut)
 	for _, n := range m.nodes {
-		n.crash() // also who was asked to shut down comes back
+		n.crash() // also restarts the nodes that were asked to shut down
 		n.start()
 	}
 	until := m.now.Add(120 * time.Second)
@@ -286,6 +286,6 @@ func (m *cluster) settled() bool {
 	raise := raft.RaiseVersion{Epoch: leader.disk.state.Epoch, Version: 1, ValidateOnly: true}
 	out := leader.core.Step(raft.Request{Body: raise}, m.now, m.rnd)
 	leader.pending[0] = envelope{body: raise}
-	leader.carry(out, nil)
+	leader.apply(out, nil)
 	return slices.ContainsFunc(out.Answers, func(a raft.Answer) bool { return a.ID == 0 && a.Reply.Code == 0 })
 }

@@ -12,10 +12,10 @@ type entry struct {
 
 type snapshot struct {
 	id     raft.SnapshotID
-	voters *raft.VoterSet // nil: as configured
+	voters *raft.VoterSet // nil means the configured voters
 }
 
-// store is a node's disk: what is in it is the log of the core.
+// store is a node's disk, which holds the core's log.
 type store struct {
 	start   int64
 	entries []entry

@@ -104,7 +104,7 @@ type world struct {
 	log    []sharestate.Encoded
 	start  int64
 	specs  map[sharestate.Key]*spec
-	refuse bool // the log takes nothing
+	refuse bool // the log rejects appends
 	due    map[sharestate.Job]bool
 	now    sharestate.Now
 }

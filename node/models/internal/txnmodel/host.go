@@ -50,7 +50,8 @@ func (h *host) writeMarkers(x *transactionalID) {
 	}
 }
 
-// step gives the shard a command and calls specify. The log may fail after some records, for both alike.
+// step gives the shard a command, and calls specify for the expected result. Appends may start to fail, at the
+// same record for both.
 func (h *host) step(x *transactionalID, c txn.Command, specify func()) {
 	accepts, checked := 1000, len(x.log)
 	if h.t.Rand.IntN(7) == 0 {
@@ -154,7 +155,7 @@ func (x *transactionalID) checkOutput() {
 	x.got, x.want = output{}, output{}
 }
 
-// summary is what both a record and DescribeTransactions say.
+// summary holds the fields that a record and DescribeTransactions have in common.
 type summary struct {
 	state      string
 	producer   txn.Producer

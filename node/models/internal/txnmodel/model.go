@@ -59,7 +59,7 @@ func run(t *model.T) {
 	}, h.checkDescriptions)
 }
 
-// age gives the id a record with one of the last epochs.
+// age gives the ID a record whose producer epoch is nearly exhausted.
 func (x *transactionalID) age() {
 	p := &x.granted[0]
 	p.Epoch = fencingEpoch - model.Range[int16](x.t, "epochs left", 1, 4)
@@ -69,7 +69,8 @@ func (x *transactionalID) age() {
 	x.history = []stored{{exists: true, producer: *p, timeoutMs: 100, startMs: -1, updateMs: x.wallMs, ended: nobody}}
 }
 
-// drawProducer is mostly the newest producer that a response named. Otherwise it is an earlier one, or a guess.
+// drawProducer usually returns the producer from the latest response, and otherwise an earlier or invented
+// one.
 func (x *transactionalID) drawProducer() txn.Producer {
 	last := len(x.granted) - 1
 	switch x.t.Rand.IntN(10) {
@@ -93,7 +94,8 @@ func (h *host) drawUnusedID() int64 {
 	return h.unusedID()
 }
 
-// drawV2 mostly follows the feature level. Old clients do not, nor those that have yet to see a change.
+// drawV2 picks the protocol version of a request. It sometimes differs from the feature level, as for an old
+// client or one that has not seen a change yet.
 func (h *host) drawV2() bool { return (h.cfg.Version >= 2) != (h.t.Rand.IntN(8) == 0) }
 
 func (h *host) initProducer(x *transactionalID) {

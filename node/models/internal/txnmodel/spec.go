@@ -40,7 +40,7 @@ type stored struct {
 	ended txn.Producer
 	// next is the producer that continues after the markers.
 	next txn.Producer
-	// asker is spec.retrier in a record that has tagged fields, or nil.
+	// asker is the value of spec.retrier that the record's tagged fields store, or nil.
 	asker *txn.Producer
 }
 
@@ -67,12 +67,12 @@ type spec struct {
 	stored
 	id      string
 	history []stored // one for each record
-	// retrier has bumped its epoch with InitProducerId, and may have missed the response.
+	// retrier is the producer that has bumped its epoch with InitProducerId, and may have missed the response.
 	retrier    txn.Producer
 	deadlineMs int64
 	waiting    []request
 
-	// accepts is the number of records that the log still takes in this step.
+	// accepts is the number of records that the log still accepts in this step.
 	accepts int
 	want    output
 }
@@ -92,7 +92,7 @@ func (s *spec) refuse(r request, err *kerr.Error) {
 	s.reply(r, txn.Result{Code: err.Code, Producer: nobody})
 }
 
-// write reports whether the log takes a new state. A refused write changes nothing.
+// write stores a new state, and reports whether the log accepted it. A rejected write changes nothing.
 func (s *spec) write(next stored) bool {
 	if s.accepts--; s.accepts < 0 {
 		return false
@@ -113,7 +113,7 @@ func (s *spec) write(next stored) bool {
 	return true
 }
 
-// writeFor is write for a client's request, which fails with it.
+// writeFor is like write, but fails the client's request if the write fails.
 func (s *spec) writeFor(r request, next stored) bool {
 	if !s.write(next) {
 		s.refuse(r, kerr.CoordinatorNotAvailable)
@@ -122,7 +122,7 @@ func (s *spec) writeFor(r request, next stored) bool {
 	return true
 }
 
-// writeOrRetry is write for the coordinator's own decisions.
+// writeOrRetry is like write, but schedules a retry if the write fails.
 func (s *spec) writeOrRetry(next stored) bool {
 	if !s.write(next) {
 		s.deadlineMs = s.monoMs + retryMs
@@ -235,7 +235,8 @@ func (s *spec) initProducer(r request, c txn.Init) {
 	}
 }
 
-// fenced is the abort of an open transaction by the coordinator. It bumps the epoch in both versions.
+// fenced returns the state in which the coordinator aborts an open transaction. It bumps the epoch in both
+// protocol versions.
 func (s *spec) fenced() stored {
 	next := s.stored
 	next.state, next.producer, next.next = prepareAbort, bumped(s.producer), bumped(s.producer)
@@ -318,7 +319,7 @@ func (s *spec) decide(r request, c txn.End) {
 	}
 }
 
-// complete follows the last marker. The waiting requests then continue in order.
+// complete runs after the last marker is written. The waiting requests then continue in order.
 func (s *spec) complete() {
 	next := s.stored
 	if next.state = completeAbort; s.state == prepareCommit {

@@ -20,9 +20,9 @@ var ErrPending = errors.New("waiting for the object store")
 const (
 	// readerGrace is how long a value is kept for the readers that asked for it.
 	readerGrace = time.Second
-	// prefetchLife is how long an unread value counts against further prefetches.
-	prefetchLife = 30 * time.Second
-	// failureBytes is the size that a failed load counts with.
+	// prefetchTTL is how long an unread value counts against further prefetches.
+	prefetchTTL = 30 * time.Second
+	// failureBytes is the cache size charged for a failed load.
 	failureBytes = 1 << 10
 )
 
@@ -30,16 +30,16 @@ const (
 type Limits struct {
 	// Bytes is exceeded only by a single value that is larger.
 	Bytes int64
-	// Loaders is how many loads run at once, and Queued how many wait for that.
+	// Loaders is how many loads may run at once, and Queued is how many may wait to start.
 	Loaders, Queued int
 	// Pause is how long the error of a load is returned before it is tried again.
 	Pause time.Duration
 }
 
-// Waiter is told when a load has ended. Values must be comparable, and Loaded must not wait.
+// Waiter is notified when a load has ended. Values must be comparable, and Loaded must not wait.
 type Waiter interface{ Loaded() }
 
-// Source is how to get a value, and the most that it takes.
+// Source loads a value. Bytes is an upper bound on the value's size.
 type Source[V any] struct {
 	Bytes int64
 	Load  func(t *task.T) (V, error)
@@ -55,8 +55,8 @@ type Cache[K comparable, V any] struct {
 	mu           task.Mutex // guards what follows, and the items
 	items        map[K]*item[K, V]
 	queue        []*item[K, V]
-	recent       list.List // of the items whose load has ended, least recently used first
-	bytes        int64     // of those and of the loads in progress
+	recent       list.List // the items whose load has ended, least recently used first
+	bytes        int64     // the size of recent and of the loads in progress
 	loaders      int
 	unread       []*item[K, V] // prefetched, oldest first
 	unreadBytes  int64
@@ -70,7 +70,7 @@ type item[K comparable, V any] struct {
 	err     error
 	place   *list.Element // nil until the load has ended
 	waiters []Waiter
-	// until is the end of the readers' grace, or of the pause after an error.
+	// until is the end of readerGrace, or of the pause after an error.
 	until clock.Instant
 	// unreadUntil is set while the item counts in unreadBytes.
 	unreadUntil clock.Instant
@@ -85,8 +85,8 @@ func New[K comparable, V any](g *task.Group, limits func() Limits, drop func(t *
 	return c
 }
 
-// Get returns a value, the error of its recent load, or ErrPending. After ErrPending w is told of the end
-// of the load, unless the queue was full.
+// Get returns a value, the error of its recent load, or ErrPending. After ErrPending, w is notified when the
+// load ends, unless the queue was full.
 func (c *Cache[K, V]) Get(now clock.Instant, key K, s Source[V], w Waiter) (v V, err error) {
 	limits, start, freed := c.limits(), false, false
 	c.mu.Lock()
@@ -104,7 +104,7 @@ func (c *Cache[K, V]) Get(now clock.Instant, key K, s Source[V], w Waiter) (v V,
 	case x.err != nil:
 		err = x.err
 	default:
-		if v, freed = x.value, x.until != 0; !freed { // otherwise this is the return after a miss
+		if v, freed = x.value, x.until != 0; !freed { // a reader that returns after a miss does not count as a hit
 			c.hits++
 		}
 		x.until = 0
@@ -131,7 +131,7 @@ func (c *Cache[K, V]) Prefetch(now clock.Instant, key K, s Source[V]) (v V, load
 	if x := c.find(key, now); x != nil {
 		v, loaded = x.value, x.place != nil && x.err == nil
 	} else if len(c.queue) < min(limits.Loaders, limits.Queued/2) && c.unreadBytes+s.Bytes <= limits.Bytes/2 {
-		x = &item[K, V]{Source: s, key: key, unreadUntil: now.Add(prefetchLife), unreadBytes: s.Bytes}
+		x = &item[K, V]{Source: s, key: key, unreadUntil: now.Add(prefetchTTL), unreadBytes: s.Bytes}
 		c.unread, c.unreadBytes = append(c.unread, x), c.unreadBytes+s.Bytes
 		start = c.enqueue(x, limits)
 	}
@@ -165,7 +165,7 @@ func (c *Cache[K, V]) ForgetIf(t *task.T, unneeded func(K) bool) {
 	c.dropAll(t, gone)
 }
 
-// Shrink evicts values until at most so many bytes are left, if it can.
+// Shrink evicts values until the cache holds at most bytes, or no more can be evicted.
 func (c *Cache[K, V]) Shrink(t *task.T, bytes int64) {
 	now := t.Now()
 	c.mu.Lock()
@@ -220,7 +220,7 @@ func (c *Cache[K, V]) remove(x *item[K, V], gone []V) []V {
 	return gone
 }
 
-// evict removes items until at most so many bytes are left, or none may go. Under mu.
+// evict removes items until the cache holds at most bytes, or no more can be evicted. The caller holds mu.
 func (c *Cache[K, V]) evict(bytes int64, now clock.Instant) (gone []V) {
 	for e := c.recent.Front(); e != nil && c.bytes > bytes; {
 		x := e.Value.(*item[K, V])

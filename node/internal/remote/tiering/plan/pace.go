@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"seedlog/clock"
+	"seedlog/node/internal/retry"
 )
 
 // Quota limits a rate in bytes per second. A transfer may begin while less than one second's worth is owed.
@@ -41,11 +42,9 @@ func mulDiv(a, b, c int64) int64 {
 	return int64(min(n, math.MaxInt64))
 }
 
-// Backoff is the pause after failures in a row: it doubles from first to most, less a random share of up to jitterPPM.
+// Backoff returns the pause after consecutive failures. It doubles from first to most, and is then shortened
+// by a random fraction of up to jitterPPM parts per million.
 func Backoff(first, most time.Duration, failures int, jitterPPM int64, random uint64) time.Duration {
-	pause := min(first, most)
-	for ; failures > 1 && pause < most; failures-- {
-		pause += min(pause, most-pause)
-	}
+	pause := retry.Backoff{Min: first, Max: most}.After(failures - 1)
 	return pause - time.Duration(mulDiv(int64(pause), int64(random%uint64(jitterPPM+1)), 1_000_000))
 }

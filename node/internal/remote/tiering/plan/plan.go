@@ -21,7 +21,7 @@ type Segment struct {
 // Log is a replica's log.
 type Log struct {
 	Start, LocalStart, LastStable, HighWatermark, End int64
-	// Segments ends with the active one.
+	// Segments ends with the active segment.
 	Segments []Segment
 	// EpochAt is the leader epoch of the record at an offset, or -1.
 	EpochAt func(offset int64) int32
@@ -30,7 +30,7 @@ type Log struct {
 // Limits are an age and a size. A negative one is no limit.
 type Limits struct{ Ms, Bytes int64 }
 
-// exceeded reports whether the oldest segment of a log of total bytes is beyond a retention.
+// exceeded reports whether a log's oldest segment is outside the limits. total is the size of the whole log.
 func (r Limits) exceeded(newestMs, size, total, nowMs int64) bool {
 	return r.Ms >= 0 && newestMs < nowMs-r.Ms || r.Bytes >= 0 && total-size >= r.Bytes
 }
@@ -45,7 +45,7 @@ func Continues(m *remotelog.Manifest, l Log) bool {
 		return true
 	}
 	own := l.EpochAt(m.End - 1)
-	return own == m.EpochAt(m.End-1) || own < 0 && m.End <= l.LocalStart // it has lost its epoch checkpoint
+	return own == m.EpochAt(m.End-1) || own < 0 && m.End <= l.LocalStart // own is -1 if the replica has lost its epoch checkpoint
 }
 
 // Backlog returns the sealed segments that the manifest does not cover.
@@ -115,7 +115,8 @@ func Unwanted(l Log, local Limits, nowMs int64) []Segment {
 	return l.Segments[:n]
 }
 
-// Evictable is the highest end of the segments up to which the manifest has the log's records, or -1.
+// Evictable returns the highest end offset among segments up to which the manifest has the log's records, or
+// -1.
 func Evictable(m *remotelog.Manifest, l Log, segments []Segment) int64 {
 	for i := len(segments) - 1; i >= 0; i-- {
 		if end := segments[i].End; m.Start < end && end <= m.End && l.EpochAt(end-1) == m.EpochAt(end-1) {
@@ -125,8 +126,9 @@ func Evictable(m *remotelog.Manifest, l Log, segments []Segment) int64 {
 	return -1
 }
 
-// RestartPoint is the entry after which a follower begins that is behind its leader's local start: the
-// first from whose end the leader can serve it, or with last the newest one (KIP-1023).
+// RestartPoint returns the entry after which a follower restarts if it is behind its leader's local start.
+// That is the first entry from whose end the leader can serve it, or the newest entry if last is set
+// (KIP-1023).
 func RestartPoint(m *remotelog.Manifest, leaderLocalStart int64, last bool) (e remotelog.Entry, ok bool) {
 	entries := m.From(leaderLocalStart - 1)
 	if len(entries) == 0 {
@@ -138,8 +140,8 @@ func RestartPoint(m *remotelog.Manifest, leaderLocalStart int64, last bool) (e r
 	return entries[0], true
 }
 
-// Marker returns the marker of a producer's open transaction that began in a remote segment with these
-// aborted transactions. Only decided transactions are uploaded, so any other was committed.
+// Marker returns the marker that ends a producer's open transaction, which began in a remote segment. Only
+// decided transactions are uploaded, so the transaction was committed unless aborted lists it.
 func Marker(p *producer.Entry, aborted []index.Txn) record.EndTxnMarker {
 	m := record.EndTxnMarker{Type: record.Commit, CoordinatorEpoch: max(p.CoordinatorEpoch, 0)}
 	for _, a := range aborted {
