@@ -212,6 +212,14 @@ func commitOpenTxn(t *testing.T, client *kgo.Client) {
 	resp, err := end.RequestWith(timeout(t), client)
 	requireNoError(t, err)
 	requireNoError(t, kerr.ErrorForCode(resp.ErrorCode))
+	// A coordinator that restarts in PrepareCommit writes the markers again, which would move the log's end.
+	pollUntil(t, "the completion of the commit", func() error {
+		txns, err := kadm.NewClient(client).DescribeTransactions(timeout(t), openTxn)
+		if state := txns[openTxn].State; state != "CompleteCommit" {
+			return errors.Join(err, fmt.Errorf("the state is %q", state))
+		}
+		return nil
+	})
 }
 
 // checkMembers checks that the members of both groups go on without joining again.
