@@ -17,27 +17,29 @@ import (
 
 // Errors of a ClientRequest. Nothing was changed.
 var (
-	// ErrDenied: the client lacks the operation on the cluster that the request needs.
+	// ErrDenied means that the client is not authorized for the cluster operation that the request needs.
 	ErrDenied = errors.New("cluster authorization failed")
-	// ErrUnsupported: the active controller runs a version that cannot serve the request.
+	// ErrUnsupported means that the active controller runs a version that cannot serve the request.
 	ErrUnsupported = errors.New("the active controller must be upgraded first")
-	// ErrEnvelope: the controller refused the envelope, usually because this broker lacks CLUSTER_ACTION.
+	// ErrEnvelope means that the controller rejected the envelope, usually because this broker lacks
+	// CLUSTER_ACTION.
 	ErrEnvelope = errors.New("the controller does not accept requests forwarded by this broker")
 )
 
-// ClientRequest is a request made for a client. A Host authorizes it by the controller's newest
-// ACLs, and a Router sends it to another node in an envelope.
+// ClientRequest is a request on behalf of a client. A Host authorizes it against the controller's newest ACLs,
+// and a Router sends it to another node in an envelope.
 type ClientRequest struct {
 	kmsg.Request
 	Caller   acl.Subject
 	ClientID string
-	// Needs is an operation on the cluster, or 0 if the controller checks each resource.
+	// Needs is the cluster operation that the client must be allowed, or 0 if the controller checks each resource.
 	Needs acl.Operation
-	// Charge is controller.Input.Charge.
+	// Charge applies the client's controller mutation quota; see controller.Input.Charge.
 	Charge func(partitions int) bool
 }
 
-// admit returns the request to decide, and adds its client to the input.
+// admit unwraps and authorizes a ClientRequest, and adds its caller to in. It returns other requests
+// unchanged.
 func (h *Host) admit(req kmsg.Request, in *controller.Input) (kmsg.Request, error) {
 	c, ok := req.(*ClientRequest)
 	if !ok {
@@ -63,15 +65,16 @@ func (a *controllerAPIs) serves(key, version int16) bool {
 	})
 }
 
-// apisOf asks the controller for its versions once per epoch: an upgrade ends its epoch.
-func (r *Router) apisOf(t *task.T, l *line, f *forward) (*controllerAPIs, error) {
+// apisOf returns the controller's API versions. It caches them for the epoch, since upgrading a controller
+// ends its epoch.
+func (r *Router) apisOf(t *task.T, conn *connection, f *forward) (*controllerAPIs, error) {
 	r.mu.Lock()
 	apis := r.apis
 	r.mu.Unlock()
-	if apis != nil && apis.epoch == l.epoch {
+	if apis != nil && apis.epoch == conn.epoch {
 		return apis, nil
 	}
-	resp, err := l.peer.DoAs(t, l.addr, "", kmsg.NewPtrApiVersionsRequest(), f.until)
+	resp, err := conn.peer.DoAs(t, conn.addr, "", kmsg.NewPtrApiVersionsRequest(), f.until)
 	if err != nil {
 		return nil, err
 	}
@@ -79,23 +82,24 @@ func (r *Router) apisOf(t *task.T, l *line, f *forward) (*controllerAPIs, error)
 	if err := kerr.ErrorForCode(versions.ErrorCode); err != nil {
 		return nil, err
 	}
-	apis = &controllerAPIs{l.epoch, versions.ApiKeys}
+	apis = &controllerAPIs{conn.epoch, versions.ApiKeys}
 	r.mu.Lock()
 	r.apis = apis
 	r.mu.Unlock()
 	return apis, nil
 }
 
-// send makes one attempt on a line.
-func (r *Router) send(t *task.T, l *line, f *forward) (kmsg.Response, error) {
+// send sends one attempt of a request, in an envelope if it is a client's and the controller supports
+// envelopes.
+func (r *Router) send(t *task.T, conn *connection, f *forward) (kmsg.Response, error) {
 	do := func(req kmsg.Request) (kmsg.Response, error) {
-		return l.peer.DoAs(t, l.addr, r.mark(f, l.epoch), req, f.until)
+		return conn.peer.DoAs(t, conn.addr, r.clientID(f, conn.epoch), req, f.until)
 	}
 	c, ok := f.req.(*ClientRequest)
 	if !ok {
 		return do(f.req)
 	}
-	switch apis, err := r.apisOf(t, l, f); {
+	switch apis, err := r.apisOf(t, conn, f); {
 	case err != nil:
 		return nil, fmt.Errorf("%w: %w", peer.ErrUnsent, err)
 	case !apis.serves(c.Key(), c.GetVersion()):

@@ -1,14 +1,13 @@
-// Package control hosts the controller of package controller while this node leads the
-// metadata quorum.
+// Package control runs the controller of package controller while this node leads the metadata quorum, and
+// routes requests to the active controller.
 //
-//	Propose --> queue --> controller task: Decide, Replay, Append --> metadata log
+//	Propose --> queue --> controller task: Decide, Append, Replay --> metadata log
 //	   \--------------------------- waits for the commit <------------------/
 //
-// The task decides one command after the other, each on what the ones before made of the
-// state, and does not wait for the disk: while one sync runs, the next commands are decided
-// and share the next one. The proposers wait for their own commit.
-//
-// What this package never does: decide anything itself, or answer before the commit.
+// The controller task handles commands one at a time, each against the state that the earlier ones produced.
+// It does not wait for the disk, so the commands that it handles during one sync share the next. Each caller
+// of Propose waits for its own commit, and gets no response before it. All decisions are made in package
+// controller.
 package control
 
 import (
@@ -31,63 +30,63 @@ import (
 	"seedlog/node/quorum"
 )
 
-// Errors of Propose. What is wrong with a request is in its response, not here.
+// Errors of Propose. An invalid request is reported in its response instead.
 var (
-	// ErrNotController: this node does not lead the quorum. Nothing was changed.
+	// ErrNotController means that this node is not the active controller. Nothing was changed.
 	ErrNotController = errors.New("not the controller")
-	// ErrTimeout: the deadline passed first. The change may still be committed.
+	// ErrTimeout means that the deadline passed. The change may still be committed.
 	ErrTimeout = errors.New("timed out waiting for the controller")
-	// ErrUnsettled: this node stopped leading before the change was committed. The next
-	// leader may have it and commit it, or not.
+	// ErrUnsettled means that the leadership ended before the change was committed. The next leader may or may not
+	// commit it.
 	ErrUnsettled = errors.New("the leadership ended before the change was committed")
-	// ErrStopping: the node stops.
+	// ErrStopping means that the node is shutting down.
 	ErrStopping = errors.New("controller stops")
 )
 
-// queueLength is how many commands wait undecided before proposers wait to hand theirs in.
+// queueLength is the number of queued commands at which Propose blocks.
 const queueLength = 1024
 
 // Host runs the controller while the node leads the quorum.
 type Host struct {
-	// Events is told what was decided, once it is handed to the log; nil tells nobody. It is
-	// set before Run.
+	// Events receives the controller's decisions once their records are queued for the log. It may be nil, and
+	// must be set before Run.
 	Events event.Sink
 
 	q    *quorum.Host
 	cfg  *config.Config
 	rand *rand.Rand
 
-	arrived   task.Signal // the queue grew or shrank, or closed changed
-	activated task.Signal // active changed, or somebody should look again
+	arrived   task.Signal // raised when queue or closed changes, or the controller task has other work
+	activated task.Signal // raised when active changes; routers also raise it to wake their retries
 
-	mu     task.Mutex // guards what follows
-	queue  []*command
-	taken  int32 // the epoch of the newest term in which commands were taken
-	active bool  // commands are taken: this node leads and knows all that was before
-	closed error // set once Run returned
+	mu          task.Mutex // guards the fields down to refusals
+	queue       []*command
+	activeEpoch int32 // the epoch in which the controller was last activated
+	active      bool  // this node leads, has replayed all earlier epochs and accepts commands
+	closed      error // set once Run returned
 
-	refusals []controller.Refusal // under mu
+	refusals []controller.Refusal // the reports from BrokerRefused that have not been applied yet
 
-	// Of the controller task alone.
+	// Only the controller task uses these fields.
 	state *controller.State
-	clock stall.Clock // of the state: broker sessions do not run while this task is stalled
+	clock stall.Clock // the state's clock, which stops broker sessions while this task is stalled
 	term  quorum.Term
 	next  int64 // the offset of the next record
 }
 
-// command is one proposal.
+// command is one call of Propose.
 type command struct {
 	req     kmsg.Request
 	decided task.Event
 
-	// Set before decided.
+	// The controller task sets these fields before it sets decided.
 	resp   kmsg.Response
 	epoch  int32
 	offset int64
 	err    error
 }
 
-// New returns a host on q. rand draws topic ids and places replicas.
+// New returns a Host that appends to q. rand is used for topic IDs and replica placement.
 func New(rt task.Runtime, q *quorum.Host, cfg *config.Config, rand *rand.Rand) *Host {
 	h := &Host{q: q, cfg: cfg, rand: rand}
 	h.mu.Init(rt, "control.Host")
@@ -96,18 +95,18 @@ func New(rt task.Runtime, q *quorum.Host, cfg *config.Config, rand *rand.Rand) *
 	return h
 }
 
-// Propose decides req and, if it changes anything, waits until the change is committed. It
-// is ErrNotController at once while this node is not the active controller: [Router] looks
-// for the one that is.
-// req is one of those that controller.State.Decide knows, with its Version set; the response is
-// of the same version. req is kept: the caller must not change it. offset is the last offset that
-// the response depends on (for quorum.Host.WaitPublished).
+// Propose passes req to the controller, and waits until any resulting change is committed. It returns
+// ErrNotController at once if this node is not the active controller; use a [Router] to reach that.
+//
+// req must be a request that controller.State.Decide handles, with its Version set. The caller must not modify
+// it afterwards. The response has the same version. offset is the last offset that the response depends on,
+// for use with quorum.Host.WaitPublished.
 func (h *Host) Propose(t *task.T, req kmsg.Request, until clock.Instant) (resp kmsg.Response, offset int64, err error) {
 	return h.ProposeIn(t, anyTerm, req, until)
 }
 
-// ProposeIn is Propose, and ErrNotController in any term but that of the epoch: what was meant
-// for an earlier term of this node may have been decided by those who led in between.
+// ProposeIn is like Propose, but returns ErrNotController outside the term of epoch. A request that was meant
+// for an earlier term of this node may have been applied by another leader since.
 func (h *Host) ProposeIn(t *task.T, epoch int32, req kmsg.Request, until clock.Instant) (resp kmsg.Response, offset int64, err error) {
 	c := &command{req: req}
 	c.decided.Init(t.Runtime(), "control.command")
@@ -136,7 +135,7 @@ func (h *Host) ProposeIn(t *task.T, epoch int32, req kmsg.Request, until clock.I
 	return c.resp, c.offset, nil
 }
 
-// errStopped: the node stops, and what it took may be decided, and be committed yet.
+// errStopped means that the node is stopping after it accepted a command, which may still be committed.
 var errStopped = fmt.Errorf("%w: %w", ErrUnsettled, ErrStopping)
 
 func translate(err error) error {
@@ -151,16 +150,16 @@ func translate(err error) error {
 	return err
 }
 
-// anyTerm is no epoch: whichever term is now.
+// anyTerm, as an epoch, matches the current term.
 const anyTerm = -1
 
-// push waits for room in the queue.
+// push queues a command, and blocks while the queue is full.
 func (h *Host) push(t *task.T, c *command, epoch int32, until clock.Instant) error {
 	for {
 		seen := h.arrived.Generation()
 		h.mu.Lock()
 		err, room := h.closed, len(h.queue) < queueLength
-		if err == nil && (!h.active || epoch != anyTerm && epoch != h.taken) {
+		if err == nil && (!h.active || epoch != anyTerm && epoch != h.activeEpoch) {
 			err = ErrNotController
 		}
 		if err == nil && room {
@@ -183,7 +182,8 @@ func (h *Host) push(t *task.T, c *command, epoch int32, until clock.Instant) err
 	}
 }
 
-// Run decides what is proposed, until t's group stops (nil) or the quorum fails.
+// Run handles commands whenever this node leads. It returns nil when t's group stops, or an error if the
+// quorum fails.
 func (h *Host) Run(t *task.T) error {
 	err := h.serve(t)
 	if errors.Is(err, quorum.ErrStopping) {
@@ -200,23 +200,23 @@ func (h *Host) Run(t *task.T) error {
 	return err
 }
 
-// ended is why Run returned, or nil.
+// ended returns the reason why Run returned, or nil if it has not.
 func (h *Host) ended() error {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	return h.closed
 }
 
-// activate begins to take commands.
+// activate starts accepting commands.
 func (h *Host) activate() {
 	h.mu.Lock()
-	h.active, h.taken = true, h.term.Epoch
+	h.active, h.activeEpoch = true, h.term.Epoch
 	h.refusals = nil
 	h.mu.Unlock()
 	h.activated.Raise()
 }
 
-// deactivate takes no more commands and fails those that wait.
+// deactivate stops accepting commands, and fails the queued ones with err.
 func (h *Host) deactivate(err error) {
 	h.mu.Lock()
 	queue := h.queue
@@ -234,7 +234,7 @@ func (c *command) fail(err error) {
 	c.decided.Set()
 }
 
-// serve runs one term after the other.
+// serve runs the controller in each of this node's terms.
 func (h *Host) serve(t *task.T) error {
 	past := int32(-1)
 	for {
@@ -253,11 +253,11 @@ func (h *Host) serve(t *task.T) error {
 
 const bootstrapBatchRecords = 1000
 
-// lead decides until the term ends.
+// lead handles commands and timeouts until the term ends.
 func (h *Host) lead(t *task.T, term quorum.Term) error {
 	h.state = controller.New(h.q.ClusterID(), h.cfg, term.Image)
 	h.state.FirstEpoch = math.MaxInt32 - task.Knob[int32](t.Runtime(), "epochs-left", 1<<16, math.MaxInt32)
-	term.Image = nil // it would keep the old state of every partition
+	term.Image = nil // let the garbage collector free this image once the state has moved on
 	h.term, h.next = term, term.NextOffset
 	h.clock = stall.NewClock(t.Now(), time.Duration(h.cfg.BrokerSessionTimeoutMs)*time.Millisecond)
 	// A restored cluster's bootstrap records may not fit in one batch. They are one metadata transaction.
@@ -285,8 +285,8 @@ func (h *Host) lead(t *task.T, term quorum.Term) error {
 			}
 		}
 		h.applyRefusals(now)
-		// After what waited by then, and as of then: a report that came while this task was held up
-		// counts.
+		// Expire sessions after the queued commands, and as of the time when they were taken. A heartbeat that arrived
+		// while this task was stalled then still counts.
 		before := h.state.Image()
 		records, expires := h.state.Expire(now)
 		if err := h.append(t, records); err != nil {
@@ -311,13 +311,13 @@ type TimedDecision struct{ From, To *meta.Image }
 
 func (h *Host) now(t *task.T) clock.Instant { return h.clock.Progress(t.Now()) }
 
-// leads reports whether the term goes on. Commands that change nothing would not find out.
+// leads reports whether the term is still current. Commands that append nothing would not notice its end.
 func (h *Host) leads() bool {
 	leader, epoch := h.q.Leader()
 	return leader == h.cfg.NodeID && epoch == h.term.Epoch
 }
 
-// LeaderMoved lets the controller task see that its term ended.
+// LeaderMoved wakes the controller task, so that it notices if its term has ended.
 func (h *Host) LeaderMoved() { h.arrived.Raise() }
 
 func (h *Host) take() []*command {
@@ -342,7 +342,7 @@ func (h *Host) decide(t *task.T, c *command) error {
 	if _, ok := req.(*kmsg.UpdateFeaturesRequest); ok {
 		in.KRaftVersion, in.Voters = h.q.KRaftVersion(), h.q.OtherVoters()
 	}
-	resp, raised, err := h.decideIn(t, req, in)
+	resp, raised, err := h.decideAndAppend(t, req, in)
 	switch {
 	case errors.Is(err, quorum.ErrStopping):
 		c.fail(errStopped)
@@ -357,9 +357,9 @@ func (h *Host) decide(t *task.T, c *command) error {
 	return err
 }
 
-// decideIn decides until nothing came in between. raised: the quorum has another level of
-// kraft.version in its log already.
-func (h *Host) decideIn(t *task.T, req kmsg.Request, in controller.Input) (resp kmsg.Response, raised bool, err error) {
+// decideAndAppend decides a request and appends its records. It decides again if a voter change has taken
+// their offsets. raised reports that a new kraft.version is already in the log, even if err is set.
+func (h *Host) decideAndAppend(t *task.T, req kmsg.Request, in controller.Input) (resp kmsg.Response, raised bool, err error) {
 	for {
 		in.NextOffset, in.Now = h.next, h.now(t)
 		d := h.state.Decide(req, in)
@@ -382,7 +382,8 @@ func (h *Host) decideIn(t *task.T, req kmsg.Request, in controller.Input) (resp 
 	}
 }
 
-// raise has the quorum raise kraft.version, or look whether it could. A response is its refusal.
+// raise asks the quorum to raise kraft.version, or only to validate that. It returns a response only if the
+// quorum rejects the request.
 func (h *Host) raise(t *task.T, req *kmsg.UpdateFeaturesRequest, level int16) (kmsg.Response, error) {
 	code, why, err := h.q.RaiseVersion(t, h.term.Epoch, level, req.ValidateOnly)
 	if err != nil || code == 0 {
@@ -391,7 +392,7 @@ func (h *Host) raise(t *task.T, req *kmsg.UpdateFeaturesRequest, level int16) (k
 	return controller.Refused(req, code, why), nil
 }
 
-// append hands records to the log that do not depend on their offset.
+// append is like tryAppend, but retries at the new offset. The records must not depend on their offset.
 func (h *Host) append(t *task.T, records []meta.Record) error {
 	for {
 		if moved, err := h.tryAppend(t, records); !moved {
@@ -400,9 +401,8 @@ func (h *Host) append(t *task.T, records []meta.Record) error {
 	}
 }
 
-// tryAppend hands records to the log and makes them the state's. They are committed later.
-// moved tells that nothing was done, for the quorum has written its voters into the log: the
-// next offset is another one now.
+// tryAppend queues records for the log and replays them into the state, without waiting for their commit. If a
+// voter change has taken their offset, it only updates h.next and reports moved.
 func (h *Host) tryAppend(t *task.T, records []meta.Record) (moved bool, err error) {
 	if len(records) == 0 {
 		return false, nil

@@ -32,7 +32,7 @@ type machine struct {
 	disk *simdisk.Disk
 	// snapshotBytes is metadata.log.max.record.bytes.between.snapshots.
 	snapshotBytes int64
-	static        bool // its voter is configured
+	static        bool // the quorum is static (kraft.version 0)
 	boots         int
 }
 
@@ -42,7 +42,7 @@ func newMachine(tb testing.TB, seed uint64) *machine {
 	return &machine{tb: tb, s: s, disk: simdisk.New(simdisk.Config{Rand: s.Stream}), snapshotBytes: 20 << 20}
 }
 
-// node is one incarnation.
+// node is one process on the machine.
 type node struct {
 	m       *machine
 	dir     *storage.Dir
@@ -51,11 +51,11 @@ type node struct {
 	router  *control.Router
 	runErr  error
 	deltas  []*meta.Delta
-	// stall, if set, is called once by the next decision that draws something.
+	// stall, if set, is called once, when the controller next draws a random number.
 	stall func()
 }
 
-// stalling is what the controller draws from.
+// stalling is the controller's source of randomness. It calls node.stall.
 type stalling struct {
 	*rand.Rand
 	n *node
@@ -72,7 +72,7 @@ func (s stalling) Uint64() uint64 {
 // MetadataChanged implements quorum.Listener.
 func (n *node) MetadataChanged(_ *task.T, d *meta.Delta) { n.deltas = append(n.deltas, d) }
 
-// boot runs body in an incarnation until it returns, then stops it; or until it is killed.
+// boot starts a node, runs body and stops the node. It returns early if the node is killed.
 func (m *machine) boot(body func(t *task.T, n *node)) {
 	m.tb.Helper()
 	m.boots++
@@ -137,7 +137,7 @@ func (n *node) start(t *task.T, g *task.Group, d *simdisk.Mount) {
 	g.Go("control", func(t *task.T) { _ = n.control.Run(t) })
 }
 
-// route makes the router of a node that is alone.
+// route creates the router of a single-node cluster.
 func (n *node) route(rt task.Runtime) {
 	n.router = control.NewRouter(control.RouterEnv{RT: rt, Host: n.control, Leader: func() control.Leader {
 		id, epoch := n.quorum.Leader()
@@ -169,7 +169,7 @@ func (n *node) register(t *task.T) int64 {
 	return epoch
 }
 
-// finalize asks for levels of features, and returns the error's code and text.
+// finalize sends UpdateFeatures, and returns the response's error code and message.
 func (n *node) finalize(t *task.T, dry bool, kind int8, levels map[string]int16) (int16, string) {
 	req := kmsg.NewPtrUpdateFeaturesRequest()
 	req.Version, req.ValidateOnly = 2, dry
@@ -204,7 +204,7 @@ func (n *node) create(t *task.T, name string) (meta.UUID, int64, error) {
 	return r.TopicID, offset, kerr.ErrorForCode(r.ErrorCode)
 }
 
-func TestALoneNodeComesUpAndComesBack(t *testing.T) {
+func TestASingleNodeKeepsItsMetadataAcrossRestarts(t *testing.T) {
 	m := newMachine(t, 1)
 	var id meta.UUID
 	var epochs []int32
@@ -281,16 +281,15 @@ func TestManyProposersShareSyncs(t *testing.T) {
 	})
 }
 
-// TestAcknowledgedMetadataSurvivesEveryCrash creates and deletes topics through boots that
-// end with a kill or a power loss at a drawn moment, with snapshots every few kilobytes.
-// What was answered is there after the next boot; what was not may be.
+// The test creates topics until a kill or a power loss at a random time, with a snapshot every few kilobytes.
+// Every acknowledged topic must exist after the restart.
 func TestAcknowledgedMetadataSurvivesEveryCrash(t *testing.T) {
 	seen := map[string]int{}
 	for seed := range uint64(20) {
 		m := newMachine(t, seed)
 		draw := rand.New(rand.NewPCG(seed, 99))
 		m.snapshotBytes = 2000 + draw.Int64N(8000)
-		want := map[string]meta.UUID{} // acknowledged and not asked to be deleted
+		want := map[string]meta.UUID{} // the acknowledged topics
 		lastEpoch := int32(0)
 		for boot := range 5 {
 			after := time.Duration(draw.Int64N(int64(250 * time.Millisecond)))
@@ -351,11 +350,11 @@ func TestAcknowledgedMetadataSurvivesEveryCrash(t *testing.T) {
 	}
 }
 
-func TestReportsThatWaitForADecisionCount(t *testing.T) {
+func TestQueuedHeartbeatsKeepASessionAlive(t *testing.T) {
 	m := newMachine(t, 5)
 	m.boot(func(t *task.T, n *node) {
 		epoch := n.register(t)
-		n.stall = func() { m.s.Delay(m.s.Current(), 20*time.Second) } // a session lasts 9
+		n.stall = func() { m.s.Delay(m.s.Current(), 20*time.Second) } // a session lasts 9 s
 		g := task.NewGroup(t.Runtime(), "broker")
 		g.Go("reports", func(t *task.T) {
 			for range 8 {
@@ -412,14 +411,14 @@ func TestAFailedMetadataDirectoryEndsTheQuorum(t *testing.T) {
 	})
 }
 
-func TestADirectoryFromAnotherFutureIsRefused(t *testing.T) {
+func TestAnUnsupportedFeatureLevelStopsTheNode(t *testing.T) {
 	m := newMachine(t, 4)
 	m.boot(func(t *task.T, n *node) {
 		term, err := n.quorum.AwaitTerm(t, -1)
 		if err != nil {
 			m.tb.Fatal(err)
 		}
-		// The bootstrap records are on their way; append behind them.
+		// The controller is appending the bootstrap records, so retry until this append follows them.
 		for err := errors.New("first"); err != nil; {
 			if n.quorum.HighWatermark() > term.NextOffset {
 				term.NextOffset = n.quorum.HighWatermark()
@@ -427,7 +426,7 @@ func TestADirectoryFromAnotherFutureIsRefused(t *testing.T) {
 			}
 			t.Sleep(t.Now().Add(time.Millisecond))
 		}
-		// A node that hears of it while it runs ends by it, too.
+		// The running node fails as soon as it replays the unsupported level.
 		if err := n.quorum.WaitCommitted(t, term.Epoch, term.NextOffset, clock.Never); err == nil || !contains(err.Error(), "share.version") {
 			m.tb.Error(err)
 		}
@@ -450,8 +449,8 @@ func contains(s, sub string) bool {
 	return false
 }
 
-// A node whose voter is configured has it in its log once kraft.version is raised, together with
-// what else is asked for; a dry run writes nothing, and nothing takes it back.
+// Raising kraft.version writes the static voter to the log, along with the request's other features. A dry run
+// writes nothing. Neither a downgrade nor a restart lowers the level.
 func TestKRaftVersionIsRaised(t *testing.T) {
 	const kraft, mv = meta.KRaftVersionFeature, meta.MetadataVersionFeature
 	m := newMachine(t, 7)
@@ -485,7 +484,7 @@ func TestKRaftVersionIsRaised(t *testing.T) {
 			m.tb.Errorf("down: %d %s", code, why)
 		}
 	})
-	for range 2 { // from the log, and from a snapshot
+	for range 2 { // restart from the log, and then from a snapshot
 		m.boot(func(t *task.T, n *node) {
 			n.register(t)
 			level(n, "after a restart", 1, 27)

@@ -7,28 +7,31 @@ import (
 	"strings"
 )
 
-// Attempt is one sending of a request by a Router, named in the client id of its header (every
-// version of a header has one):
+// Attempt identifies a request that a Router may send more than once. It is encoded in the client ID, which
+// every version of the request header has:
 //
-//	node-4/9f3c2a11d0b7e655/forwarding2 # 17 @ 6
-//	node   process          line          |    epoch of the controller that it is meant for
-//	                                      number of the request on the line
+//	node-4/9f3c2a11d0b7e655/forwarding2#17@6
 //
-// A line has one request at a time, and the next one has a larger number. So the controller
-// needs to remember only the newest of each line to know every older one again.
+// Line, the part before "#", names a sequence of requests by its node, process and router. Number, here 17, is
+// the request's position in that sequence. Epoch, here 6, is the epoch of the controller that the request is
+// meant for.
+//
+// A sequence has one request outstanding at a time, and its numbers increase. So the controller recognizes
+// retries and stale requests by remembering only the newest request of each sequence.
 type Attempt struct {
 	Line   string
 	Number uint64
 	Epoch  int32
 }
 
-// attemptBytesMax bounds the name of a line, which controllers keep.
+// attemptBytesMax limits the length of Attempt.Line, which controllers keep in memory.
 const attemptBytesMax = 100
 
-// String is the client id.
+// String returns the attempt as a client ID.
 func (a Attempt) String() string { return fmt.Sprintf("%s#%d@%d", a.Line, a.Number, a.Epoch) }
 
-// ParseAttempt reads a client id. Anybody else's (Kafka's own tools and brokers) is not one.
+// ParseAttempt is the inverse of Attempt.String. ok is false for other client IDs, such as those of Kafka's
+// tools and brokers.
 func ParseAttempt(clientID string) (a Attempt, ok bool) {
 	line, rest, found := strings.Cut(clientID, "#")
 	number, epoch, both := strings.Cut(rest, "@")
@@ -46,27 +49,26 @@ func ParseAttempt(clientID string) (a Attempt, ok bool) {
 	return Attempt{Line: line, Number: n, Epoch: int32(e)}, true
 }
 
-// Standing is what a Ledger says of an attempt.
+// Standing is a Ledger's classification of an attempt.
 type Standing uint8
 
-// The standings.
 const (
-	// First: nobody ran the request yet. Whoever asked runs it.
+	// First means that the request is new, and the caller must run it.
 	First Standing = iota
-	// Repeated: it runs, or has run. What came of it is the answer.
+	// Repeated means that the request is running or has run. The caller must respond with that run's result.
 	Repeated
-	// Overtaken: its line has gone on to other requests. Nobody waits for this one.
+	// Overtaken means that the sender has moved on to a later request, and no longer waits for this one.
 	Overtaken
 )
 
-// LedgerLines is how many lines a Ledger remembers; the one that was silent for longest is
-// forgotten for a new one.
+// LedgerLines is how many request sequences (Attempt.Line) a Ledger remembers. It evicts the least recently
+// advanced one.
 const LedgerLines = 1024
 
-// Ledger lets each request of a line run once, in whatever order its attempts arrive: the bytes
-// of one may lie about in a connection that its sender has long given up. R is what came of it.
+// Ledger ensures that each request runs at most once, in whatever order its attempts arrive. An attempt may
+// arrive late, on a connection that its sender abandoned long ago. R holds the result of a run.
 type Ledger[R any] struct {
-	lines []ledgerLine[R] // the longest silent first
+	lines []ledgerLine[R] // least recently advanced first
 }
 
 type ledgerLine[R any] struct {
@@ -74,7 +76,7 @@ type ledgerLine[R any] struct {
 	run    R
 }
 
-// Enter tells how a stands. If it is First, run is what its repetitions are going to find.
+// Enter classifies an attempt. For First it stores run, and for Repeated it returns the run that it stored.
 func (l *Ledger[R]) Enter(a Attempt, run R) (R, Standing) {
 	i := slices.IndexFunc(l.lines, func(e ledgerLine[R]) bool { return e.newest.Line == a.Line })
 	if i < 0 {

@@ -20,7 +20,7 @@ func TestAttemptsAreNamedInClientIDs(t *testing.T) {
 	}
 }
 
-// A transcript: each attempt as it arrives, and what the ledger says of it.
+// Each row is an arriving attempt and its expected classification.
 func TestARequestRunsOnceInWhateverOrderItsAttemptsArrive(t *testing.T) {
 	var l Ledger[int]
 	for i, x := range []struct {
@@ -28,16 +28,16 @@ func TestARequestRunsOnceInWhateverOrderItsAttemptsArrive(t *testing.T) {
 		number uint64
 		epoch  int32
 		want   Standing
-		run    int // which of the steps ran what is answered
+		run    int // the index of the row whose result is returned
 	}{
 		{"a", 1, 5, First, 0},
-		{"a", 1, 5, Repeated, 0},  // the answer was lost
-		{"b", 1, 5, First, 2},     // another line has numbers of its own
-		{"a", 2, 5, First, 3},     //
-		{"a", 1, 5, Overtaken, 0}, // out of an old connection
-		{"a", 2, 5, Repeated, 3},  //
-		{"a", 4, 6, First, 6},     // 3 was on its way to another controller
-		{"a", 3, 5, Overtaken, 0}, // here it comes
+		{"a", 1, 5, Repeated, 0}, // the response was lost
+		{"b", 1, 5, First, 2},    // each sequence has its own numbers
+		{"a", 2, 5, First, 3},
+		{"a", 1, 5, Overtaken, 0}, // a late attempt from an old connection
+		{"a", 2, 5, Repeated, 3},
+		{"a", 4, 6, First, 6},     // request 3 is still in flight
+		{"a", 3, 5, Overtaken, 0}, // request 3 arrives late
 		{"a", 3, 6, Overtaken, 0},
 		{"a", 4, 5, Overtaken, 0}, // meant for an earlier term of this controller
 		{"a", 4, 6, Repeated, 6},
@@ -50,15 +50,15 @@ func TestARequestRunsOnceInWhateverOrderItsAttemptsArrive(t *testing.T) {
 	}
 }
 
-// A ledger is bounded: it forgets who was silent for longest, and nobody else.
-func TestTheLongestSilentLineIsForgotten(t *testing.T) {
+// A full ledger evicts only the least recently advanced sequence.
+func TestTheLedgerEvictsTheOldestSequence(t *testing.T) {
 	var l Ledger[int]
 	line := func(i int) Attempt { return Attempt{fmt.Sprint("line ", i), 1, 1} }
 	for i := range LedgerLines {
 		l.Enter(line(i), i)
 	}
-	l.Enter(Attempt{line(0).Line, 2, 1}, -1) // speaks
-	l.Enter(line(LedgerLines), LedgerLines)  // takes the place of 1
+	l.Enter(Attempt{line(0).Line, 2, 1}, -1) // sequence 0 becomes the most recent
+	l.Enter(line(LedgerLines), LedgerLines)  // evicts sequence 1
 	if len(l.lines) != LedgerLines {
 		t.Errorf("%d lines", len(l.lines))
 	}

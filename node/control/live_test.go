@@ -14,9 +14,9 @@ import (
 	"seedlog/storage"
 )
 
-// TestTheSameOnTheRealMachine runs on goroutines with random yields, for the race detector,
-// and on a real disk: what the simulator takes for atomic is not so here.
-func TestTheSameOnTheRealMachine(t *testing.T) {
+// This test runs on a real disk and on goroutines with random yields. The race detector can then find races
+// that the simulator, which runs one task at a time, cannot.
+func TestConcurrentProposalsOnARealDisk(t *testing.T) {
 	dir := t.TempDir() + "/data"
 	rt := live.New(live.Options{Chaos: 7})
 	live.Main(rt, func(tk *task.T) {

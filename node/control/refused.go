@@ -5,14 +5,14 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// refused tells whether the node that answered says that it is not the controller. Such an
-// answer decided nothing. Requests with several parts say so in each.
+// refused reports whether a response's sender is not the active controller, and so has changed nothing. A
+// response without a top-level error code has that error in every entry.
 func refused(resp kmsg.Response) bool {
 	code, ok := codeOf(resp)
 	return ok && (code == kerr.NotController.Code || code == kerr.NotLeaderForPartition.Code)
 }
 
-// codeOf is the answer's error code, or that of its first part.
+// codeOf returns a response's top-level error code, or else the code of its first entry.
 func codeOf(resp kmsg.Response) (code int16, ok bool) {
 	switch r := resp.(type) {
 	case *kmsg.BrokerRegistrationResponse:

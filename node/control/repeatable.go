@@ -7,11 +7,12 @@ import (
 	"seedlog/node/internal/rpc/removal"
 )
 
-// repeatable tells whether a request may be decided twice, with anything in between: it is a
-// question, or names the epoch or the incarnation of what it changes, or takes what nobody
-// misses. Anything else is done once, or maybe done: a topic that was created, deleted by
-// somebody else and then created again by the same request is not what anybody asked for. Nor is
-// an ISR that was refused, with which its leader has stopped to reckon.
+// repeatable reports whether a request may safely be applied twice, with other changes in between. That holds
+// if it only reads, is fenced by an epoch or an incarnation ID, or at worst wastes producer IDs.
+//
+// Other requests must be applied at most once. A repeated CreateTopics could recreate a topic that another
+// client has deleted. A repeated AlterPartition could install an ISR that the partition's leader has already
+// seen rejected.
 func repeatable(req kmsg.Request) bool {
 	switch r := req.(type) {
 	case *ClientRequest:
@@ -26,8 +27,8 @@ func repeatable(req kmsg.Request) bool {
 	return false
 }
 
-// unsettled tells whether the node that answered does not know whether the change will be
-// committed: it stopped leading, or gave up waiting.
+// unsettled reports whether a response leaves it unknown if the change will be committed, because the
+// controller lost its leadership or timed out.
 func unsettled(resp kmsg.Response) bool {
 	code, ok := codeOf(resp)
 	return ok && code == kerr.RequestTimedOut.Code

@@ -10,83 +10,83 @@ import (
 	"seedlog/clock"
 	"seedlog/clock/task"
 	"seedlog/node/conn"
+	"seedlog/node/internal/retry"
 	"seedlog/node/peer"
 )
 
-// Peer talks to one node at a time: *peer.Client. Close is for good and wakes who is in DoAs.
+// Peer is the part of *peer.Client that a Router uses. Close is permanent, and interrupts DoAs.
 type Peer interface {
 	// DoAs sends req with the client id, or with the peer's own if it is "".
 	DoAs(t *task.T, addr, clientID string, req kmsg.Request, until clock.Instant) (kmsg.Response, error)
 	Close()
 }
 
-// Leader is who leads the metadata quorum, as far as this node knows.
+// Leader is this node's view of the metadata quorum's leader.
 type Leader struct {
-	ID    int32 // -1: unknown
+	ID    int32 // -1 if unknown
 	Epoch int32
-	// Self: it is this node itself.
+	// Self is true if this node is the leader.
 	Self bool
-	// Addr is where its controller listens, "host:port"; "" is unknown.
+	// Addr is the "host:port" of the leader's controller listener, or "" if unknown.
 	Addr string
 }
 
-// RouterEnv is what a Router works with.
+// RouterEnv holds the dependencies and settings of a Router.
 type RouterEnv struct {
 	RT task.Runtime
-	// Host decides what this node decides itself; nil if it is no controller.
+	// Host is this node's controller, or nil on a broker-only node.
 	Host *Host
-	// Leader tells who leads the quorum now.
+	// Leader returns the quorum's current leader.
 	Leader func() Leader
 	// Connect returns a new client, which the Router closes.
 	Connect func(name string) Peer
-	// Lines is how many requests may be on their way to the controller at once; others wait.
-	// Clients leave one line to the node itself, and one principal uses at most half of them.
+	// Lines is the number of connections to the controller, each with one request in flight. Client requests leave
+	// one connection free for the node's own, and one principal uses at most half of them.
 	Lines int
-	// Process names this process among all that ever speak to a controller: "node-4/9f3c2a11d0b7e655".
+	// Process identifies this process uniquely, even across restarts, as in "node-4/9f3c2a11d0b7e655".
 	Process string
 }
 
-// Router sends what only the active controller decides to whoever that is:
+// Router sends requests to the active controller:
 //
-//	Propose --> this node leads the quorum --> Host.Propose
-//	        \-> another does --> a line (one connection) --> its controller listener
-//	        \-> nobody, or it is not the one --> a short pause, and again until the deadline
+//	Propose --> this node leads    --> Host.Propose
+//	        \-> another node leads --> a connection to its controller listener
+//	        \-> no known leader, or NOT_CONTROLLER --> back off and retry until the deadline
 //
-// A request whose answer was lost is sent again to the same controller, under the same number
-// (Attempt), by which that one knows it again and gives the answer it has. The next controller
-// would not know it: there only goes what is repeatable, and for anything else nobody knows
-// whether it was done (ErrUnsettled).
+// If a response is lost, the Router resends the request to the same controller as the same [Attempt], and the
+// controller returns its stored response. A new controller would not recognize the retry. So only repeatable
+// requests are resent to it, and others fail with ErrUnsettled.
 type Router struct {
 	env   RouterEnv
 	name  string
-	freed task.Signal // a line became free, or closed changed
-	moved task.Signal // the leader moved, or closed changed
+	freed task.Signal // raised when a connection becomes free or the router closes
+	moved task.Signal // raised when the leader changes or the router closes
 
-	mu     task.Mutex // guards what follows
-	idle   []*line
-	busy   []*line
-	made   int
-	free   []*number // of those who sent nothing that could still arrive
-	names  int
-	apis   *controllerAPIs
-	closed bool
+	mu        task.Mutex // guards the fields below
+	idle      []*connection
+	busy      []*connection
+	open      int
+	free      []*sequence // the sequences that no request is using
+	sequences int
+	apis      *controllerAPIs
+	closed    bool
 }
 
-// line is a client and where its present request goes.
-type line struct {
+// connection is a client, with the destination of its current request.
+type connection struct {
 	peer  Peer
 	addr  string
 	epoch int32
-	owner string // of the client whose request it carries; "" for the node's own
+	owner string // the owner of the current client request, or "" for the node's own request
 }
 
-// The pauses between two attempts.
+// The bounds of the back-off between attempts.
 const (
 	retryMin = 2 * time.Millisecond
 	retryMax = 100 * time.Millisecond
 )
 
-// NewRouter returns a router that is not connected. name is what its clients are called.
+// NewRouter returns a router that connects on demand. name identifies its connections in logs and client IDs.
 func NewRouter(env RouterEnv, name string) *Router {
 	r := &Router{env: env, name: name}
 	r.mu.Init(env.RT, "control.Router")
@@ -95,9 +95,9 @@ func NewRouter(env RouterEnv, name string) *Router {
 	return r
 }
 
-// Propose is Host.Propose of the active controller. It tries until the deadline (ErrTimeout)
-// or until the node stops (ErrStopping), and gives up if it might do twice what is not to be
-// done twice (ErrUnsettled). offset is -1 if another node decided.
+// Propose calls Host.Propose on the active controller. It retries until the deadline (ErrTimeout) or until the
+// node stops (ErrStopping). It returns ErrUnsettled if a retry could apply a change twice. offset is -1 if
+// another node handled the request.
 func (r *Router) Propose(t *task.T, req kmsg.Request, until clock.Instant) (resp kmsg.Response, offset int64, err error) {
 	offset = -1
 	resp, err = r.Forward(t, req, until, func() (resp kmsg.Response, err error) {
@@ -110,16 +110,17 @@ func (r *Router) Propose(t *task.T, req kmsg.Request, until clock.Instant) (resp
 	return resp, offset, err
 }
 
-// Forward has req answered by the node that leads the quorum: by local if that is this one,
-// where ErrNotController means that it is not (yet, or any more).
+// Forward sends req to the quorum's leader, with the same retries as Propose. If this node is the leader, it
+// calls local instead, and retries if that returns ErrNotController.
 func (r *Router) Forward(t *task.T, req kmsg.Request, until clock.Instant, local func() (kmsg.Response, error)) (kmsg.Response, error) {
 	f := &forward{req: req, until: until, local: local, repeatable: repeatable(req)}
-	defer r.settle(f)
+	defer r.releaseSequence(f)
 	epoch := int32(-1)
-	for pause := retryMin; ; pause = min(2*pause, retryMax) {
-		seen := r.retry().Generation()
+	backoff := retry.Backoff{Min: retryMin, Max: retryMax}
+	for pause := retryMin; ; pause = backoff.Next(pause) {
+		seen := r.retrySignal().Generation()
 		if now := r.env.Leader().Epoch; now != epoch {
-			epoch, pause = now, retryMin // a new leader is about to be the controller
+			epoch, pause = now, retryMin // retry quickly, because the new leader will soon be active
 		}
 		resp, err := r.attempt(t, f)
 		switch {
@@ -135,26 +136,27 @@ func (r *Router) Forward(t *task.T, req kmsg.Request, until clock.Instant, local
 	}
 }
 
-// forward is a request on its way.
+// forward is the state of one request across its attempts.
 type forward struct {
 	req        kmsg.Request
 	until      clock.Instant
 	local      func() (kmsg.Response, error)
 	repeatable bool
-	// number is what it is known by at the controller of epoch; nil: no controller may have it.
-	number *number
-	epoch  int32
-	sent   bool // under that number
+	// sequence identifies the request to the controller of epoch. It is nil for a repeatable request, and while no
+	// controller can have applied the request.
+	sequence *sequence
+	epoch    int32
+	sent     bool // an attempt with the sequence's current number may have been applied
 }
 
-// number numbers the requests of a line (Attempt).
-type number struct {
+// sequence issues the numbers of one Attempt.Line.
+type sequence struct {
 	line string
 	last uint64
 }
 
-// errTryAgain: the attempt changed nothing, for a reason that may pass, or another one to the
-// same controller finds out what it changed.
+// errTryAgain means that a retry is safe. Either the attempt changed nothing, or the same controller will
+// recognize the retry.
 var errTryAgain = errors.New("controller cannot be reached")
 
 func (r *Router) attempt(t *task.T, f *forward) (kmsg.Response, error) {
@@ -165,24 +167,25 @@ func (r *Router) attempt(t *task.T, f *forward) (kmsg.Response, error) {
 	}
 	leader := r.env.Leader()
 	switch {
-	case f.number != nil && leader.Epoch != f.epoch:
+	case f.sequence != nil && leader.Epoch != f.epoch:
 		return nil, fmt.Errorf("%w: the controller of epoch %d may have applied the request", ErrUnsettled, f.epoch)
 	case leader.Self:
 		return f.local()
 	case leader.ID < 0 || leader.Addr == "":
 		return nil, errTryAgain
 	}
-	l, err := r.take(t, leader, ownerOf(f.req), f.until)
+	c, err := r.acquire(t, leader, ownerOf(f.req), f.until)
 	if err != nil {
 		return nil, err
 	}
 	if r.env.Leader().Epoch != leader.Epoch {
-		// It moved while there was no line. Who is on a line is cut off from then on, and this is not yet.
-		r.put(l)
+		// The leader changed while this request waited for a connection. LeaderMoved has already run, and would not
+		// interrupt a request to the old leader.
+		r.release(c)
 		return nil, errTryAgain
 	}
-	resp, err := r.send(t, l, f)
-	r.put(l)
+	resp, err := r.send(t, c, f)
+	r.release(c)
 	switch {
 	case t.Stopping():
 		return nil, ErrStopping
@@ -194,9 +197,10 @@ func (r *Router) attempt(t *task.T, f *forward) (kmsg.Response, error) {
 		}
 		return nil, err
 	case errors.Is(err, peer.ErrUnsent), errors.Is(err, ErrNotController), err == nil && refused(resp):
-		// Says nothing of an earlier attempt: the process that may have done it is perhaps gone.
+		// This attempt changed nothing, but an earlier one may have been applied by a controller that has since
+		// restarted.
 		if !f.sent {
-			r.settle(f)
+			r.releaseSequence(f)
 		}
 		return nil, errTryAgain
 	case err != nil && !f.repeatable:
@@ -210,54 +214,54 @@ func (r *Router) attempt(t *task.T, f *forward) (kmsg.Response, error) {
 	return resp, nil
 }
 
-// mark is the client id of the next attempt. The first one takes a number.
-func (r *Router) mark(f *forward, epoch int32) string {
+// clientID returns the client ID for the next attempt. It assigns a sequence number on the first attempt.
+func (r *Router) clientID(f *forward, epoch int32) string {
 	if f.repeatable {
 		return ""
 	}
-	if f.number == nil {
+	if f.sequence == nil {
 		r.mu.Lock()
 		if n := len(r.free); n > 0 {
-			f.number, r.free = r.free[n-1], r.free[:n-1]
+			f.sequence, r.free = r.free[n-1], r.free[:n-1]
 		} else {
-			r.names++
-			f.number = &number{line: fmt.Sprintf("%s/%s%d", r.env.Process, r.name, r.names)}
+			r.sequences++
+			f.sequence = &sequence{line: fmt.Sprintf("%s/%s%d", r.env.Process, r.name, r.sequences)}
 		}
 		r.mu.Unlock()
-		f.number.last++
+		f.sequence.last++
 		f.epoch = epoch
 	}
-	return Attempt{Line: f.number.line, Number: f.number.last, Epoch: f.epoch}.String()
+	return Attempt{Line: f.sequence.line, Number: f.sequence.last, Epoch: f.epoch}.String()
 }
 
-// settle ends the use of a number: no attempt that is still on its way will be run once the
-// controller has seen the next one.
-func (r *Router) settle(f *forward) {
-	if f.number == nil {
+// releaseSequence frees the request's sequence for reuse. Once the controller has seen the sequence's next
+// number, it ignores late attempts of this request.
+func (r *Router) releaseSequence(f *forward) {
+	if f.sequence == nil {
 		return
 	}
 	r.mu.Lock()
-	r.free = append(r.free, f.number)
+	r.free = append(r.free, f.sequence)
 	r.mu.Unlock()
-	f.number, f.sent = nil, false
+	f.sequence, f.sent = nil, false
 }
 
-// take waits for a line.
-func (r *Router) take(t *task.T, leader Leader, owner string, until clock.Instant) (*line, error) {
+// acquire waits for a free connection.
+func (r *Router) acquire(t *task.T, leader Leader, owner string, until clock.Instant) (*connection, error) {
 	for {
 		seen := r.freed.Generation()
 		r.mu.Lock()
-		l, closed := r.line(owner), r.closed
-		if l != nil {
-			l.addr, l.epoch, l.owner = leader.Addr, leader.Epoch, owner
-			r.busy = append(r.busy, l)
+		c, closed := r.freeConnection(owner), r.closed
+		if c != nil {
+			c.addr, c.epoch, c.owner = leader.Addr, leader.Epoch, owner
+			r.busy = append(r.busy, c)
 		}
 		r.mu.Unlock()
 		switch {
 		case closed:
 			return nil, ErrStopping
-		case l != nil:
-			return l, nil
+		case c != nil:
+			return c, nil
 		}
 		switch r.freed.Wait(t, seen, until) {
 		case task.TimedOut:
@@ -268,30 +272,31 @@ func (r *Router) take(t *task.T, leader Leader, owner string, until clock.Instan
 	}
 }
 
-// line returns an idle line, or a new one if there may be more; under mu.
-func (r *Router) line(owner string) *line {
+// freeConnection returns an idle or new connection, or nil if the limits allow none. r.mu must be held.
+func (r *Router) freeConnection(owner string) *connection {
 	switch n := len(r.idle); {
 	case r.closed, owner != "" && !r.hasShare(owner):
 		return nil
 	case n > 0:
-		l := r.idle[n-1]
+		c := r.idle[n-1]
 		r.idle = r.idle[:n-1]
-		return l
-	case r.made < max(r.env.Lines, 1):
-		r.made++
-		return &line{peer: r.env.Connect(r.name)}
+		return c
+	case r.open < max(r.env.Lines, 1):
+		r.open++
+		return &connection{peer: r.env.Connect(r.name)}
 	}
 	return nil
 }
 
-// hasShare reports whether a client's request may have a line; under mu.
+// hasShare reports whether a client's request may take a connection within the limits of RouterEnv.Lines. r.mu
+// must be held.
 func (r *Router) hasShare(owner string) bool {
 	clients, own := 0, 0
-	for _, l := range r.busy {
-		if l.owner != "" {
+	for _, c := range r.busy {
+		if c.owner != "" {
 			clients++
 		}
-		if l.owner == owner {
+		if c.owner == owner {
 			own++
 		}
 	}
@@ -305,75 +310,74 @@ func ownerOf(req kmsg.Request) string {
 	return ""
 }
 
-// put gives a line back. One that was cut off is not used again.
-func (r *Router) put(l *line) {
+// release returns a connection to the pool, unless LeaderMoved has closed it.
+func (r *Router) release(c *connection) {
 	r.mu.Lock()
 	for i, b := range r.busy {
-		if b == l {
+		if b == c {
 			r.busy = append(r.busy[:i], r.busy[i+1:]...)
-			r.idle = append(r.idle, l)
+			r.idle = append(r.idle, c)
 			break
 		}
 	}
 	closed := r.closed
 	r.mu.Unlock()
 	if closed {
-		l.peer.Close()
+		c.peer.Close()
 	}
 	r.freed.Raise()
 }
 
-// LeaderMoved cuts off the requests on their way to a node that does not lead any longer:
-// it may be paused, or behind a network that lets nothing through, and would never answer.
+// LeaderMoved interrupts the requests in flight to a former leader, which may be paused or unreachable and
+// never respond.
 func (r *Router) LeaderMoved() {
 	leader := r.env.Leader()
 	r.mu.Lock()
-	var cut []*line
+	var cut []*connection
 	keep := r.busy[:0]
-	for _, l := range r.busy {
-		if leader.ID >= 0 && l.epoch < leader.Epoch {
-			cut = append(cut, l)
-			r.made--
+	for _, c := range r.busy {
+		if leader.ID >= 0 && c.epoch < leader.Epoch {
+			cut = append(cut, c)
+			r.open--
 		} else {
-			keep = append(keep, l)
+			keep = append(keep, c)
 		}
 	}
 	clear(r.busy[len(keep):])
 	r.busy = keep
 	r.mu.Unlock()
-	for _, l := range cut {
-		l.peer.Close()
+	for _, c := range cut {
+		c.peer.Close()
 	}
 	r.freed.Raise()
-	r.retry().Raise()
+	r.retrySignal().Raise()
 }
 
-// Close ends all connections and everybody who waits, for good.
+// Close permanently closes all connections and wakes all waiting requests.
 func (r *Router) Close() {
 	r.mu.Lock()
 	r.closed = true
-	lines := append(append([]*line(nil), r.idle...), r.busy...)
+	all := append(append([]*connection(nil), r.idle...), r.busy...)
 	r.idle = nil
 	r.mu.Unlock()
-	for _, l := range lines {
-		l.peer.Close()
+	for _, c := range all {
+		c.peer.Close()
 	}
 	r.freed.Raise()
-	r.retry().Raise()
+	r.retrySignal().Raise()
 }
 
-// retry is raised when another attempt may fare better.
-func (r *Router) retry() *task.Signal {
+// retrySignal returns the signal that ends a back-off early, because a retry may now succeed.
+func (r *Router) retrySignal() *task.Signal {
 	if r.env.Host != nil {
 		return &r.env.Host.activated
 	}
 	return &r.moved
 }
 
-// pause waits a little, or until this node itself becomes the controller, or until the
-// leader moves.
+// pause waits for d, or until the leader changes or this node becomes the active controller.
 func (r *Router) pause(t *task.T, seen uint64, d time.Duration, until clock.Instant) error {
-	reason := r.retry().Wait(t, seen, min(until, t.Now().Add(d)))
+	reason := r.retrySignal().Wait(t, seen, min(until, t.Now().Add(d)))
 	r.mu.Lock()
 	closed := r.closed
 	r.mu.Unlock()

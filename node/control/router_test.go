@@ -16,23 +16,23 @@ import (
 	"seedlog/sim/sched"
 )
 
-// controllers are other nodes, as a router sees them: who leads, and how each answers.
+// controllers fakes the other nodes for a router: the current leader and each node's responses.
 type controllers struct {
 	leader control.Leader
 	answer func(t *task.T, addr string, until clock.Instant) (int16, error)
 	calls  []string
 	ids    []string // the client ids of the calls
 	closed int
-	busy   int // requests on their way
-	most   int // at once
+	busy   int // the number of requests in flight
+	most   int // the peak of busy
 }
 
-type line struct {
+type fakePeer struct {
 	c      *controllers
 	closed task.Event
 }
 
-func (l *line) DoAs(t *task.T, addr, clientID string, req kmsg.Request, until clock.Instant) (kmsg.Response, error) {
+func (l *fakePeer) DoAs(t *task.T, addr, clientID string, req kmsg.Request, until clock.Instant) (kmsg.Response, error) {
 	l.c.calls = append(l.c.calls, addr)
 	l.c.ids = append(l.c.ids, clientID)
 	l.c.busy++
@@ -59,9 +59,9 @@ func (l *line) DoAs(t *task.T, addr, clientID string, req kmsg.Request, until cl
 	return nil, errors.New("unexpected request")
 }
 
-func (l *line) Close() { l.c.closed++; l.closed.Set() }
+func (l *fakePeer) Close() { l.c.closed++; l.closed.Set() }
 
-// hang is the answer of a node that gives none.
+// hang is a fake error code that makes a node never respond.
 const hang = 30000
 
 // route runs body with a router to the controllers.
@@ -74,7 +74,7 @@ func (c *controllers) route(t *testing.T, lines int, body func(t *task.T, r *con
 		r := control.NewRouter(control.RouterEnv{
 			RT: rt, Lines: lines, Process: "node-1/ab", Leader: func() control.Leader { return c.leader },
 			Connect: func(string) control.Peer {
-				l := &line{c: c}
+				l := &fakePeer{c: c}
 				l.closed.Init(rt, "test.line")
 				return l
 			},
@@ -88,7 +88,7 @@ func (c *controllers) route(t *testing.T, lines int, body func(t *task.T, r *con
 	}
 }
 
-// unregister and alter are not to be done twice, allocate may.
+// The requests of alter and unregister are not repeatable. That of allocate is.
 func alter() kmsg.Request      { return kmsg.NewPtrAlterPartitionRequest() }
 func unregister() kmsg.Request { return kmsg.NewPtrUnregisterBrokerRequest() }
 func allocate() kmsg.Request   { return kmsg.NewPtrAllocateProducerIDsRequest() }
@@ -120,12 +120,12 @@ func TestARequestFindsTheControllerWhileItMoves(t *testing.T) {
 	}
 }
 
-// errLost is the answer of a node from which none comes.
+// errLost simulates a lost response.
 var errLost = errors.New("connection reset")
 
-// What became of a request whose answer was lost is asked of the same controller, under the
-// number that it has. The next request has another.
-func TestALostAnswerIsAskedForUnderTheSameNumber(t *testing.T) {
+// After a lost response, the router retries at the same controller with the same number. The next request gets
+// a new number.
+func TestARetryAfterALostResponseKeepsItsNumber(t *testing.T) {
 	c := &controllers{leader: control.Leader{ID: 1, Epoch: 5, Addr: "one"}}
 	c.answer = func(*task.T, string, clock.Instant) (int16, error) {
 		if len(c.calls) <= 2 {
@@ -147,8 +147,8 @@ func TestALostAnswerIsAskedForUnderTheSameNumber(t *testing.T) {
 	}
 }
 
-// Two requests at once have two lines of numbers.
-func TestRequestsAtOnceAreNumberedApart(t *testing.T) {
+// Concurrent requests use different sequences.
+func TestConcurrentRequestsUseSeparateSequences(t *testing.T) {
 	c := &controllers{leader: control.Leader{ID: 1, Epoch: 5, Addr: "one"}}
 	c.answer = func(tk *task.T, _ string, _ clock.Instant) (int16, error) {
 		tk.Sleep(tk.Now().Add(time.Second))
@@ -166,9 +166,9 @@ func TestRequestsAtOnceAreNumberedApart(t *testing.T) {
 	}
 }
 
-// What the controller of one epoch may have done does not go to the next one, unless twice is
-// as good as once. What it did not do goes.
-func TestTheNextControllerIsToldWhatWasNotDone(t *testing.T) {
+// A request is resent to the next controller only if it is repeatable, or the previous controller certainly
+// did not apply it.
+func TestOnlySafeRetriesReachTheNextController(t *testing.T) {
 	type answer struct {
 		code int16
 		err  error
@@ -176,7 +176,7 @@ func TestTheNextControllerIsToldWhatWasNotDone(t *testing.T) {
 	refusal := answer{kerr.NotController.Code, nil}
 	for name, x := range map[string]struct {
 		req     func() kmsg.Request
-		answers []answer // of the first controller, which leads until the last one
+		answers []answer // the first controller's responses; it loses the leadership with the last
 		asked   string
 	}{
 		"lost":                 {unregister, []answer{{0, errLost}}, "[node-1/ab/test1#1@5]"},
@@ -227,8 +227,8 @@ func TestNobodyLeadsUntilTheDeadline(t *testing.T) {
 	})
 }
 
-// A leader that is paused never answers. Its successor is asked as soon as it is known, and
-// not only when the deadline of the request has passed.
+// A paused leader never responds. The router switches to the successor as soon as that is known, without
+// waiting for the request's deadline.
 func TestALeaderThatHangsIsLeftForItsSuccessor(t *testing.T) {
 	c := &controllers{leader: control.Leader{ID: 1, Epoch: 5, Addr: "one"}}
 	c.answer = func(_ *task.T, addr string, _ clock.Instant) (int16, error) {
@@ -261,9 +261,9 @@ func TestALeaderThatHangsIsLeftForItsSuccessor(t *testing.T) {
 	}
 }
 
-// Who waited for a line goes to the leader of the moment when there is one: the earlier one may be
-// paused, and the next change of leaders would be the first to cut it off there.
-func TestWhoWaitedForALineAsksTheLeaderOfNow(t *testing.T) {
+// A request that waited for a connection is sent to the current leader. If it were sent to the paused former
+// leader, only the next leader change would interrupt it.
+func TestAQueuedRequestGoesToTheCurrentLeader(t *testing.T) {
 	c := &controllers{leader: control.Leader{ID: 1, Epoch: 5, Addr: "one"}}
 	c.answer = func(_ *task.T, addr string, _ clock.Instant) (int16, error) {
 		if addr == "one" {
@@ -292,7 +292,7 @@ func TestWhoWaitedForALineAsksTheLeaderOfNow(t *testing.T) {
 	}
 }
 
-func TestARequestThatWaitsForALineDoesNotOutliveItsDeadline(t *testing.T) {
+func TestAQueuedRequestTimesOut(t *testing.T) {
 	c := &controllers{leader: control.Leader{ID: 1, Epoch: 5, Addr: "one"}}
 	c.answer = func(*task.T, string, clock.Instant) (int16, error) { return hang, nil }
 	c.route(t, 2, func(tk *task.T, r *control.Router) {
@@ -312,7 +312,7 @@ func TestARequestThatWaitsForALineDoesNotOutliveItsDeadline(t *testing.T) {
 	}
 }
 
-func TestClosingEndsEverybodyWhoWaits(t *testing.T) {
+func TestCloseWakesAllWaitingRequests(t *testing.T) {
 	c := &controllers{leader: control.Leader{ID: 1, Epoch: 5, Addr: "one"}}
 	c.answer = func(*task.T, string, clock.Instant) (int16, error) { return hang, nil }
 	c.route(t, 1, func(tk *task.T, r *control.Router) {

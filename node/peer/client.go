@@ -14,29 +14,29 @@ import (
 	"seedlog/node/event"
 )
 
-// Errors of Do, wrapped with the client's name. Those of package net come through as they
-// are: ErrRefused and ErrReset say that the node is not there.
+// Errors of Do, which wraps them with the client's name. Do also returns the errors of package net, such as
+// ErrRefused and ErrReset when the other node is down.
 var (
-	// ErrTimeout: the deadline passed first. Whether the other node acted is unknown.
+	// ErrTimeout means that the deadline passed. The other node may or may not have handled the request.
 	ErrTimeout = errors.New("timed out waiting for the other node")
-	// ErrClosed: the client was closed, or the caller's group stops.
+	// ErrClosed means that the client was closed, or the caller's group is stopping.
 	ErrClosed = errors.New("the connection to the other node is closed")
-	// ErrUnsent: nothing was sent, so the other node did not act. It comes with another one.
+	// ErrUnsent means that the request was not sent. It is always wrapped together with the cause.
 	ErrUnsent = errors.New("the request was not sent")
-	// ErrProtocol: the answer is not one to the request.
+	// ErrProtocol means that the response is malformed or does not match the request.
 	ErrProtocol = errors.New("malformed response from another node")
 )
 
 const (
 	// defaultMaxBytes bounds a response frame.
 	defaultMaxBytes = 100 << 20
-	// dialMax bounds a dial, for nothing can end it earlier and the node's stop waits for it.
+	// dialMax limits a dial, because Close cannot interrupt one and shutdown waits for it.
 	dialMax = 2 * time.Second
-	// keepBytes is how large a buffer is kept for the next request.
+	// keepBytes is the largest buffer that is reused for the next request.
 	keepBytes = 4 << 20
 )
 
-// Env is the world of a Client.
+// Env holds the dependencies and settings of a Client.
 type Env struct {
 	RT       task.Runtime
 	Net      net.Network
@@ -50,23 +50,23 @@ type Env struct {
 	Buffers net.Buffers
 }
 
-// Client talks to one node at a time.
+// Client sends requests to one node at a time. Concurrent calls take turns.
 type Client struct {
 	env       Env
 	name      string
 	formatter *kmsg.RequestFormatter
 
-	mu     task.Mutex // guards what follows
+	mu     task.Mutex // guards the fields below
 	closed bool
-	busy   bool      // somebody has the turn
-	queue  []*waiter // who waits for it
+	busy   bool      // a call is using the connection
+	queue  []*waiter // the calls that wait for their turn
 	conn   net.Conn
 
-	// Of whoever has the turn.
-	addr        string                    // conn's
+	// Only the call whose turn it is uses these fields.
+	addr        string                    // the address of conn
 	replaceAt   clock.Instant             // when conn's SASL session is about to expire
 	rejected    bool                      // the last call failed to authenticate or to negotiate
-	versions    *kmsg.ApiVersionsResponse // conn's; nil until a request needs them
+	versions    *kmsg.ApiVersionsResponse // the versions that conn's node serves; nil until a request needs them
 	correlation int32
 	out, in     []byte
 	parts       [1]net.Part
@@ -75,7 +75,7 @@ type Client struct {
 // waiter is a call of Do that waits for its turn.
 type waiter struct{ turn task.Event }
 
-// NewClient returns a client that is not connected. name is what errors and events call it.
+// NewClient returns a client that connects on demand. name identifies it in errors and events.
 func NewClient(env Env, name string) *Client {
 	if env.MaxBytes <= 0 {
 		env.MaxBytes = defaultMaxBytes
@@ -85,16 +85,17 @@ func NewClient(env Env, name string) *Client {
 	return c
 }
 
-// Do sends req, with its Version set, to the node at addr ("host:port") and waits for the
-// answer until the deadline. It dials if it is not connected to addr. Calls of several
-// tasks run one after the other. What the response refers to is valid until the next Do.
-// Any error closes the connection; then it is unknown whether the other node acted, except
-// after ErrUnsent. An older node may get a lower version of req, which the response then has too.
+// Do sends req, whose Version must be set, to the node at addr ("host:port"), and waits for the response until
+// the deadline. It dials if it is not connected to addr. Concurrent calls run one at a time. The response may
+// point into a buffer that is valid only until the next Do.
+//
+// A failed exchange closes the connection. The other node may have handled the request, unless the error is
+// ErrUnsent. An older node may get a lower version of req, which the response then has too.
 func (c *Client) Do(t *task.T, addr string, req kmsg.Request, until clock.Instant) (kmsg.Response, error) {
 	return c.DoAs(t, addr, "", req, until)
 }
 
-// DoAs is Do with a client id of the request's own; "" is the client's.
+// DoAs is like Do, but sends clientID instead of Env.ClientID unless it is empty.
 func (c *Client) DoAs(t *task.T, addr, clientID string, req kmsg.Request, until clock.Instant) (kmsg.Response, error) {
 	if err := c.enter(t, until); err != nil {
 		return nil, fmt.Errorf("%s: %w: %w", c.name, ErrUnsent, err)
@@ -104,13 +105,13 @@ func (c *Client) DoAs(t *task.T, addr, clientID string, req kmsg.Request, until 
 		req, err = c.negotiate(t, conn, req, until)
 	}
 	if err != nil {
-		err = fmt.Errorf("%s: %w: %w", c.name, ErrUnsent, c.lost(addr, err))
+		err = fmt.Errorf("%s: %w: %w", c.name, ErrUnsent, c.fail(addr, err))
 		c.leave()
 		return nil, err
 	}
 	resp, err := c.exchange(t, conn, clientID, req, until)
 	if err != nil {
-		err = fmt.Errorf("%s: %w", c.name, c.lost(addr, err))
+		err = fmt.Errorf("%s: %w", c.name, c.fail(addr, err))
 	} else {
 		c.rejected = false
 	}
@@ -118,8 +119,8 @@ func (c *Client) DoAs(t *task.T, addr, clientID string, req kmsg.Request, until 
 	return resp, err
 }
 
-// Close ends the client for good and wakes everybody in Do, except from a dial, which ends
-// by itself soon.
+// Close permanently closes the client and interrupts all calls of Do. A call that is dialing returns when the
+// dial ends.
 func (c *Client) Close() {
 	c.mu.Lock()
 	c.closed = true
@@ -163,7 +164,7 @@ func (c *Client) enter(t *task.T, until clock.Instant) error {
 		return ErrClosed
 	case r == task.Woken:
 		return nil
-	case i < 0: // it became this call's turn when it had given up
+	case i < 0: // the call got its turn just as it gave up, so pass the turn on
 		c.leave()
 	}
 	if r == task.TimedOut {
@@ -172,7 +173,7 @@ func (c *Client) enter(t *task.T, until clock.Instant) error {
 	return ErrClosed
 }
 
-// leave hands the turn to the longest waiter.
+// leave passes the turn to the call that has waited longest.
 func (c *Client) leave() {
 	c.mu.Lock()
 	c.busy = len(c.queue) > 0
@@ -184,14 +185,14 @@ func (c *Client) leave() {
 	c.mu.Unlock()
 }
 
-// exchange sends one request and reads its answer.
+// exchange sends one request and reads its response.
 func (c *Client) exchange(t *task.T, conn net.Conn, clientID string, req kmsg.Request, until clock.Instant) (kmsg.Response, error) {
 	c.correlation++
 	formatter := c.formatter
 	if clientID != "" {
 		formatter = kmsg.NewRequestFormatter(kmsg.FormatterClientID(clientID))
 	}
-	c.out = formatter.AppendRequest(kept(c.out), req, c.correlation)
+	c.out = formatter.AppendRequest(reuse(c.out), req, c.correlation)
 	c.parts[0] = net.Part{Bytes: c.out}
 	if err := conn.Write(t, c.parts[:], until); err != nil {
 		return nil, err
@@ -254,8 +255,8 @@ func (c *Client) drop() {
 	}
 }
 
-// lost closes the connection because of err, and returns err in the words of Do.
-func (c *Client) lost(addr string, err error) error {
+// fail closes the connection because of err, and converts err to one of Do's errors.
+func (c *Client) fail(addr string, err error) error {
 	c.drop()
 	c.mu.Lock()
 	closed := c.closed
@@ -274,8 +275,8 @@ func (c *Client) lost(addr string, err error) error {
 	return err
 }
 
-// kept is an empty buffer: b, unless one answer made it too large to keep.
-func kept(b []byte) []byte {
+// reuse returns b emptied, or nil if b has grown too large to keep.
+func reuse(b []byte) []byte {
 	if cap(b) > keepBytes {
 		return nil
 	}

@@ -12,7 +12,7 @@ func (c *Client) emit(e event.Event) {
 	}
 }
 
-// Connected: a connection to another node was made.
+// Connected reports a new connection to another node.
 type Connected struct{ Client, Addr string }
 
 // Name implements event.Event.
@@ -27,7 +27,7 @@ func (e Connected) Fields(f *event.Fields) {
 	f.Str("addr", e.Addr)
 }
 
-// Lost: a request to another node had no answer, and the connection, if any, was closed.
+// Lost reports that a request to another node failed, and that any connection was closed.
 type Lost struct {
 	Client, Addr string
 	Err          error

@@ -18,14 +18,14 @@ import (
 const (
 	sizeBytes        = 4
 	correlationBytes = 4
-	// readMin is how much room a read has; a frame's buffer grows as its bytes arrive, so
-	// that a length alone takes no memory.
+	// readMin is the smallest step by which the read buffer grows. It grows only as bytes arrive, so that a large
+	// size prefix alone allocates little.
 	readMin = 4 << 10
 )
 
-// read reads one frame, and returns what is behind its size. It lies in c.in.
+// read reads one frame and returns it without its size prefix. The result points into c.in.
 func (c *Client) read(t *task.T, conn net.Conn, until clock.Instant) ([]byte, error) {
-	c.in = kept(c.in)
+	c.in = reuse(c.in)
 	if err := c.fill(t, conn, sizeBytes, until); err != nil {
 		return nil, err
 	}
@@ -61,7 +61,7 @@ func (c *Client) fill(t *task.T, conn net.Conn, n int, until clock.Instant) erro
 	return nil
 }
 
-// decode decodes the answer to req.
+// decode decodes the response to req.
 func decode(frame []byte, req kmsg.Request, correlation int32) (kmsg.Response, error) {
 	if id := int32(binary.BigEndian.Uint32(frame)); id != correlation {
 		return nil, fmt.Errorf("%w: correlation id %d, and the request's is %d", ErrProtocol, id, correlation)

@@ -25,15 +25,15 @@ import (
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
-// world is two machines and their tasks.
+// world is a client machine and a server machine.
 type world struct {
-	rt             task.Runtime // of the client
+	rt             task.Runtime // the client's runtime
 	server, client net.Network
 	addr           string
 	halfOpen       func() bool // makes a connection half-open; nil where that cannot be done
 }
 
-// everywhere runs a case on TCP and on simulated networks, calm and drawn.
+// everywhere runs a test over TCP, a fault-free simulated network and several randomized ones.
 func everywhere(t *testing.T, fn func(tk *task.T, w *world) error) {
 	t.Helper()
 	t.Run("tcp", func(t *testing.T) {
@@ -75,8 +75,8 @@ func everywhere(t *testing.T, fn func(tk *task.T, w *world) error) {
 	}
 }
 
-// node is a server whose handler answers a request frame (without its size) with the bytes
-// to write; nil closes the connection.
+// node is a fake server. Its handler gets a request frame without the size prefix, and returns the bytes to
+// write, or nil to close the connection.
 type node struct {
 	ln    net.Listener
 	conns []net.Conn
@@ -145,15 +145,15 @@ func readFrame(t *task.T, c net.Conn) ([]byte, error) {
 	return b[4:], nil
 }
 
-// vote is a request whose leader id comes back in the answer.
+// vote returns a request whose voter ID the fake server echoes in its response.
 func vote(id int32) *kmsg.VoteRequest {
 	r := kmsg.NewPtrVoteRequest()
 	r.Version, r.VoterID = 1, id
 	return r
 }
 
-// answerVote answers a vote request properly.
-func answerVote(req []byte) []byte {
+// voteResponse returns a valid response frame for a Vote request.
+func voteResponse(req []byte) []byte {
 	v := kmsg.NewPtrVoteRequest()
 	v.Version = int16(binary.BigEndian.Uint16(req[2:]))
 	header := 8 + 2 + len("node-7") + 1
@@ -181,7 +181,7 @@ func (w *world) peer(events event.Sink) *peer.Client {
 	return peer.NewClient(peer.Env{RT: w.rt, Net: w.client, ClientID: "node-7", Events: events, MaxBytes: 1 << 20}, "quorum to 2")
 }
 
-// check asks once and expects the right answer.
+// check sends one request and verifies its response.
 func check(t *task.T, c *peer.Client, addr string, id int32) error {
 	resp, err := c.Do(t, addr, vote(id), t.Now().Add(time.Minute))
 	if err != nil {
@@ -202,7 +202,7 @@ func want(err, target error) error {
 
 func TestRequestsOfManyTasksRunOneAfterTheOther(t *testing.T) {
 	everywhere(t, func(tk *task.T, w *world) error {
-		n, err := w.node(tk, func(_ *task.T, _ net.Conn, req []byte) []byte { return answerVote(req) })
+		n, err := w.node(tk, func(_ *task.T, _ net.Conn, req []byte) []byte { return voteResponse(req) })
 		if err != nil {
 			return err
 		}
@@ -229,7 +229,7 @@ func TestRequestsOfManyTasksRunOneAfterTheOther(t *testing.T) {
 	})
 }
 
-func TestBadAnswersCloseTheConnection(t *testing.T) {
+func TestBadResponsesCloseTheConnection(t *testing.T) {
 	id := func(req []byte) uint32 { return binary.BigEndian.Uint32(req[4:]) }
 	for name, bad := range map[string]func(req []byte) []byte{
 		"wrong correlation id": func(req []byte) []byte { return frame(id(req)+1, []byte{0}, []byte{0, 0, 1, 0}) },
@@ -242,7 +242,7 @@ func TestBadAnswersCloseTheConnection(t *testing.T) {
 		"tag too long":         func(req []byte) []byte { return frame(id(req), []byte{1, 1, 9, 0}, nil) },
 		"truncated body":       func(req []byte) []byte { return frame(id(req), []byte{0}, []byte{0, 0, 9}) },
 		"bytes behind": func(req []byte) []byte {
-			return append(answerVote(req), 0)
+			return append(voteResponse(req), 0)
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -252,7 +252,7 @@ func TestBadAnswersCloseTheConnection(t *testing.T) {
 					if times.Add(1) == 2 {
 						return bad(req)
 					}
-					return answerVote(req)
+					return voteResponse(req)
 				})
 				if err != nil {
 					return err
@@ -265,7 +265,7 @@ func TestBadAnswersCloseTheConnection(t *testing.T) {
 				}
 				_, err = c.Do(tk, n.ln.Addr(), vote(2), tk.Now().Add(time.Minute))
 				if name == "bytes behind" && err == nil {
-					// They came later than the answer: the next answer does not match.
+					// The extra bytes arrived after the response was read, so they corrupt the next response.
 					_, err = c.Do(tk, n.ln.Addr(), vote(2), tk.Now().Add(time.Minute))
 				}
 				if err := want(err, peer.ErrProtocol); err != nil {
@@ -280,10 +280,10 @@ func TestBadAnswersCloseTheConnection(t *testing.T) {
 	}
 }
 
-func TestATrickledAnswerIsWhole(t *testing.T) {
+func TestAResponseMayArriveByteByByte(t *testing.T) {
 	everywhere(t, func(tk *task.T, w *world) error {
 		n, err := w.node(tk, func(t *task.T, c net.Conn, req []byte) []byte {
-			whole := answerVote(req)
+			whole := voteResponse(req)
 			for i := range whole[:len(whole)-1] {
 				if c.Write(t, []net.Part{{Bytes: whole[i : i+1]}}, clock.Never) != nil {
 					return nil
@@ -301,7 +301,7 @@ func TestATrickledAnswerIsWhole(t *testing.T) {
 	})
 }
 
-func TestALateAnswerIsNotTheNextOnes(t *testing.T) {
+func TestALateResponseDoesNotReachTheNextRequest(t *testing.T) {
 	everywhere(t, func(tk *task.T, w *world) error {
 		var times task.Int64
 		n, err := w.node(tk, func(t *task.T, _ net.Conn, req []byte) []byte {
@@ -310,7 +310,7 @@ func TestALateAnswerIsNotTheNextOnes(t *testing.T) {
 					return nil
 				}
 			}
-			return answerVote(req)
+			return voteResponse(req)
 		})
 		if err != nil {
 			return err
@@ -325,7 +325,7 @@ func TestALateAnswerIsNotTheNextOnes(t *testing.T) {
 
 func TestNobodyListens(t *testing.T) {
 	everywhere(t, func(tk *task.T, w *world) error {
-		n, err := w.node(tk, func(_ *task.T, _ net.Conn, req []byte) []byte { return answerVote(req) })
+		n, err := w.node(tk, func(_ *task.T, _ net.Conn, req []byte) []byte { return voteResponse(req) })
 		if err != nil {
 			return err
 		}
@@ -349,7 +349,7 @@ func TestAnotherAddressIsAnotherConnection(t *testing.T) {
 		c := w.peer(nil)
 		defer c.Close()
 		for i := range 3 {
-			n, err := w.node(tk, func(_ *task.T, _ net.Conn, req []byte) []byte { return answerVote(req) })
+			n, err := w.node(tk, func(_ *task.T, _ net.Conn, req []byte) []byte { return voteResponse(req) })
 			if err != nil {
 				return err
 			}
@@ -362,7 +362,7 @@ func TestAnotherAddressIsAnotherConnection(t *testing.T) {
 	})
 }
 
-func TestCloseWakesWhoWaits(t *testing.T) {
+func TestCloseWakesAllCallers(t *testing.T) {
 	everywhere(t, func(tk *task.T, w *world) error {
 		asked := task.NewEvent(w.rt, "test.asked")
 		n, err := w.node(tk, func(t *task.T, _ net.Conn, _ []byte) []byte {
@@ -401,7 +401,7 @@ func TestWaitingForTheTurnTimesOutAndStops(t *testing.T) {
 		n, err := w.node(tk, func(t *task.T, _ net.Conn, req []byte) []byte {
 			asked.Set()
 			release.Wait(t, clock.Never)
-			return answerVote(req)
+			return voteResponse(req)
 		})
 		if err != nil {
 			return err
@@ -423,14 +423,13 @@ func TestWaitingForTheTurnTimesOutAndStops(t *testing.T) {
 	})
 }
 
-// TestAHalfOpenPeer asks a machine that says nothing any more: the deadline ends it, and the
-// next connection works.
+// A request on a half-open connection fails by its deadline, and the next request reconnects.
 func TestAHalfOpenPeer(t *testing.T) {
 	everywhere(t, func(tk *task.T, w *world) error {
 		if w.halfOpen == nil {
 			return nil // a kernel cannot be told to forget a connection silently
 		}
-		n, err := w.node(tk, func(_ *task.T, _ net.Conn, req []byte) []byte { return answerVote(req) })
+		n, err := w.node(tk, func(_ *task.T, _ net.Conn, req []byte) []byte { return voteResponse(req) })
 		if err != nil {
 			return err
 		}
@@ -458,7 +457,7 @@ func (n *names) Emit(e event.Event) { n.list = append(n.list, e.Name()) }
 
 func TestEvents(t *testing.T) {
 	everywhere(t, func(tk *task.T, w *world) error {
-		n, err := w.node(tk, func(_ *task.T, _ net.Conn, req []byte) []byte { return answerVote(req) })
+		n, err := w.node(tk, func(_ *task.T, _ net.Conn, req []byte) []byte { return voteResponse(req) })
 		if err != nil {
 			return err
 		}
@@ -481,7 +480,7 @@ func TestVersionsAreNegotiatedPerConnection(t *testing.T) {
 		var asked atomic.Int32 // the node serves Vote v1 on the first connection, and v2 on the second
 		n, err := w.node(tk, func(_ *task.T, _ net.Conn, req []byte) []byte {
 			if kmsg.Key(binary.BigEndian.Uint16(req)) != kmsg.ApiVersions {
-				return answerVote(req)
+				return voteResponse(req)
 			}
 			resp := kmsg.ApiVersionsResponse{ApiKeys: []kmsg.ApiVersionsResponseApiKey{{ApiKey: int16(kmsg.Vote), MaxVersion: int16(asked.Add(1))}}}
 			return frame(binary.BigEndian.Uint32(req[4:]), nil, resp.AppendTo(nil))

@@ -25,7 +25,7 @@ func fallback(req kmsg.Request) (older kmsg.Request, newer bool) {
 	case *kmsg.WriteTxnMarkersRequest:
 		return copyAt(r, 1) // without the transaction version
 	case *kmsg.WriteShareGroupStateRequest:
-		return copyAt(r, 0) // Kafka 4.1's, without the count of completed deliveries
+		return copyAt(r, 0) // the version of Kafka 4.1, without the count of completed deliveries
 	case *kmsg.ReadShareGroupStateSummaryRequest:
 		return copyAt(r, 0)
 	case *kmsg.VoteRequest:

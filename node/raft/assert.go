@@ -74,7 +74,7 @@ func (a *Assertions) assertLiveVoters(c *Core, r Request, next *Change) error {
 	return nil
 }
 
-// assertVote checks a vote that was granted.
+// assertVote checks that a granted vote obeys Raft's rules.
 func assertVote(c *Core, v Vote, was ElectionState) error {
 	end, epoch := c.cfg.Log.End()
 	switch {
@@ -94,7 +94,7 @@ func (a *Assertions) assertMajority(c *Core, m Message, begins bool, now clock.I
 	if set := c.lastSet().Offset; begins || set != a.voters || a.fetched == nil {
 		a.since, a.voters, a.fetched = now, set, map[int32]clock.Instant{}
 	}
-	previous := a.fetched[c.cfg.Self.ID] // the step before: the process may have been paused since
+	previous := a.fetched[c.cfg.Self.ID] // the time of the previous step; the process may have been paused since
 	a.fetched[c.cfg.Self.ID] = now
 	if now.Sub(previous) > 2*c.cfg.FetchTimeout {
 		a.since = now

@@ -14,12 +14,12 @@ import (
 	"seedlog/clock"
 )
 
-// CommitReported says that another node has committed the log up to End.
+// CommitReported reports that another node has committed the log up to End.
 type CommitReported struct{ End EpochEnd }
 
 func (CommitReported) event() {}
 
-// reportTimeouts is for how many fetch timeouts a CommitReported holds. It expires because its sender
+// reportTimeouts is the lifetime of a CommitReported, in fetch timeouts. A report expires because its sender
 // may belong to an earlier cluster with the same ID.
 const reportTimeouts = 5
 
@@ -38,20 +38,20 @@ func (c *Core) logEnd() EpochEnd {
 	return EpochEnd{epoch, end}
 }
 
-func (c *Core) commitReported(e CommitReported, s *step) {
+func (c *Core) onCommitReported(e CommitReported, s *step) {
 	if s.now >= c.reported.until || !e.End.before(c.reported.end) {
 		c.reported = commitReport{e.End, s.now.Add(reportTimeouts * c.cfg.FetchTimeout)}
 	}
 }
 
-// complete reports whether a log with this end has all that is known to be committed.
-func (c *Core) complete(end EpochEnd, now clock.Instant) bool {
+// hasAllCommitted reports whether a log with this end has all records that are known to be committed.
+func (c *Core) hasAllCommitted(end EpochEnd, now clock.Instant) bool {
 	return !end.before(c.cfg.Required) && (now >= c.reported.until || !end.before(c.reported.end))
 }
 
 // LacksCommitted reports whether this node knows of committed records beyond its log. It cannot be
 // elected then.
-func (c *Core) LacksCommitted(now clock.Instant) bool { return !c.complete(c.logEnd(), now) }
+func (c *Core) LacksCommitted(now clock.Instant) bool { return !c.hasAllCommitted(c.logEnd(), now) }
 
 // CatchingUp reports whether Config.CatchingUp still holds.
 func (c *Core) CatchingUp() bool { return c.catchingUp }
@@ -63,8 +63,9 @@ func (c *Core) endCatchUp(s *step) {
 	}
 }
 
-// conclusive reports whether some voters know all that any majority has done: each majority includes one
-// of them that kept its log, or there is no other voter to ask.
+// conclusive reports whether a group of voters, of which catchingUp are catching up, knows every decision of
+// any earlier majority. That holds if every majority overlaps the group's intact voters, or if the group is
+// the whole voter set.
 func (c *Core) conclusive(voters, catchingUp int) bool {
 	n := len(c.Voters())
 	return voters-catchingUp >= n-n/2 || voters >= n
@@ -79,8 +80,9 @@ func (c *Core) elected(s *step) bool {
 	return c.majority(len(c.granted)) && c.conclusive(len(c.granted), provisional) && !c.LacksCommitted(s.now)
 }
 
-// qualify turns the vote of a node that is catching up into a provisional one, unless it founds a cluster.
-func (c *Core) qualify(r *Reply, m Vote, s *step) {
+// markProvisional makes a granted vote provisional if this node is catching up. A vote for a candidate with an
+// empty log counts fully, because it starts a new cluster.
+func (c *Core) markProvisional(r *Reply, m Vote, s *step) {
 	switch {
 	case !r.Granted || !c.catchingUp:
 	case m.EndOffset > 0:
@@ -90,7 +92,8 @@ func (c *Core) qualify(r *Reply, m Vote, s *step) {
 	}
 }
 
-// rejoin is a voter that is catching up, with the voters that have fetched since it began.
+// rejoin tracks a voter that is catching up. Its witnesses are the voters that have fetched since the leader
+// learned that.
 type rejoin struct {
 	voter     ReplicaKey
 	witnesses []ReplicaKey
@@ -128,7 +131,7 @@ func (c *Core) admits(m Fetch, s *step) bool {
 	return c.conclusive(len(l.rejoins[at].witnesses), catchingUp)
 }
 
-func (l *leading) rejoinOf(k ReplicaKey) int {
+func (l *leaderState) rejoinOf(k ReplicaKey) int {
 	return slices.IndexFunc(l.rejoins, func(r rejoin) bool { return r.voter == k })
 }
 

@@ -5,52 +5,50 @@ import (
 	"time"
 )
 
-// Log is what the core asks about the host's log. The answers come from memory; they change by
-// what the host does between steps only. Nothing here waits.
+// Log is the core's read-only view of the host's log. Its methods must not block or do I/O. The host changes
+// the log only between steps.
 type Log interface {
-	// Start is the offset of the first record, or of where the first will be.
+	// Start returns the log start offset.
 	Start() int64
-	// End is the offset after the last record, and that record's epoch. A log that is empty
-	// after a snapshot has the snapshot's epoch, one that never had anything 0.
+	// End returns the log end offset and the epoch of the last record. For an empty log, the epoch is that of the
+	// preceding snapshot, or 0 without one.
 	End() (offset int64, epoch int32)
-	// EpochEnd is the largest epoch ≤ epoch that the log, or the snapshot that it begins
-	// after, has records of, and the offset after the last of them; ok is false if there is
-	// none.
+	// EpochEnd returns the largest epoch ≤ epoch that has records in the log or the preceding snapshot, with its
+	// end offset. ok is false if there is no such epoch.
 	EpochEnd(epoch int32) (end EpochEnd, ok bool)
-	// Snapshot is the newest snapshot; ok is false if there is none. Formatting's 0-0 counts
-	// as none.
+	// Snapshot returns the newest snapshot; ok is false if there is none. The snapshot that formatting writes at
+	// offset 0 does not count.
 	Snapshot() (id SnapshotID, ok bool)
 }
 
-// Config is what a Core has to know.
+// Config holds the settings and the initial state of a Core.
 type Config struct {
 	// Self is this node and the directory of its log.
 	Self ReplicaKey
-	// Endpoints are where this node's controller listener is; none for a broker.
+	// Endpoints are this node's controller listeners. A broker-only node has none.
 	Endpoints []Endpoint
 	// The levels of kraft.version that this node supports.
 	MinKRaftVersion, MaxKRaftVersion int16
-	// CanVote: the node is a controller. A broker is an observer even if the voter set has
-	// its id.
+	// CanVote is true if the node is a controller. A broker-only node is an observer even if the voter set has its
+	// ID.
 	CanVote bool
-	// State is the durable election state; Log the log.
+	// State is the election state that was read from disk.
 	State ElectionState
 	Log   Log
-	// Voters are the voter sets that the snapshot and the log after it name, oldest first, or
-	// the static voters (Offset -1), which are the first even where the log names some: those
-	// may be cut. Levels are those of kraft.version that the same names, oldest first, and
-	// KRaftVersion is the one before them.
+	// Voters are the voter sets in the snapshot and the log after it, oldest first. Static voters, with Offset -1,
+	// come first even if the log has voter sets, because those may be truncated. Levels are the levels of
+	// kraft.version from the same sources, oldest first. KRaftVersion is the level before the first of them.
 	Voters       []VoterSet
 	Levels       []Level
 	KRaftVersion int16
-	// HighWatermark is what is known to be committed: the end of the newest snapshot.
+	// HighWatermark is the initial high watermark: the end offset of the newest snapshot.
 	HighWatermark int64
 	// Committed is how far the log was known to be committed before the start. Nothing below it is truncated.
 	Committed int64
-	// Required is the end of what was known to be committed, even if the log has lost it. No log that ends
-	// before it gets this node's vote.
+	// Required is the end of the records that were known to be committed, even if the log has lost them. The node
+	// does not vote for a candidate whose log ends earlier.
 	Required EpochEnd
-	// CatchingUp says that the node may have lost records or votes. Effects.CaughtUp ends that.
+	// CatchingUp is true if the node may have lost records or votes. It applies until Effects.CaughtUp.
 	CatchingUp bool
 
 	ElectionTimeout    time.Duration // controller.quorum.election.timeout.ms
@@ -58,12 +56,12 @@ type Config struct {
 	FetchTimeout       time.Duration // controller.quorum.fetch.timeout.ms
 	RequestTimeout     time.Duration // controller.quorum.request.timeout.ms
 	RetryBackoff       time.Duration // controller.quorum.retry.backoff.ms
-	// FetchMaxWait is how long the leader may hold a Fetch without news: half the fetch timeout
-	// at most, for a follower that hears nothing for all of that stands for election.
+	// FetchMaxWait is how long the leader may hold a Fetch when it has nothing to return. It is capped at half the
+	// fetch timeout, because a follower starts an election after a whole timeout without a response.
 	FetchMaxWait time.Duration
 }
 
-// WithDefaults is c with Kafka's defaults for the times that are not set.
+// WithDefaults returns c with Kafka's defaults for the durations that are not set.
 func (c Config) WithDefaults() Config {
 	for _, d := range []struct {
 		at  *time.Duration

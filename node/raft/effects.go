@@ -1,91 +1,86 @@
 package raft
 
-// Effects are what the host does after a step, in the order of the fields, before the next
-// event. Should one fail, nothing below it is done.
+// Effects are the actions that the host performs after a step, in the order of the fields and before the next
+// event. If one fails, the host skips the rest.
 type Effects struct {
-	// Persist, if set, is made durable before anything below but Resigned.
+	// Persist, if set, must be made durable before any other effect except Resigned.
 	Persist *ElectionState
-	// CaughtUp: Config.CatchingUp is false from now on, durably.
+	// CaughtUp tells the host to record durably that Config.CatchingUp is now false.
 	CaughtUp bool
-	// Resigned: the node stopped leading; nothing may be appended in its epoch any more, and
-	// what was is synced before the host goes on.
+	// Resigned is true if the node stopped leading. The host must append nothing more in that epoch, and earlier
+	// appends must be synced before it continues.
 	Resigned bool
-	// Truncate, if set: the log is cut at this offset, durably; when these effects are done
-	// the host steps Synced. The core has forgotten the voters that were named from there on:
-	// Core.Voters are the present ones.
+	// Truncate, if set, is the offset to which the host durably truncates the log. It then passes Synced.
+	// Core.Voters already excludes the truncated voter sets.
 	Truncate *int64
-	// Append: the records of the Response of this step are appended and synced: whole batches
-	// with right checksums, the first at the end of the log, none of a later epoch than
-	// Core.Epoch. Then, when
-	// these effects are done, the host steps KRaftVersionChanged and VotersChanged for each
-	// that they contain, in order, and Synced (or AppendFailed).
+	// Append tells the host to append and sync the records of this step's Response. They must be whole batches
+	// with valid checksums that start at the log's end and have no epoch above Core.Epoch. The host then passes
+	// KRaftVersionChanged and VotersChanged for their control records, in order, followed by Synced. If the
+	// records are invalid, it passes AppendFailed instead.
 	Append bool
-	// Install, if set: a snapshot is fetched from To, installed and made durable while the
-	// node goes on; then the host steps SnapshotInstalled, or SnapshotFailed. A second one
-	// replaces the first; Cancel ends it.
+	// Install, if set, is a snapshot that the host downloads in the background and installs durably. It then
+	// passes SnapshotInstalled or SnapshotFailed. A later Install replaces an unfinished one.
 	Install *Install
-	// CancelInstall: the transfer under way is of no use any more.
+	// CancelInstall tells the host to abandon the current download.
 	CancelInstall bool
-	// Follow, if set, is who leads now: shown to others.
+	// Follow, if set, is the new leader and epoch, which the host publishes to the rest of the node.
 	Follow *Follow
-	// Begin, if set, says that the node leads: the host appends a LeaderChange record as the
-	// first of the epoch, with Begin.Change in the same batch, syncs it, and steps
-	// VotersChanged for that, and Synced.
+	// Begin is set if the node became the leader. The host appends a LeaderChange record and any Begin.Change in
+	// one batch, and syncs it. It then passes VotersChanged for the change, and Synced.
 	Begin *Begin
-	// Change, if set: the leader's host appends these voters in a control batch of the epoch;
-	// then it steps VotersChanged and Synced.
+	// Change, if set, is a voter set that the host appends in a control batch. It then passes VotersChanged and
+	// Synced.
 	Change *Change
-	// HighWatermark is the new one, if it moved; else -1.
+	// HighWatermark is the new high watermark, or -1 if it has not changed.
 	HighWatermark int64
-	// Answers to Requests.
+	// Answers are the replies to Request events.
 	Answers []Answer
-	// Sends are messages to voters and joiners. One at a time is under way to each replica;
-	// a newer one replaces those not sent yet.
+	// Sends are requests to current and future voters. The host keeps at most one in flight to each replica. A new
+	// request replaces one that has not been sent yet.
 	Sends []Send
-	// Fetch, if set, is the Fetch to send. It replaces one under way, whose answer counts no
-	// more.
+	// Fetch, if set, is the Fetch request to send. It replaces any Fetch in flight, whose response is ignored.
 	Fetch *Send
-	// Notes are what happened, to be reported.
+	// Notes are decisions for the host to log.
 	Notes []Note
 }
 
-// Follow is who leads: LeaderID None if nobody is known to.
+// Follow identifies the leader of an epoch. LeaderID is None if the leader is unknown.
 type Follow struct {
 	Epoch, LeaderID int32
 	Endpoints       []Endpoint
 }
 
-// Begin is a leadership that begins. Granting are the voters that voted for it.
+// Begin describes the start of this node's leadership. Granting are the voters that elected it.
 type Begin struct {
 	Epoch            int32
 	Voters, Granting []ReplicaKey
-	// Change, if set, are the voters to write behind the LeaderChange: the log has none yet, or
-	// has this node with other endpoints.
+	// Change, if set, is a voter set to write after the LeaderChange record. It is needed if the log has no voter
+	// set yet, or this node's entry is out of date.
 	Change *Change
 }
 
-// Change is a voter set to append. With KRaftVersion ≥ 0 that level is finalized in the same
-// batch, before it.
+// Change is a voter set to append. If KRaftVersion ≥ 0, a record that finalizes that level precedes the set in
+// the same batch.
 type Change struct {
 	Epoch        int32
 	Voters       []Voter
 	KRaftVersion int16
 }
 
-// Answer is the reply to the Request with that ID. For a Fetch without error, divergence and
-// snapshot the host adds the records from the request's Offset up to the end of the log.
+// Answer is the reply to the Request with the same ID. If the reply to a Fetch has no error, divergence or
+// snapshot, the host adds the records from the fetch offset on.
 type Answer struct {
 	ID    uint64
 	Reply Reply
 }
 
-// Send is a message to a node; the host steps Response or NoResponse with its Seq.
+// Send is a request to another node. The host reports the outcome in a Response or NoResponse with the same
+// Seq.
 type Send struct {
 	Seq uint64
-	// To is the node; ID None is any of the bootstrap servers or static voters, another one
-	// each time.
+	// To is the destination. If its ID is None, the host rotates through the bootstrap servers and the voters.
 	To ReplicaKey
-	// Endpoints are where it listens, if that is known.
+	// Endpoints are the destination's listeners, if known.
 	Endpoints []Endpoint
 	Body      Message
 }
@@ -94,48 +89,47 @@ type Send struct {
 type Install struct {
 	To        ReplicaKey // the leader; the Directory may be unknown
 	Endpoints []Endpoint
-	Epoch     int32 // for FetchSnapshot
+	Epoch     int32 // the current leader epoch, for the FetchSnapshot requests
 	ID        SnapshotID
 }
 
-// Note is something worth a log line.
+// Note is a decision of the core that the host logs.
 type Note struct {
 	Kind NoteKind
-	// Replica is whom it is about, Offset where, if that means anything.
+	// The meanings of Replica and Offset depend on Kind. They are negative where they do not apply.
 	Replica ReplicaKey
 	Epoch   int32
 	Offset  int64
 }
 
-// NoteKind says what happened.
+// NoteKind is the type of a Note.
 type NoteKind uint8
 
-// What happened.
 const (
-	// BecameProspective: an election begins; Replica was the leader, if any.
+	// BecameProspective means that the node started a pre-vote. Replica is the previous leader, if any.
 	BecameProspective NoteKind = iota
-	// BecameCandidate in Epoch.
+	// BecameCandidate means that the node started the election of Epoch.
 	BecameCandidate
-	// BecameLeader of Epoch.
+	// BecameLeader means that the node won the election of Epoch.
 	BecameLeader
-	// BecameFollower of Replica.
+	// BecameFollower means that the node now follows Replica.
 	BecameFollower
-	// QuorumLost: the leader resigned, for no majority fetched in time (check-quorum).
+	// QuorumLost means that the leader resigned because no majority fetched in time (check-quorum).
 	QuorumLost
-	// Removed: the leader resigned, for its removal from the voters is committed.
+	// Removed means that the leader resigned because its removal from the voter set was committed.
 	Removed
-	// Diverged: the log is cut at Offset.
+	// Diverged means that the log is truncated to Offset.
 	Diverged
-	// TruncationRefused: the leader Replica would have committed records below the high
-	// watermark replaced, or the log cut where it does not end; nothing was done.
+	// TruncationRefused means that the node ignored a truncation or a snapshot from the leader Replica. It would
+	// have removed committed records, or its Offset was invalid.
 	TruncationRefused
-	// VoterAdded, VoterRemoved and VoterUpdated: the change is in the leader's log.
+	// VoterAdded, VoterRemoved and VoterUpdated mean that the leader has appended that change.
 	VoterAdded
 	VoterRemoved
 	VoterUpdated
-	// VersionRaised: a higher level of kraft.version is in the leader's log.
+	// VersionRaised means that the leader has appended a higher level of kraft.version.
 	VersionRaised
-	// VoteGranted to Replica in Epoch.
+	// VoteGranted means that the node voted for Replica in Epoch.
 	VoteGranted
 )
 

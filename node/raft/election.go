@@ -10,25 +10,25 @@ import (
 // electionBackoffBase is the unit of the exponential back-off after a lost election.
 const electionBackoffBase = 50 * time.Millisecond
 
-// standProspective begins an election: would a majority vote for this node? Nothing is
-// durable before that is known, so that a node that cannot win disturbs nobody (KIP-996).
-func (c *Core) standProspective(s *step) {
+// becomeProspective starts a pre-vote (KIP-996). It persists nothing and keeps the epoch, so a node that
+// cannot win does not disrupt the quorum.
+func (c *Core) becomeProspective(s *step) {
 	leader := c.LeaderID()
 	endpoints := c.leaderEndpoints
-	c.leave(s)
+	c.leaveRole(s)
 	c.role, c.leaderEndpoints = Prospective, endpoints
 	c.granted = c.ownVote()
 	c.note(BecameProspective, ReplicaKey{ID: leader}, -1, s)
 	if c.elected(s) {
-		c.standCandidate(s)
+		c.becomeCandidate(s)
 		return
 	}
-	c.roleAt = c.electionTimeout(s)
-	c.askVoters(s)
+	c.roleDeadline = c.electionTimeout(s)
+	c.broadcast(s)
 }
 
-// lostProspective: a majority would not vote for this node, or did not say.
-func (c *Core) lostProspective(s *step) {
+// lostPreVote leaves the Prospective role after the pre-vote was rejected or timed out.
+func (c *Core) lostPreVote(s *step) {
 	switch {
 	case c.state.LeaderID == c.cfg.Self.ID:
 		c.becomeResigned(s)
@@ -39,9 +39,10 @@ func (c *Core) lostProspective(s *step) {
 	}
 }
 
-// standCandidate asks for votes in the next epoch. Its own is durable first.
-func (c *Core) standCandidate(s *step) {
-	c.leave(s)
+// becomeCandidate starts the election of the next epoch. The node's own vote is durable before it requests
+// others.
+func (c *Core) becomeCandidate(s *step) {
+	c.leaveRole(s)
 	c.role = Candidate
 	c.persist(ElectionState{Epoch: c.state.Epoch + 1, LeaderID: None, Voted: c.cfg.Self}, s)
 	s.out.Follow = &Follow{Epoch: c.state.Epoch, LeaderID: None}
@@ -51,26 +52,26 @@ func (c *Core) standCandidate(s *step) {
 		c.becomeLeader(s)
 		return
 	}
-	c.roleAt = c.electionTimeout(s)
-	c.askVoters(s)
+	c.roleDeadline = c.electionTimeout(s)
+	c.broadcast(s)
 }
 
-// lostElection waits a drawn time, longer after each election that was lost, and then begins
-// another: two candidates that split the votes part.
+// lostElection schedules the next election after a random back-off, whose range doubles with each loss. The
+// randomness separates candidates that have split the vote.
 func (c *Core) lostElection(s *step) {
 	c.elections++
-	c.asks = nil
+	c.requests = nil
 	c.backingOff = true
 	wait := electionBackoffBase * time.Duration(s.rnd.Int64N(2<<min(20, c.elections-1)))
-	c.roleAt = s.now.Add(min(wait, c.cfg.ElectionBackoffMax))
+	c.roleDeadline = s.now.Add(min(wait, c.cfg.ElectionBackoffMax))
 }
 
-// voted: a voter answered a Vote.
-func (c *Core) voted(a *ask, r Reply, s *step) {
-	// A voter that knows no pre-vote cannot object to an election.
+// onVoteResponse counts a vote or a pre-vote.
+func (c *Core) onVoteResponse(a *voterRequest, r Reply, s *step) {
+	// A voter that does not support pre-votes counts as granting them.
 	unknown := c.role == Prospective && r.Code == kerr.UnsupportedVersion.Code
 	if !unknown && (r.Code != 0 || r.Epoch != c.state.Epoch) {
-		c.askFailed(a, s)
+		c.retryRequest(a, s)
 		return
 	}
 	a.seq, a.done = 0, true
@@ -85,38 +86,38 @@ func (c *Core) voted(a *ask, r Reply, s *step) {
 	won, lost := c.elected(s), len(c.rejected) >= (len(c.Voters())+1)/2
 	switch {
 	case won && c.role == Prospective:
-		c.standCandidate(s)
+		c.becomeCandidate(s)
 	case won:
 		c.becomeLeader(s)
 	case lost && c.role == Prospective:
-		c.lostProspective(s)
+		c.lostPreVote(s)
 	case lost:
 		c.lostElection(s)
 	}
 }
 
-// majority reports whether n voters are one.
+// majority reports whether n voters are a majority.
 func (c *Core) majority(n int) bool { return n > len(c.Voters())/2 }
 
-// onVote answers a candidate. A granted vote is durable first.
+// onVote handles a Vote request. A granted vote is durable before the response is sent.
 func (c *Core) onVote(id uint64, m Vote, s *step) {
 	switch {
 	case m.EndOffset < 0 || m.LastEpoch < 0 || m.LastEpoch > m.Epoch || !m.PreVote && m.LastEpoch == m.Epoch,
 		m.Candidate.ID < 0, m.Candidate.ID == c.cfg.Self.ID:
-		c.refuse(id, kerr.InvalidRequest.Code, s)
+		c.respondCode(id, kerr.InvalidRequest.Code, s)
 		return
 	case m.Epoch < c.state.Epoch:
-		c.refuse(id, kerr.FencedLeaderEpoch.Code, s)
+		c.respondCode(id, kerr.FencedLeaderEpoch.Code, s)
 		return
 	}
 	if m.Epoch > c.state.Epoch {
 		c.becomeUnattached(m.Epoch, s)
 	}
 	if !c.isSelf(m.Voter) {
-		c.refuse(id, kerr.InvalidVoterKey.Code, s)
+		c.respondCode(id, kerr.InvalidVoterKey.Code, s)
 		return
 	}
-	granted := c.cfg.CanVote && c.upToDate(m) && c.complete(EpochEnd{m.LastEpoch, m.EndOffset}, s.now)
+	granted := c.cfg.CanVote && c.upToDate(m) && c.hasAllCommitted(EpochEnd{m.LastEpoch, m.EndOffset}, s.now)
 	if granted && m.PreVote {
 		granted = c.grantsPreVote()
 	} else if granted {
@@ -124,25 +125,28 @@ func (c *Core) onVote(id uint64, m Vote, s *step) {
 	}
 	r := c.reply(0)
 	r.Granted = granted
-	c.qualify(&r, m, s)
-	c.answer(id, r, s)
+	c.markProvisional(&r, m, s)
+	c.respond(id, r, s)
 }
 
-// isSelf reports whether a request is for this node; an old one does not say.
+// isSelf reports whether a request is addressed to this node. Old request versions name no addressee, and
+// always match.
 func (c *Core) isSelf(k ReplicaKey) bool { return k.ID == None || k.Matches(c.cfg.Self) }
 
-// upToDate reports whether the candidate has all that this node has.
+// upToDate reports whether the candidate's log is at least as up to date as this node's.
 func (c *Core) upToDate(m Vote) bool {
 	end, epoch := c.cfg.Log.End()
 	return cmp.Or(cmp.Compare(m.LastEpoch, epoch), cmp.Compare(m.EndOffset, end)) >= 0
 }
 
-// grantsPreVote: only who hears from a leader, or is it, objects to an election.
+// grantsPreVote reports whether this node's role lets it grant a pre-vote. Only the leader, or a node that
+// hears from one, rejects it.
 func (c *Core) grantsPreVote() bool {
 	return c.role != Leader && (c.role != Follower || !c.fetch.heard)
 }
 
-// grantsVote gives this node's one vote of the epoch, unless the epoch has a leader.
+// grantsVote votes for candidate and returns true, unless the epoch has a leader or this node has voted for
+// another.
 func (c *Core) grantsVote(candidate ReplicaKey, s *step) bool {
 	if c.state.LeaderID != None || c.role == Leader {
 		return false
@@ -150,9 +154,9 @@ func (c *Core) grantsVote(candidate ReplicaKey, s *step) bool {
 	if c.state.Voted.ID != None {
 		return c.state.Voted == candidate
 	}
-	// Whoever votes for another waits for it.
+	// Restart the election timeout, to give the candidate time to win.
 	c.becomeUnattached(c.state.Epoch, s)
-	c.roleAt = c.electionTimeout(s)
+	c.roleDeadline = c.electionTimeout(s)
 	next := c.state
 	next.Voted = candidate
 	c.persist(next, s)
@@ -160,36 +164,36 @@ func (c *Core) grantsVote(candidate ReplicaKey, s *step) bool {
 	return true
 }
 
-// onBegin: somebody says that it leads.
+// onBegin handles a new leader's BeginQuorumEpoch request.
 func (c *Core) onBegin(id uint64, m BeginQuorumEpoch, s *step) {
 	code := c.checkLeader(m.Epoch, m.LeaderID)
 	if code == 0 {
 		c.observe(m.Epoch, m.LeaderID, m.Endpoints, s)
-		if c.role == Prospective { // the leader is not lost
+		if c.role == Prospective { // the leader is alive after all
 			c.follow(m.Epoch, m.LeaderID, m.Endpoints, s)
 		}
 		if !c.isSelf(m.Voter) {
 			code = kerr.InvalidVoterKey.Code
 		}
 	}
-	c.refuse(id, code, s)
+	c.respondCode(id, code, s)
 }
 
-// onEnd: the leader resigns. The first of those it prefers stands at once, the others a
-// little later each.
+// onEnd handles a resigning leader's EndQuorumEpoch request. The first preferred successor starts an election
+// at once, and each further one waits longer.
 func (c *Core) onEnd(id uint64, m EndQuorumEpoch, s *step) {
 	code := c.checkLeader(m.Epoch, m.LeaderID)
 	if code == 0 {
 		c.observe(m.Epoch, m.LeaderID, m.Endpoints, s)
 		if c.Role() == Follower {
 			c.fetch.heard = false
-			c.roleAt = s.now.Add(c.successionDelay(m.Preferred))
+			c.roleDeadline = s.now.Add(c.successionDelay(m.Preferred))
 		}
 	}
-	c.refuse(id, code, s)
+	c.respondCode(id, code, s)
 }
 
-// checkLeader is the error of a request by who calls itself the leader of epoch.
+// checkLeader returns the error code for a request from a node that claims to lead epoch, or 0.
 func (c *Core) checkLeader(epoch, leader int32) int16 {
 	switch {
 	case epoch < c.state.Epoch:
@@ -201,7 +205,8 @@ func (c *Core) checkLeader(epoch, leader int32) int16 {
 	return 0
 }
 
-// successionDelay is how long this node waits before it stands as a successor.
+// successionDelay returns how long this node waits before an election, by its rank among the preferred
+// successors.
 func (c *Core) successionDelay(preferred []ReplicaKey) time.Duration {
 	n, at := len(preferred), len(preferred)
 	for i, k := range preferred {

@@ -1,75 +1,75 @@
 package raft
 
-// Event is something that happened to the node. Every event is stepped with the present time.
+// Event is an input to Core.Step.
 type Event interface{ event() }
 
-// Start: the node's log was read, all of it is durable (synced after the restart, for its end is
-// what the first Fetch acknowledges), and the node may act. The first event.
+// Start is the first event. The whole log must be durable by then, because the first Fetch acknowledges its
+// end.
 type Start struct{}
 
-// Tick: NextDeadline has passed (an early one does no harm).
+// Tick reports that NextDeadline has passed. An early Tick is harmless.
 type Tick struct{}
 
-// Synced: everything in the node's own log below End is durable; on the leader the log may be
-// longer. It is due after Begin, Change, Append and Truncate, too, even if nothing was new.
-// Except on a leader there is nothing unsynced between two steps.
+// Synced reports that this node's log is durable below End. The host must also pass it after every Begin,
+// Change, Append and Truncate effect, even if nothing was written. Only a leader may have unsynced records
+// between steps.
 type Synced struct{ End int64 }
 
-// VotersChanged: the log names other voters from Offset on, the offset of the record that
-// names them, committed or not. The host steps it after it appended such a record, its own or
-// a fetched one, and before the Synced that covers it. Truncation takes it back by itself.
+// VotersChanged reports that a voter set was appended at Offset, by this node as the leader or from a Fetch.
+// The host passes it before the Synced that covers the record. A truncation needs no such event.
 type VotersChanged struct {
 	Offset int64
 	Voters []Voter
 }
 
-// KRaftVersionChanged: the log finalizes another level of kraft.version from Offset on; as
-// VotersChanged, and stepped before the VotersChanged of the same batch.
+// KRaftVersionChanged reports that a level of kraft.version was appended at Offset. The host passes it like
+// VotersChanged, and before the VotersChanged of the same batch.
 type KRaftVersionChanged struct {
 	Offset  int64
 	Version int16
 }
 
-// Request: a message arrived. ID is the host's, and comes back with the Answer: exactly one
-// for each Request, in this step or in a later one, unless the node stops first.
+// Request delivers an incoming request, with an ID that the host chooses. The core returns exactly one Answer
+// with that ID, in this step or a later one, unless the node stops first.
 type Request struct {
 	ID   uint64
 	Body Message
 }
 
-// Response: the answer to a message that was sent. Late ones and those to messages of a
-// former role are ignored.
+// Response delivers the reply to a Send. The core ignores it if the request has timed out or the role has
+// changed.
 type Response struct {
-	Seq   uint64 // of the Send
+	Seq   uint64 // the Seq of the Send
 	Reply Reply
 }
 
-// NoResponse: a message could not be sent, or there was no answer that could be understood.
+// NoResponse reports that a Send failed, or got no valid response.
 type NoResponse struct{ Seq uint64 }
 
-// SnapshotPart: the leader answered a FetchSnapshot of Effects.Install.
+// SnapshotPart delivers the leader's reply to one FetchSnapshot request of Effects.Install.
 type SnapshotPart struct{ Reply Reply }
 
-// SnapshotInstalled: the snapshot of Effects.Install is durable, the log begins at its end,
-// and it names these voters (Voters nil: none, they stay as configured).
+// SnapshotInstalled reports that the snapshot of Effects.Install is durable, and that the log now starts at
+// its end. Voters is nil if the snapshot has no voter set; the static voters then apply.
 type SnapshotInstalled struct {
 	ID           SnapshotID
 	Voters       []Voter
 	KRaftVersion int16
 }
 
-// SnapshotFailed: Effects.Install came to nothing; the leader may have a newer one.
+// SnapshotFailed reports that Effects.Install failed, for example because the leader has replaced the
+// snapshot.
 type SnapshotFailed struct{ ID SnapshotID }
 
-// AppendFailed: the records of Effects.Append were not what a log can take (a damaged
-// response); nothing was appended. The core fetches again after a while.
+// AppendFailed reports that the records of Effects.Append were invalid, and that none was appended. The core
+// fetches again after a back-off.
 type AppendFailed struct{}
 
-// Resign: the node shuts down. A leader hands over by EndQuorumEpoch, nobody stands for
-// election any longer; it goes on answering until it is stopped.
+// Resign reports that the node is shutting down. A leader hands over with EndQuorumEpoch. The node starts no
+// more elections, but keeps responding to requests.
 type Resign struct{}
 
-// Failed: the node's log takes no more; it must neither lead nor answer any longer.
+// Failed reports that the log can no longer be written. The node stops leading and rejects all requests.
 type Failed struct{}
 
 func (Start) event()               {}

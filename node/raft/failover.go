@@ -15,19 +15,19 @@ const (
 	suspicionStagger = 100 * time.Millisecond
 )
 
-// connectionRefused ends the fetch timeout early when the leader's port is closed. A voter then
+// onConnectionRefused ends the fetch timeout early when the leader's port is closed. A voter then
 // starts a pre-vote, which fails while a majority still hears the leader. It does so only if the
 // leader had answered, and at most once per fetch timeout.
-func (c *Core) connectionRefused(seq uint64, s *step) {
+func (c *Core) onConnectionRefused(seq uint64, s *step) {
 	fromLeader := c.role == Follower && seq != 0 && seq == c.fetch.seq
-	c.noResponse(seq, s)
+	c.onNoResponse(seq, s)
 	switch {
 	case !fromLeader:
 	case !c.IsVoter():
-		c.roleAt = min(c.roleAt, s.now.Add(suspicionDelay+suspicionStagger))
+		c.roleDeadline = min(c.roleDeadline, s.now.Add(suspicionDelay+suspicionStagger))
 	case c.fetch.heard && s.now >= c.suspectAfter:
 		c.fetch.heard, c.suspectAfter = false, s.now.Add(c.cfg.FetchTimeout)
-		c.roleAt = min(c.roleAt, s.now.Add(suspicionDelay+time.Duration(c.followerRank())*suspicionStagger))
+		c.roleDeadline = min(c.roleDeadline, s.now.Add(suspicionDelay+time.Duration(c.followerRank())*suspicionStagger))
 	}
 }
 

@@ -4,22 +4,22 @@ import (
 	"seedlog/clock"
 )
 
-// fetching is a follower's replication, or the search for a leader.
-type fetching struct {
-	seq uint64 // of the Fetch under way, 0 if there is none
-	// due is when to send the next, or when to give up the one under way.
+// fetchState tracks the Fetch requests with which a node replicates the log or discovers the leader.
+type fetchState struct {
+	seq uint64 // the sequence number of the Fetch in flight, or 0
+	// due is when to send the next Fetch, or when the Fetch in flight times out.
 	due      clock.Instant
 	failures int
-	// heard: the leader has answered a Fetch since this node follows it.
+	// heard is true if the current leader has responded, and has not resigned or refused a connection since.
 	heard bool
-	// appending: the host appends or truncates; Synced ends that.
+	// appending is true from an Append or Truncate effect until the host passes Synced.
 	appending bool
-	// leaderHW is the high watermark that the leader told last.
+	// leaderHW is the high watermark in the leader's last response.
 	leaderHW   int64
 	installing *SnapshotID
 }
 
-// fetches reports whether the role fetches: from its leader, or from anyone to find one.
+// fetches reports whether the current role sends Fetch requests, either to its leader or to discover one.
 func (c *Core) fetches() bool {
 	switch c.role {
 	case Follower:
@@ -37,8 +37,8 @@ func (c *Core) fetchDeadline() clock.Instant {
 	return c.fetch.due
 }
 
-// pumpFetch sends the next Fetch when it is due.
-func (c *Core) pumpFetch(s *step) {
+// sendDueFetch sends the next Fetch when it is due.
+func (c *Core) sendDueFetch(s *step) {
 	if c.fetchDeadline() > s.now {
 		return
 	}
@@ -60,15 +60,15 @@ func (c *Core) pumpFetch(s *step) {
 	s.out.Fetch = &send
 }
 
-// fetchFailed fetches again after a while.
+// fetchFailed schedules the next Fetch after a back-off.
 func (c *Core) fetchFailed(s *step) {
 	c.fetch.seq, c.fetch.due = 0, s.now.Add(c.backoff(c.fetch.failures))
 	c.fetch.failures++
 }
 
-// fetched: somebody answered the Fetch. If that was the leader, which this node may not have
-// known yet, the answer counts.
-func (c *Core) fetched(r Reply, s *step) {
+// onFetchResponse handles a Fetch response. It uses the content only if the sender is the leader, which the
+// node may have learned from this same response.
+func (c *Core) onFetchResponse(r Reply, s *step) {
 	c.fetch.seq = 0
 	moved := c.observe(r.Epoch, r.LeaderID, r.Endpoints, s)
 	switch {
@@ -79,10 +79,10 @@ func (c *Core) fetched(r Reply, s *step) {
 	}
 }
 
-// replicate takes what the leader answered. Divergence comes before everything else: a log
-// that is not the leader's learns nothing from its high watermark.
+// replicate handles a successful Fetch response from the leader. It checks for divergence first, because the
+// leader's high watermark does not apply to a log that has diverged.
 func (c *Core) replicate(r Reply, s *step) {
-	c.roleAt = s.now.Add(c.cfg.FetchTimeout)
+	c.roleDeadline = s.now.Add(c.cfg.FetchTimeout)
 	c.fetch.heard, c.fetch.failures = true, 0
 	switch {
 	case r.Diverging != nil:
@@ -98,7 +98,7 @@ func (c *Core) replicate(r Reply, s *step) {
 	}
 }
 
-// commitFetched learns what is committed of what this node has, and fetches on.
+// commitFetched raises the high watermark to the leader's, up to the log's end, and schedules the next Fetch.
 func (c *Core) commitFetched(s *step) {
 	end, _ := c.cfg.Log.End()
 	if hw := min(c.fetch.leaderHW, end); hw > c.highWatermark {
@@ -112,8 +112,8 @@ func (c *Core) commitFetched(s *step) {
 	c.fetch.due = s.now
 }
 
-// truncate cuts the log where it parts from the leader's: its records of a later epoch than
-// diverging's, or beyond that epoch's end, are not the leader's.
+// truncate removes the records that the leader does not have: those in epochs after diverging.Epoch, and those
+// at or above diverging.EndOffset.
 func (c *Core) truncate(diverging EpochEnd, s *step) {
 	at := c.cfg.Log.Start()
 	if own, ok := c.cfg.Log.EpochEnd(diverging.Epoch); ok {
@@ -130,7 +130,8 @@ func (c *Core) truncate(diverging EpochEnd, s *step) {
 	c.note(Diverged, c.leaderKey(), at, s)
 }
 
-// install fetches the leader's snapshot: the leader has no records left for this log.
+// install starts to download the leader's snapshot, because the leader's log no longer reaches back to this
+// log's end.
 func (c *Core) install(id SnapshotID, s *step) {
 	if id.EndOffset <= 0 || id.Epoch < 0 || id.EndOffset < max(c.highWatermark, c.cfg.Committed) {
 		c.note(TruncationRefused, c.leaderKey(), id.EndOffset, s)
@@ -141,19 +142,19 @@ func (c *Core) install(id SnapshotID, s *step) {
 	s.out.Install = &Install{To: c.leaderKey(), Endpoints: c.leaderEndpoints, Epoch: c.state.Epoch, ID: id}
 }
 
-// snapshotPart: the leader answers, so it is there.
-func (c *Core) snapshotPart(e SnapshotPart, s *step) {
+// onSnapshotPart restarts the fetch timeout, since a FetchSnapshot response shows that the leader is alive.
+func (c *Core) onSnapshotPart(e SnapshotPart, s *step) {
 	if c.fetch.installing == nil || c.observe(e.Reply.Epoch, e.Reply.LeaderID, e.Reply.Endpoints, s) {
 		return
 	}
 	if e.Reply.Code == 0 && e.Reply.Epoch == c.state.Epoch {
-		c.roleAt = s.now.Add(c.cfg.FetchTimeout)
+		c.roleDeadline = s.now.Add(c.cfg.FetchTimeout)
 		c.fetch.heard = true
 	}
 }
 
-// installed: the log begins at the snapshot's end.
-func (c *Core) installed(e SnapshotInstalled, s *step) {
+// onSnapshotInstalled adopts the snapshot's voters and end offset, and resumes fetching.
+func (c *Core) onSnapshotInstalled(e SnapshotInstalled, s *step) {
 	if e.Voters != nil {
 		c.sets = []VoterSet{{Offset: e.ID.EndOffset - 1, Voters: e.Voters}}
 	} else {
@@ -169,7 +170,7 @@ func (c *Core) installed(e SnapshotInstalled, s *step) {
 	c.fetch.due = s.now
 }
 
-func (c *Core) installFailed(id SnapshotID, s *step) {
+func (c *Core) onSnapshotFailed(id SnapshotID, s *step) {
 	if c.fetch.installing != nil && *c.fetch.installing == id {
 		c.fetch.installing = nil
 		c.fetchFailed(s)

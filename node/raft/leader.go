@@ -7,36 +7,35 @@ import (
 	"seedlog/clock"
 )
 
-// leading is what a leader keeps.
-type leading struct {
-	// epochStart is the offset of the epoch's first record, end that up to which the log is
-	// durable here.
+// leaderState is the state that exists only while this node is the leader.
+type leaderState struct {
+	// epochStart is the offset of the epoch's first record. end is the durable end of the leader's own log.
 	epochStart, end int64
 	replicas        []replica
-	// quorumAt is when to resign, unless a majority has fetched before; fetched are the voters
-	// that have since it was set.
-	quorumAt clock.Instant
-	fetched  []ReplicaKey
-	parked   []parked
-	change   *change
-	// said is what the static voters have said about themselves in this epoch.
-	said    []Voter
-	rejoins []rejoin
+	// quorumDeadline is when the leader resigns unless a majority has fetched. fetched lists the voters that have
+	// fetched since the deadline was set.
+	quorumDeadline clock.Instant
+	fetched        []ReplicaKey
+	parked         []parked
+	change         *change
+	// staticVoters holds the entries that static voters have sent with UpdateVoter in this epoch.
+	staticVoters []Voter
+	rejoins      []rejoin
 }
 
-// becomeLeader is what a majority of votes makes of a candidate. That it leads says whom it
-// voted for.
+// becomeLeader makes an elected candidate the leader. The persisted state omits the vote, which being the
+// leader implies.
 func (c *Core) becomeLeader(s *step) {
 	granting := c.granted
 	c.endCatchUp(s)
-	c.leave(s)
-	c.role, c.roleAt, c.elections = Leader, clock.Never, 0
+	c.leaveRole(s)
+	c.role, c.roleDeadline, c.elections = Leader, clock.Never, 0
 	c.leaderEndpoints = c.cfg.Endpoints
 	c.persist(ElectionState{Epoch: c.state.Epoch, LeaderID: c.cfg.Self.ID, Voted: NoReplica()}, s)
 	end, _ := c.cfg.Log.End()
-	c.lead = &leading{epochStart: end, end: end, quorumAt: clock.Never}
+	c.lead = &leaderState{epochStart: end, end: end, quorumDeadline: clock.Never}
 	c.restartCheckQuorum(s)
-	c.askVoters(s)
+	c.broadcast(s)
 	s.out.Follow = &Follow{c.state.Epoch, c.cfg.Self.ID, c.cfg.Endpoints}
 	s.out.Begin = &Begin{Epoch: c.state.Epoch, Granting: granting, Change: c.firstChange()}
 	for _, v := range c.Voters() {
@@ -45,8 +44,8 @@ func (c *Core) becomeLeader(s *step) {
 	c.note(BecameLeader, c.cfg.Self, end, s)
 }
 
-// firstChange is the voter set that begins the epoch, if the log has none yet, or has this
-// node with other endpoints.
+// firstChange returns the voter set to write at the start of the epoch, or nil. One is needed if the log has
+// no voter set yet, or this node's entry is out of date.
 func (c *Core) firstChange() *Change {
 	v := c.voter(c.cfg.Self)
 	if c.KRaftVersion() < 1 || v == nil || len(c.cfg.Endpoints) == 0 {
@@ -63,7 +62,7 @@ func (c *Core) firstChange() *Change {
 	return change
 }
 
-// stopLeading ends a leadership; who waits for it gets code.
+// stopLeading ends this node's leadership, if any, and responds to the waiting requests with code.
 func (c *Core) stopLeading(code int16, s *step) {
 	l := c.lead
 	if l == nil {
@@ -72,33 +71,33 @@ func (c *Core) stopLeading(code int16, s *step) {
 	c.role, c.lead = Resigned, nil
 	s.out.Resigned = true
 	for _, p := range l.parked {
-		c.refuse(p.id, code, s)
+		c.respondCode(p.id, code, s)
 	}
 	if l.change != nil {
 		c.abandonChange(l.change, code, s)
 	}
 }
 
-// resign ends the leadership and asks the others to elect one of them, first who has most.
+// resign ends the leadership and sends EndQuorumEpoch to the other voters, so that they elect a successor.
 func (c *Core) resign(s *step) {
 	preferred := c.successors()
 	c.becomeResigned(s)
 	c.preferred = preferred
-	c.askVoters(s)
+	c.broadcast(s)
 }
 
-// becomeResigned: this node takes no further part in its own epoch.
+// becomeResigned enters the Resigned role, in which the node neither leads nor follows until the next epoch.
 func (c *Core) becomeResigned(s *step) {
-	c.leave(s)
+	c.leaveRole(s)
 	c.role = Resigned
-	c.roleAt = clock.Never
-	if c.canStand() {
-		c.roleAt = c.electionTimeout(s)
+	c.roleDeadline = clock.Never
+	if c.canCampaign() {
+		c.roleDeadline = c.electionTimeout(s)
 	}
 	s.out.Follow = &Follow{Epoch: c.state.Epoch, LeaderID: None}
 }
 
-// shutdown hands over.
+// shutdown gives up any leadership or candidacy, and prevents further elections by this node.
 func (c *Core) shutdown(s *step) {
 	c.stopping = true
 	switch c.role {
@@ -107,13 +106,13 @@ func (c *Core) shutdown(s *step) {
 	case Prospective, Candidate:
 		c.becomeUnattached(c.state.Epoch, s)
 	case Unattached, Resigned:
-		c.roleAt = clock.Never
+		c.roleDeadline = clock.Never
 	}
 }
 
-// advance moves the high watermark to what a majority has, once that reaches into the
-// leader's own epoch: what former leaders left may only be committed with it.
-func (c *Core) advance(s *step) {
+// advanceHighWatermark raises the high watermark to the offset that a majority has reached, if that is in the
+// leader's own epoch. Raft commits records of earlier epochs only together with one of the current epoch.
+func (c *Core) advanceHighWatermark(s *step) {
 	voters := c.Voters()
 	ends := make([]int64, 0, len(voters))
 	for _, v := range voters {
@@ -148,11 +147,11 @@ func majorityEnd(ends []int64) int64 {
 	return ends[(len(ends)-1)/2]
 }
 
-// committedInEpoch reports whether something of the leader's own epoch is committed: from then
-// on it knows which voter changes of former leaders count.
+// committedInEpoch reports whether a record of the leader's own epoch is committed. Only then are the voter
+// changes of earlier leaders final.
 func (c *Core) committedInEpoch() bool { return c.highWatermark > c.lead.epochStart }
 
-// successors are the other voters, first who has most of the log.
+// successors returns the other voters, sorted by descending log end offset.
 func (c *Core) successors() []ReplicaKey {
 	var out []ReplicaKey
 	for _, v := range c.Voters() {
@@ -175,32 +174,33 @@ func (c *Core) successors() []ReplicaKey {
 	return out
 }
 
-// leaderVotersChanged: the leader's log names other voters.
+// leaderVotersChanged updates the leader's state after it has appended a voter set.
 func (c *Core) leaderVotersChanged(offset int64, s *step) {
-	if ch := c.lead.change; ch != nil && ch.asked && ch.offset < 0 {
+	if ch := c.lead.change; ch != nil && ch.submitted && ch.offset < 0 {
 		c.changeAppended(offset, s)
 	}
-	c.knowDirectories()
-	c.askVoters(s)
+	c.rekeyReplicas()
+	c.broadcast(s)
 	c.lead.fetched = slices.DeleteFunc(c.lead.fetched, func(k ReplicaKey) bool { return c.voter(k) == nil })
-	if c.lead.quorumAt == clock.Never || c.quorumFetched() {
+	if c.lead.quorumDeadline == clock.Never || c.quorumFetched() {
 		c.restartCheckQuorum(s)
 	}
 }
 
-// checkQuorumTimeout is how long a leader goes on without a majority: longer than followers
-// wait for it.
+// checkQuorumTimeout returns how long a leader continues without fetches from a majority. It is longer than
+// the followers' fetch timeout.
 func (c *Core) checkQuorumTimeout() time.Duration { return c.cfg.FetchTimeout + c.cfg.FetchTimeout/2 }
 
 func (c *Core) restartCheckQuorum(s *step) {
 	c.lead.fetched = c.lead.fetched[:0]
-	c.lead.quorumAt = s.now.Add(c.checkQuorumTimeout())
+	c.lead.quorumDeadline = s.now.Add(c.checkQuorumTimeout())
 	if c.othersNeeded() == 0 {
-		c.lead.quorumAt = clock.Never
+		c.lead.quorumDeadline = clock.Never
 	}
 }
 
-// othersNeeded is how many other voters make a majority with this node, if it is one.
+// othersNeeded returns how many other voters the leader needs for a majority. A leader that is being removed
+// does not count itself.
 func (c *Core) othersNeeded() int {
 	n := len(c.Voters())/2 + 1
 	if c.IsVoter() {
@@ -211,10 +211,11 @@ func (c *Core) othersNeeded() int {
 
 func (c *Core) quorumFetched() bool { return len(c.lead.fetched) >= c.othersNeeded() }
 
-// heardFrom notes that a replica follows this leader.
+// heardFrom counts a replica's request toward check-quorum, and postpones the next BeginQuorumEpoch to that
+// replica.
 func (c *Core) heardFrom(k ReplicaKey, s *step) {
-	for i := range c.asks {
-		if a := &c.asks[i]; a.to.Key == k && a.seq == 0 {
+	for i := range c.requests {
+		if a := &c.requests[i]; a.to.Key == k && a.seq == 0 {
 			a.due, a.failures = s.now.Add(c.cfg.FetchTimeout/2), 0
 		}
 	}
@@ -228,17 +229,17 @@ func (c *Core) heardFrom(k ReplicaKey, s *step) {
 }
 
 func (c *Core) expireLeader(s *step) {
-	if c.lead.quorumAt <= s.now {
+	if c.lead.quorumDeadline <= s.now {
 		c.note(QuorumLost, c.cfg.Self, -1, s)
 		c.resign(s)
 		return
 	}
-	c.answerParked(s)
+	c.completeParked(s)
 	c.expireChange(s)
 }
 
 func (c *Core) leaderDeadline() clock.Instant {
-	next := c.lead.quorumAt
+	next := c.lead.quorumDeadline
 	for _, p := range c.lead.parked {
 		next = min(next, p.until)
 	}

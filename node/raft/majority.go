@@ -11,7 +11,7 @@ import (
 	"strings"
 )
 
-// proposeVoters starts to wait for a majority of the voters that the change leads to.
+// proposeVoters starts waiting for fetches from a majority of the proposed voter set.
 func (c *Core) proposeVoters(voters []Voter, s *step) {
 	ch := c.lead.change
 	ch.proposed = voters
@@ -24,7 +24,7 @@ func (c *Core) proposeVoters(voters []Voter, s *step) {
 // confirmVoter counts a replica as alive, and appends the proposed voters once a majority is.
 func (c *Core) confirmVoter(k ReplicaKey, s *step) {
 	ch := c.lead.change
-	if ch == nil || ch.proposed == nil || ch.asked {
+	if ch == nil || ch.proposed == nil || ch.submitted {
 		return
 	}
 	if isIn(ch.proposed, k) && !slices.Contains(ch.alive, k.ID) {
@@ -35,7 +35,7 @@ func (c *Core) confirmVoter(k ReplicaKey, s *step) {
 	}
 }
 
-// noMajority says why the proposed voters are refused.
+// noMajority returns the error message for a proposed voter set without a live majority.
 func (ch *change) noMajority() string {
 	var all, silent []string
 	for _, v := range ch.proposed {

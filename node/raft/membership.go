@@ -10,34 +10,37 @@ import (
 	"seedlog/clock"
 )
 
-// change is the one change of the voters that is under way (KIP-853).
+// change is the voter change in progress (KIP-853). There is at most one. Its stages are:
 //
-//	AddVoter --> ApiVersions to the joiner --> is it caught up? --> a majority fetches --> Effects.Change --> VotersChanged --> committed
-//	RemoveVoter ----------------------------------------------------^                      ^
-//	UpdateVoter, RaiseVersion -------------------------------------------------------------+
+//  1. The leader sends ApiVersions to the new voter, and checks that it has caught up.
+//  2. The leader waits until a majority of the new voter set has fetched.
+//  3. The host appends the set (Effects.Change) and passes VotersChanged.
+//  4. The set is committed.
+//
+// AddVoter starts at stage 1, RemoveVoter at stage 2, and UpdateVoter and RaiseVersion at stage 3.
 type change struct {
-	id    uint64 // of the Request
+	id    uint64 // the ID of the Request
 	kind  NoteKind
 	voter Voter
-	until clock.Instant // when the requester is told that it took too long
-	early bool          // the answer does not wait for the commit
-	// seq is of the ApiVersions under way, 0 if none is.
+	until clock.Instant // when the request times out
+	early bool          // respond after the append, without waiting for the commit
+	// seq is the sequence number of the ApiVersions request in flight, or 0.
 	seq uint64
-	// proposed are the voters after an addition or a removal, and alive those of them that have
-	// fetched since.
+	// proposed is the voter set after an addition or a removal. alive lists its voters that have fetched since it
+	// was proposed.
 	proposed []Voter
 	alive    []int32
-	// asked: the host appends it; offset is where it is in the log then, else -1.
-	asked  bool
-	offset int64
-	// answered: the requester is gone, but nothing else changes before this is committed.
-	answered bool
+	// submitted is true once the host has been told to append the set. offset is the set's offset, or -1 until it
+	// is appended.
+	submitted bool
+	offset    int64
+	// responded is true once the response has been sent. The change still blocks others until it is committed.
+	responded bool
 }
 
-// mayChange is the error of a change that comes now: one at a time, only after a commit in
-// the leader's own epoch, only on top of a committed voter set, and from the level of
-// kraft.version on that it needs.
-func (c *Core) mayChange(level int16) (code int16, text string) {
+// checkCanChange returns the error for a voter change that cannot start now, or 0. level is the lowest
+// kraft.version that the change needs.
+func (c *Core) checkCanChange(level int16) (code int16, text string) {
 	switch {
 	case c.lead.change != nil:
 		return kerr.RequestTimedOut.Code, "another voter change is in progress"
@@ -51,18 +54,18 @@ func (c *Core) mayChange(level int16) (code int16, text string) {
 	return 0, ""
 }
 
-// startChange checks what all changes have in common; nil if it answered. A change of the
-// voters needs voters that the log names.
+// startChange runs the checks common to all changes, and returns the new change. If a check fails, it responds
+// to the request and returns nil. Every change but RaiseVersion needs a dynamic quorum.
 func (c *Core) startChange(id uint64, epoch int32, kind NoteKind, v Voter, timeout time.Duration, s *step) *change {
 	code, text, level := c.leaderOnly(epoch), "", int16(1)
 	if kind == VersionRaised {
 		level = 0
 	}
 	if code == 0 {
-		code, text = c.mayChange(level)
+		code, text = c.checkCanChange(level)
 	}
 	if code != 0 {
-		c.refuseText(id, code, text, s)
+		c.respondText(id, code, text, s)
 		return nil
 	}
 	if timeout <= 0 || timeout > time.Hour {
@@ -71,17 +74,17 @@ func (c *Core) startChange(id uint64, epoch int32, kind NoteKind, v Voter, timeo
 	return &change{id: id, kind: kind, voter: v, until: s.now.Add(timeout), offset: -1}
 }
 
-func (c *Core) refuseText(id uint64, code int16, text string, s *step) {
+func (c *Core) respondText(id uint64, code int16, text string, s *step) {
 	r := c.reply(code)
 	r.Text = text
-	c.answer(id, r, s)
+	c.respond(id, r, s)
 }
 
-// onAddVoter asks the joiner what it supports; whether it is caught up is decided after.
+// onAddVoter validates an AddVoter request and sends ApiVersions to the new voter. onJoinerResponse continues.
 func (c *Core) onAddVoter(id uint64, m AddVoter, s *step) {
 	k := m.Voter.Key
 	if k.ID < 0 || k.Directory == [16]byte{} || len(m.Voter.Endpoints) == 0 {
-		c.refuseText(id, kerr.InvalidRequest.Code, "a voter needs a node id, a directory id and endpoints", s)
+		c.respondText(id, kerr.InvalidRequest.Code, "a voter needs a node id, a directory id and endpoints", s)
 		return
 	}
 	ch := c.startChange(id, -1, VoterAdded, m.Voter, m.Timeout, s)
@@ -90,7 +93,7 @@ func (c *Core) onAddVoter(id uint64, m AddVoter, s *step) {
 	}
 	for _, v := range c.Voters() {
 		if v.Key.ID == k.ID {
-			c.refuseText(id, kerr.DuplicateVoter.Code, fmt.Sprintf("node %d is already a voter", k.ID), s)
+			c.respondText(id, kerr.DuplicateVoter.Code, fmt.Sprintf("node %d is already a voter", k.ID), s)
 			return
 		}
 	}
@@ -100,37 +103,38 @@ func (c *Core) onAddVoter(id uint64, m AddVoter, s *step) {
 	s.out.Sends = append(s.out.Sends, Send{Seq: ch.seq, To: k, Endpoints: m.Voter.Endpoints, Body: ApiVersions{}})
 }
 
-// joinerAnswered: the joiner said what it supports.
-func (c *Core) joinerAnswered(r Reply, s *step) {
+// onJoinerResponse handles the new voter's ApiVersions response. It proposes the new set if that voter
+// supports the finalized kraft.version and has caught up.
+func (c *Core) onJoinerResponse(r Reply, s *step) {
 	ch := c.lead.change
 	ch.seq = 0
 	level := c.KRaftVersion()
 	switch {
 	case r.Code != 0:
-		c.dropChange(kerr.RequestTimedOut.Code, fmt.Sprintf("node %d answered with error %d", ch.voter.Key.ID, r.Code), s)
+		c.finishChange(kerr.RequestTimedOut.Code, fmt.Sprintf("node %d answered with error %d", ch.voter.Key.ID, r.Code), s)
 	case r.MinKRaftVersion > level || r.MaxKRaftVersion < level:
-		c.dropChange(kerr.InvalidRequest.Code, fmt.Sprintf("node %d supports kraft.version %d to %d, and %d is finalized",
+		c.finishChange(kerr.InvalidRequest.Code, fmt.Sprintf("node %d supports kraft.version %d to %d, and %d is finalized",
 			ch.voter.Key.ID, r.MinKRaftVersion, r.MaxKRaftVersion, level), s)
 	case !c.caughtUp(ch.voter.Key, s):
-		c.dropChange(kerr.RequestTimedOut.Code, fmt.Sprintf("node %d has not caught up with the log", ch.voter.Key.ID), s)
+		c.finishChange(kerr.RequestTimedOut.Code, fmt.Sprintf("node %d has not caught up with the log", ch.voter.Key.ID), s)
 	default:
 		ch.voter.MinKRaftVersion, ch.voter.MaxKRaftVersion = r.MinKRaftVersion, r.MaxKRaftVersion
 		c.proposeVoters(c.withVoter(ch.voter), s)
 	}
 }
 
-func (c *Core) joinerSilent(s *step) {
-	c.dropChange(kerr.RequestTimedOut.Code, fmt.Sprintf("node %d does not answer", c.lead.change.voter.Key.ID), s)
+func (c *Core) onJoinerNoResponse(s *step) {
+	c.finishChange(kerr.RequestTimedOut.Code, fmt.Sprintf("node %d does not answer", c.lead.change.voter.Key.ID), s)
 }
 
-// caughtUp reports whether a replica had all of the log within the last fetch interval. A
-// voter that is far behind would hold up the high watermark.
+// caughtUp reports whether a replica had the whole log within the last fetch timeout. A voter that is far
+// behind would hold back the high watermark.
 func (c *Core) caughtUp(k ReplicaKey, s *step) bool {
 	r := c.replica(k)
 	return r != nil && r.caughtUp != clock.Never && s.now.Sub(r.caughtUp) <= c.cfg.FetchTimeout
 }
 
-// onRemoveVoter removes a voter; the leader itself may be the one.
+// onRemoveVoter handles a RemoveVoter request, which may name the leader itself.
 func (c *Core) onRemoveVoter(id uint64, m RemoveVoter, s *step) {
 	ch := c.startChange(id, -1, VoterRemoved, Voter{Key: m.Voter}, m.Timeout, s)
 	if ch == nil {
@@ -139,16 +143,16 @@ func (c *Core) onRemoveVoter(id uint64, m RemoveVoter, s *step) {
 	voters := slices.DeleteFunc(slices.Clone(c.Voters()), func(v Voter) bool { return v.Key == m.Voter })
 	switch {
 	case len(voters) == len(c.Voters()):
-		c.refuseText(id, kerr.VoterNotFound.Code, fmt.Sprintf("%v is not a voter", m.Voter), s)
+		c.respondText(id, kerr.VoterNotFound.Code, fmt.Sprintf("%v is not a voter", m.Voter), s)
 	case len(voters) == 0:
-		c.refuseText(id, kerr.InvalidRequest.Code, "the last voter cannot be removed", s)
+		c.respondText(id, kerr.InvalidRequest.Code, "the last voter cannot be removed", s)
 	default:
 		c.lead.change = ch
 		c.proposeVoters(voters, s)
 	}
 }
 
-// onUpdateVoter takes in where a voter listens and what it supports.
+// onUpdateVoter records a voter's endpoints and its supported range of kraft.version.
 func (c *Core) onUpdateVoter(id uint64, m UpdateVoter, s *step) {
 	if c.role == Leader && c.KRaftVersion() < 1 {
 		c.onStaticVoter(id, m, s)
@@ -162,20 +166,20 @@ func (c *Core) onUpdateVoter(id uint64, m UpdateVoter, s *step) {
 	at := slices.IndexFunc(c.Voters(), func(v Voter) bool { return v.Key == m.Voter.Key })
 	switch {
 	case len(m.Voter.Endpoints) == 0:
-		c.refuseText(id, kerr.InvalidRequest.Code, "a voter needs at least one endpoint", s)
+		c.respondText(id, kerr.InvalidRequest.Code, "a voter needs at least one endpoint", s)
 	case at < 0:
-		c.refuseText(id, kerr.VoterNotFound.Code, fmt.Sprintf("%v is not a voter", m.Voter.Key), s)
+		c.respondText(id, kerr.VoterNotFound.Code, fmt.Sprintf("%v is not a voter", m.Voter.Key), s)
 	case m.Voter.MinKRaftVersion > level || m.Voter.MaxKRaftVersion < level:
-		c.refuseText(id, kerr.InvalidRequest.Code, fmt.Sprintf("the voter does not support the finalized kraft.version %d", level), s)
+		c.respondText(id, kerr.InvalidRequest.Code, fmt.Sprintf("the voter does not support the finalized kraft.version %d", level), s)
 	case c.Voters()[at].equal(m.Voter):
-		c.refuse(id, 0, s)
+		c.respondCode(id, 0, s)
 	default:
 		c.lead.change = ch
 		c.appendChange(c.withVoter(m.Voter), s)
 	}
 }
 
-// withVoter is the present voter set with v in it, by id.
+// withVoter returns a copy of the voter set in which v is added, or replaces the voter with the same ID.
 func (c *Core) withVoter(v Voter) []Voter {
 	voters := slices.Clone(c.Voters())
 	for i := range voters {
@@ -190,64 +194,64 @@ func (c *Core) withVoter(v Voter) []Voter {
 }
 
 func (c *Core) appendChange(voters []Voter, s *step) {
-	c.lead.change.asked = true
+	c.lead.change.submitted = true
 	s.out.Change = &Change{Epoch: c.state.Epoch, Voters: voters, KRaftVersion: -1}
 }
 
-// changeAppended: the voters are in the log, and count.
+// changeAppended records that the new voter set is in the log, and so in effect.
 func (c *Core) changeAppended(offset int64, s *step) {
 	ch := c.lead.change
 	ch.offset = offset
 	c.note(ch.kind, ch.voter.Key, offset, s)
 	if ch.early {
-		c.refuseChange(ch, 0, "", s)
+		c.respondToChange(ch, 0, "", s)
 	}
 }
 
-// changeCommitted completes the change whose voters are committed.
+// changeCommitted completes the current change if its voter set is committed.
 func (c *Core) changeCommitted(s *step) {
 	if ch := c.lead.change; ch != nil && ch.offset >= 0 && ch.offset < c.highWatermark {
-		c.dropChange(0, "", s)
+		c.finishChange(0, "", s)
 	}
 }
 
-// expireChange tells the requester that it took too long. A change that is in the log may
-// still be committed; the next one waits for that.
+// expireChange responds with an error if the current change has timed out. A change that is already in the log
+// may still be committed, so it keeps blocking the next one.
 func (c *Core) expireChange(s *step) {
 	ch := c.lead.change
 	if ch == nil || ch.until > s.now {
 		return
 	}
 	switch {
-	case ch.asked:
-		c.refuseChange(ch, kerr.RequestTimedOut.Code, "the change is not committed yet", s)
+	case ch.submitted:
+		c.respondToChange(ch, kerr.RequestTimedOut.Code, "the change is not committed yet", s)
 		ch.until = clock.Never
 	case ch.proposed != nil:
-		c.dropChange(kerr.InvalidRequest.Code, ch.noMajority(), s)
+		c.finishChange(kerr.InvalidRequest.Code, ch.noMajority(), s)
 	default:
-		c.dropChange(kerr.RequestTimedOut.Code, "the new voter did not respond in time", s)
+		c.finishChange(kerr.RequestTimedOut.Code, "the new voter did not respond in time", s)
 	}
 }
 
-func (c *Core) dropChange(code int16, text string, s *step) {
-	c.refuseChange(c.lead.change, code, text, s)
+func (c *Core) finishChange(code int16, text string, s *step) {
+	c.respondToChange(c.lead.change, code, text, s)
 	c.lead.change = nil
 }
 
-// abandonChange answers the requester of a leader that leads no longer. A change that is in
-// its log may still be committed, by the next leader: that it was not made is not known.
+// abandonChange responds to a pending change when the leadership ends. The next leader may still commit a
+// change that is in the log, so that case gets REQUEST_TIMED_OUT, which means an unknown outcome.
 func (c *Core) abandonChange(ch *change, code int16, s *step) {
-	if ch.asked {
-		c.refuseChange(ch, kerr.RequestTimedOut.Code, "the leadership ended before the change was committed", s)
+	if ch.submitted {
+		c.respondToChange(ch, kerr.RequestTimedOut.Code, "the leadership ended before the change was committed", s)
 		return
 	}
-	c.refuseChange(ch, code, "", s)
+	c.respondToChange(ch, code, "", s)
 }
 
-// refuseChange answers the requester, once.
-func (c *Core) refuseChange(ch *change, code int16, text string, s *step) {
-	if !ch.answered {
-		ch.answered = true
-		c.refuseText(ch.id, code, text, s)
+// respondToChange sends the response to a change, unless it has already been sent.
+func (c *Core) respondToChange(ch *change, code int16, text string, s *step) {
+	if !ch.responded {
+		ch.responded = true
+		c.respondText(ch.id, code, text, s)
 	}
 }

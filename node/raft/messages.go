@@ -2,15 +2,15 @@ package raft
 
 import "time"
 
-// Message is what one node asks of another, or an administrator of the leader. The host
-// translates from and to the wire; cluster id, topic and partition are its to check.
+// Message is a request from another node or an administrator. The host converts it to and from the wire
+// format, and checks the cluster ID, topic and partition.
 type Message interface{ message() }
 
-// Vote (key 52) asks for a vote, or with PreVote whether there would be one.
+// Vote (key 52) requests a vote or a pre-vote.
 type Vote struct {
-	Epoch     int32 // the candidate's; the present one if PreVote
+	Epoch     int32 // the candidate's epoch, which a pre-vote has not incremented yet
 	Candidate ReplicaKey
-	// Voter is whom it is for. ID None if the request, an old version, does not say.
+	// Voter is the addressee. Its ID is None in version 0, which lacks the field.
 	Voter ReplicaKey
 	// The end of the candidate's log and the epoch of its last record.
 	EndOffset int64
@@ -18,33 +18,34 @@ type Vote struct {
 	PreVote   bool
 }
 
-// BeginQuorumEpoch (key 53) says who leads.
+// BeginQuorumEpoch (key 53) announces the leader of an epoch.
 type BeginQuorumEpoch struct {
 	Epoch, LeaderID int32
 	Voter           ReplicaKey // as in Vote
-	Endpoints       []Endpoint // the leader's
+	Endpoints       []Endpoint // the leader's listeners
 }
 
-// EndQuorumEpoch (key 54) says that the leader resigns; Preferred are the voters in the order
-// in which they should stand.
+// EndQuorumEpoch (key 54) announces that the leader resigns. Preferred lists the voters in the order in which
+// they should start elections.
 type EndQuorumEpoch struct {
 	Epoch, LeaderID int32
 	Preferred       []ReplicaKey
 	Endpoints       []Endpoint
 }
 
-// Fetch (key 1) asks for what is after Offset. It says that all below is durable.
+// Fetch (key 1) requests the records from Offset on. It acknowledges that the sender's log is durable below
+// Offset.
 type Fetch struct {
-	Epoch   int32      // the present one; -1 is not checked
-	Replica ReplicaKey // ID None for one that is no replica (a client)
+	Epoch   int32      // the sender's current epoch, or -1 to skip the check
+	Replica ReplicaKey // the ID is None if the sender is a client
 	Offset  int64
-	// LastEpoch is that of the last record below Offset.
+	// LastEpoch is the epoch of the last record below Offset.
 	LastEpoch int32
-	// HighWatermark that the replica knows; -1 if it does not say.
+	// HighWatermark is the sender's high watermark, or -1 if the request lacks it.
 	HighWatermark int64
-	// MaxWait is how long the answer may take if there is nothing new.
+	// MaxWait is how long the leader may hold the request while it has nothing new.
 	MaxWait time.Duration
-	// CatchingUp: the replica may have lost records or votes, and did not elect this leader since.
+	// CatchingUp is true if the sender may have lost records or votes, and has not voted for this leader since.
 	CatchingUp bool
 }
 
@@ -56,13 +57,13 @@ type FetchSnapshot struct {
 	Position int64
 }
 
-// AddVoter (key 80) asks the leader to make Voter one. Its kraft.version range is not known
-// yet: the leader asks the node itself.
+// AddVoter (key 80) asks the leader to add a voter. Voter lacks the range of kraft.version, which the leader
+// requests from the node itself.
 type AddVoter struct {
 	Voter Voter
 	// Timeout is how long the requester waits.
 	Timeout time.Duration
-	// AckWhenAppended: the answer does not wait for the commit (version 1).
+	// AckWhenAppended requests a response before the change is committed (version 1).
 	AckWhenAppended bool
 }
 
@@ -72,18 +73,18 @@ type RemoveVoter struct {
 	Timeout time.Duration
 }
 
-// UpdateVoter (key 82) tells the leader where a voter is and what it supports.
+// UpdateVoter (key 82) reports a voter's endpoints and range of kraft.version to the leader.
 type UpdateVoter struct {
 	Epoch int32
 	Voter Voter
 }
 
-// RaiseVersion asks the leader of Epoch to finalize a level of kraft.version, not a lower one
-// than the present. The answer does not wait for the commit.
+// RaiseVersion asks the leader of Epoch to finalize a level of kraft.version, which must not be below the
+// current one. The response does not wait for the commit.
 type RaiseVersion struct {
 	Epoch   int32
 	Version int16
-	// ValidateOnly: would it? Nothing is written.
+	// ValidateOnly checks the request without writing anything.
 	ValidateOnly bool
 }
 
@@ -101,26 +102,26 @@ func (UpdateVoter) message()      {}
 func (RaiseVersion) message()     {}
 func (ApiVersions) message()      {}
 
-// Reply is the answer to a Message, in either direction.
+// Reply is the response to any Message, whether sent or received.
 type Reply struct {
 	Code int16 // a Kafka error code; 0 is none
 	Text string
-	// Who leads, as the answering node knows it: LeaderID None and no Endpoints if unknown.
+	// The responder's epoch and leader. LeaderID is None and Endpoints is empty if it knows no leader.
 	Epoch, LeaderID int32
 	Endpoints       []Endpoint
-	// Granted: the vote, or the pre-vote.
+	// Granted is true if the vote or pre-vote was granted.
 	Granted bool
 	// Provisional replaces Granted if the voter is catching up.
 	Provisional bool
-	// Fetch: at most one of Diverging and Snapshot; else the records from the fetch offset to
-	// the end of the log, as many as fit. HighWatermark is -1 while unknown. It is also the
-	// HighWatermark of an Observer's or a client's answer.
+	// These fields belong to a Fetch response, for voters, observers and clients alike. At most one of Diverging
+	// and Snapshot is set. If neither is, the response carries records from the fetch offset on. HighWatermark is
+	// -1 while it is unknown.
 	Diverging     *EpochEnd
 	Snapshot      *SnapshotID
 	HighWatermark int64
 	LogStart      int64
-	// Records: the response that arrived has any (only read in a Response).
+	// Records is true if a received Fetch response has records. The core never sets it.
 	Records bool
-	// ApiVersions: the range of kraft.version.
+	// The supported range of kraft.version, in an ApiVersions response.
 	MinKRaftVersion, MaxKRaftVersion int16
 }

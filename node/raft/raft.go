@@ -12,66 +12,65 @@ import (
 // Core is the state machine of one node.
 type Core struct {
 	cfg   Config
-	role  Role // never Observer: that is a Follower that is no voter
+	role  Role // never Observer, which Role derives from Follower
 	state ElectionState
-	// stopping: the node shuts down and stands no more; failed: its log takes no more.
+	// stopping is set by the Resign event, and failed by the Failed event. Either keeps the node from starting
+	// elections.
 	stopping, failed bool
 
-	// sets and levels are the voter sets and levels of kraft.version that the log names,
-	// oldest first. There is at least one of each.
+	// sets and levels are the log's voter sets and levels of kraft.version, oldest first. Neither is empty.
 	sets   []VoterSet
 	levels []Level
 
-	// leaderEndpoints are where the leader listens, while one is known.
+	// leaderEndpoints are the leader's listeners, if a leader is known.
 	leaderEndpoints []Endpoint
 	highWatermark   int64
-	// seq is the last Send's.
+	// seq is the sequence number of the last Send.
 	seq uint64
 
-	// roleAt is when the role has lasted long enough: a follower's leader is lost, an election
-	// has to begin, or to end.
-	roleAt clock.Instant
+	// roleDeadline is when the current role's fetch timeout, election timeout or back-off expires.
+	roleDeadline clock.Instant
 	// suspectAfter is when a refused connection may next shorten the fetch timeout.
 	suspectAfter clock.Instant
-	// backingOff: the candidate was not elected, and waits until roleAt to try again.
+	// backingOff is true while a candidate that lost waits until roleDeadline to try again.
 	backingOff bool
-	// elections are those in a row that this node did not win.
+	// elections counts the consecutive elections that this node has lost.
 	elections         int
 	granted, rejected []ReplicaKey
 	// provisional counts the granted votes of other voters that are catching up.
 	provisional int
 	catchingUp  bool
 	reported    commitReport
-	// preferred are whom a resigned leader prefers.
+	// preferred are a resigned leader's preferred successors, in order.
 	preferred []ReplicaKey
 
-	asks   []ask
-	fetch  fetching
-	update updating
-	lead   *leading // of a leader, else nil
+	requests []voterRequest
+	fetch    fetchState
+	update   updateState
+	lead     *leaderState // nil unless the node is the leader
 }
 
-// step is what a step has: its time, its random bits, its effects.
+// step holds the time, the source of randomness and the accumulated effects of one call of Step.
 type step struct {
 	now clock.Instant
 	rnd *rand.Rand
 	out Effects
 }
 
-// New returns the core of a node. Nothing happens before Start.
+// New returns the core of a node. Its first event must be Start.
 func New(cfg Config) (*Core, error) {
 	cfg = cfg.WithDefaults()
 	if err := cfg.check(); err != nil {
 		return nil, err
 	}
-	c := &Core{cfg: cfg, state: cfg.State, highWatermark: cfg.HighWatermark, roleAt: clock.Never,
-		update: updating{due: clock.Never}, catchingUp: cfg.CatchingUp}
+	c := &Core{cfg: cfg, state: cfg.State, highWatermark: cfg.HighWatermark, roleDeadline: clock.Never,
+		update: updateState{due: clock.Never}, catchingUp: cfg.CatchingUp}
 	if len(cfg.Voters) == 0 || cfg.Voters[0].Offset >= 0 {
-		c.sets = []VoterSet{{Offset: -1}} // what is left when all that the log names is cut
+		c.sets = []VoterSet{{Offset: -1}} // the empty set applies if all of the log's sets are truncated
 	}
 	c.sets = append(c.sets, cfg.Voters...)
 	c.levels = append([]Level{{-1, cfg.KRaftVersion}}, cfg.Levels...)
-	// The log may know a later epoch than a quorum-state file that was lost.
+	// If the quorum-state file was lost, the log may have a later epoch than cfg.State.
 	if _, epoch := cfg.Log.End(); epoch > c.state.Epoch {
 		c.state = ElectionState{Epoch: epoch, LeaderID: None, Voted: NoReplica()}
 	}
@@ -81,7 +80,7 @@ func New(cfg Config) (*Core, error) {
 	return c, nil
 }
 
-// Role is what the node is.
+// Role returns the node's current role.
 func (c *Core) Role() Role {
 	if c.role == Follower && !c.IsVoter() {
 		return Observer
@@ -89,10 +88,10 @@ func (c *Core) Role() Role {
 	return c.role
 }
 
-// Epoch is the present epoch.
+// Epoch returns the current epoch.
 func (c *Core) Epoch() int32 { return c.state.Epoch }
 
-// LeaderID is who leads the epoch as far as this node knows, or None.
+// LeaderID returns the leader of the current epoch, or None if it is unknown.
 func (c *Core) LeaderID() int32 {
 	switch {
 	case c.role == Leader:
@@ -103,7 +102,7 @@ func (c *Core) LeaderID() int32 {
 	return None
 }
 
-// LeaderEndpoints are where the leader listens, or nil.
+// LeaderEndpoints returns the leader's listeners, or nil.
 func (c *Core) LeaderEndpoints() []Endpoint {
 	if c.LeaderID() == None {
 		return nil
@@ -111,52 +110,52 @@ func (c *Core) LeaderEndpoints() []Endpoint {
 	return c.leaderEndpoints
 }
 
-// HighWatermark is the end of what is known to be committed.
+// HighWatermark returns the end offset of the records known to be committed.
 func (c *Core) HighWatermark() int64 { return c.highWatermark }
 
-// Step takes an event and returns what to do, which is valid until the next step. rnd draws
-// election timeouts.
+// Step handles an event and returns the effects that the host must perform. They are valid until the next
+// step. rnd randomizes election timeouts.
 func (c *Core) Step(e Event, now clock.Instant, rnd *rand.Rand) Effects {
 	s := &step{now: now, rnd: rnd, out: Effects{HighWatermark: -1}}
-	c.take(e, s)
+	c.dispatch(e, s)
 	if !c.failed {
 		c.expire(s)
-		c.pump(s)
-		c.pumpFetch(s)
-		c.pumpUpdate(s)
+		c.sendDueRequests(s)
+		c.sendDueFetch(s)
+		c.sendDueUpdate(s)
 	}
 	return s.out
 }
 
-func (c *Core) take(e Event, s *step) {
+func (c *Core) dispatch(e Event, s *step) {
 	switch e := e.(type) {
 	case Start:
 		c.start(s)
 	case Synced:
-		c.synced(e, s)
+		c.onSynced(e, s)
 	case VotersChanged:
-		c.votersChanged(e, s)
+		c.onVotersChanged(e, s)
 	case KRaftVersionChanged:
 		c.levels = append(c.levels, Level(e))
 	case Request:
-		c.request(e.ID, e.Body, s)
+		c.onRequest(e.ID, e.Body, s)
 	case Response:
-		c.response(e.Seq, e.Reply, s)
+		c.onResponse(e.Seq, e.Reply, s)
 	case NoResponse:
-		c.noResponse(e.Seq, s)
+		c.onNoResponse(e.Seq, s)
 	case ConnectionRefused:
-		c.connectionRefused(e.Seq, s)
+		c.onConnectionRefused(e.Seq, s)
 	case SnapshotPart:
-		c.snapshotPart(e, s)
+		c.onSnapshotPart(e, s)
 	case SnapshotInstalled:
-		c.installed(e, s)
+		c.onSnapshotInstalled(e, s)
 	case SnapshotFailed:
-		c.installFailed(e.ID, s)
+		c.onSnapshotFailed(e.ID, s)
 	case AppendFailed:
 		c.fetch.appending = false
 		c.fetchFailed(s)
 	case CommitReported:
-		c.commitReported(e, s)
+		c.onCommitReported(e, s)
 	case Resign:
 		c.shutdown(s)
 	case Failed:
@@ -164,13 +163,13 @@ func (c *Core) take(e Event, s *step) {
 	}
 }
 
-// start begins the life of the node in the role that is durable.
+// start enters the role that follows from the stored election state.
 func (c *Core) start(s *step) {
 	switch {
-	case c.canStand() && c.IsVoter() && len(c.Voters()) == 1:
-		c.standProspective(s) // there is nobody to wait for
+	case c.canCampaign() && c.IsVoter() && len(c.Voters()) == 1:
+		c.becomeProspective(s) // a sole voter need not wait for an election timeout
 	case c.role == Resigned:
-		c.roleAt = c.electionTimeout(s)
+		c.roleDeadline = c.electionTimeout(s)
 	case c.state.LeaderID != None && len(c.endpointsOf(c.state.LeaderID)) > 0:
 		c.follow(c.state.Epoch, c.state.LeaderID, nil, s)
 	default:
@@ -178,11 +177,11 @@ func (c *Core) start(s *step) {
 	}
 }
 
-// synced: what the node appended is durable.
-func (c *Core) synced(e Synced, s *step) {
+// onSynced continues replication after the host has made the log durable.
+func (c *Core) onSynced(e Synced, s *step) {
 	if c.role == Leader {
 		c.lead.end = max(c.lead.end, e.End)
-		c.advance(s)
+		c.advanceHighWatermark(s)
 		return
 	}
 	if c.fetch.appending {
@@ -195,10 +194,10 @@ func (c *Core) synced(e Synced, s *step) {
 	}
 }
 
-// request answers a message of another node, or keeps it to be answered later.
-func (c *Core) request(id uint64, m Message, s *step) {
+// onRequest dispatches a request. The response may follow in a later step.
+func (c *Core) onRequest(id uint64, m Message, s *step) {
 	if c.failed {
-		c.refuse(id, kerr.KafkaStorageError.Code, s)
+		c.respondCode(id, kerr.KafkaStorageError.Code, s)
 		return
 	}
 	switch m := m.(type) {
@@ -223,28 +222,28 @@ func (c *Core) request(id uint64, m Message, s *step) {
 	case ApiVersions:
 		r := c.reply(0)
 		r.MinKRaftVersion, r.MaxKRaftVersion = c.cfg.MinKRaftVersion, c.cfg.MaxKRaftVersion
-		c.answer(id, r, s)
+		c.respond(id, r, s)
 	}
 }
 
-// reply is an answer with what this node knows of the leader.
+// reply returns a Reply with an error code and this node's view of the epoch and its leader.
 func (c *Core) reply(code int16) Reply {
 	return Reply{Code: code, Epoch: c.state.Epoch, LeaderID: c.LeaderID(), Endpoints: c.LeaderEndpoints(), HighWatermark: -1, LogStart: -1}
 }
 
-func (c *Core) answer(id uint64, r Reply, s *step) {
+func (c *Core) respond(id uint64, r Reply, s *step) {
 	s.out.Answers = append(s.out.Answers, Answer{id, r})
 }
 
-func (c *Core) refuse(id uint64, code int16, s *step) { c.answer(id, c.reply(code), s) }
+func (c *Core) respondCode(id uint64, code int16, s *step) { c.respond(id, c.reply(code), s) }
 
 func (c *Core) note(kind NoteKind, replica ReplicaKey, offset int64, s *step) {
 	s.out.Notes = append(s.out.Notes, Note{Kind: kind, Replica: replica, Epoch: c.state.Epoch, Offset: offset})
 }
 
-// expire acts on the times that have passed.
+// expire handles the deadlines that have passed.
 func (c *Core) expire(s *step) {
-	if c.roleAt <= s.now {
+	if c.roleDeadline <= s.now {
 		c.roleExpired(s)
 	}
 	if c.role == Leader {
@@ -252,33 +251,33 @@ func (c *Core) expire(s *step) {
 	}
 }
 
-// roleExpired: the role has lasted long enough.
+// roleExpired handles the expiry of roleDeadline.
 func (c *Core) roleExpired(s *step) {
 	switch {
 	case c.role == Leader:
-		c.roleAt = clock.Never
+		c.roleDeadline = clock.Never
 	case c.role == Prospective:
-		c.lostProspective(s)
+		c.lostPreVote(s)
 	case c.role == Candidate && !c.backingOff:
 		c.lostElection(s)
-	case c.canStand():
-		c.standProspective(s)
+	case c.canCampaign():
+		c.becomeProspective(s)
 	case c.role == Follower:
-		c.seek(s)
+		c.rediscoverLeader(s)
 	default:
-		c.roleAt = clock.Never
+		c.roleDeadline = clock.Never
 	}
 }
 
-// NextDeadline is when to step Tick next, if nothing else happens before.
+// NextDeadline returns when the host must pass Tick, unless another event comes first.
 func (c *Core) NextDeadline() clock.Instant {
 	if c.failed {
 		return clock.Never
 	}
-	next := min(c.roleAt, c.fetchDeadline(), c.update.due)
-	for i := range c.asks {
-		if !c.asks[i].done {
-			next = min(next, c.asks[i].due)
+	next := min(c.roleDeadline, c.fetchDeadline(), c.update.due)
+	for i := range c.requests {
+		if !c.requests[i].done {
+			next = min(next, c.requests[i].due)
 		}
 	}
 	if c.role == Leader {
@@ -287,13 +286,13 @@ func (c *Core) NextDeadline() clock.Instant {
 	return next
 }
 
-// electionTimeout draws when an election should begin, or has taken too long.
+// electionTimeout returns a random deadline between one and two election timeouts from now.
 func (c *Core) electionTimeout(s *step) clock.Instant {
 	d := c.cfg.ElectionTimeout
 	return s.now.Add(d + time.Duration(s.rnd.Int64N(int64(d))))
 }
 
-// persist makes a state durable before anything else that this step says.
+// persist changes the election state. The host makes it durable before it sends this step's messages.
 func (c *Core) persist(next ElectionState, s *step) {
 	if c.state != next {
 		c.state = next
@@ -301,9 +300,9 @@ func (c *Core) persist(next ElectionState, s *step) {
 	}
 }
 
-// fail ends the node's part: its log is of no use.
+// fail takes the node out of the quorum because its log is unusable.
 func (c *Core) fail(s *step) {
 	c.stopLeading(kerr.KafkaStorageError.Code, s)
 	c.cancelInstall(s)
-	c.role, c.failed, c.asks = Resigned, true, nil
+	c.role, c.failed, c.requests = Resigned, true, nil
 }

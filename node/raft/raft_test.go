@@ -42,7 +42,7 @@ func TestMajorityEnd(t *testing.T) {
 	})
 }
 
-// loneLeader is a leader of itself.
+// loneLeader returns the leader of a quorum with one voter.
 func loneLeader(t *testing.T) (*Core, *store) {
 	d := &store{state: NoElection()}
 	c, err := New(Config{Self: keyOf(1), Log: d, CanVote: true, State: d.state, Voters: []VoterSet{{0, []Voter{{Key: keyOf(1)}}}}, KRaftVersion: 1})
@@ -57,7 +57,7 @@ func loneLeader(t *testing.T) (*Core, *store) {
 	return c, d
 }
 
-// Strangers that fetch cannot make the leader remember more and more of them.
+// Fetches from many unknown replicas do not grow the leader's state without bound.
 func TestObserversAreForgotten(t *testing.T) {
 	c, _ := loneLeader(t)
 	fetch := func(id int32, now clock.Instant) {
@@ -77,8 +77,8 @@ func TestObserversAreForgotten(t *testing.T) {
 	}
 }
 
-// Where there is nothing new, a follower is told so well before it would stand for election: an
-// idle quorum keeps its leader, whatever its fetch timeout is, and whoever asks.
+// The leader responds to an idle Fetch well before the follower would start an election. So an idle quorum
+// keeps its leader with any fetch timeout and any requested wait.
 func TestAnIdleFetchIsAnsweredWithinHalfTheFetchTimeout(t *testing.T) {
 	for _, timeout := range []time.Duration{10 * time.Millisecond, 449 * time.Millisecond, 2 * time.Second, time.Minute} {
 		c, err := New(Config{Self: keyOf(1), Log: &store{}, CanVote: true, State: NoElection(), FetchTimeout: timeout, Voters: []VoterSet{{0, []Voter{{Key: keyOf(1)}}}}, KRaftVersion: 1})
@@ -101,7 +101,7 @@ func TestAnIdleFetchIsAnsweredWithinHalfTheFetchTimeout(t *testing.T) {
 	}
 }
 
-// A fetch of a follower that has everything costs the leader the step, its effects and the answer.
+// A Fetch from a follower that has caught up allocates only the step, its effects and the response.
 func TestFetchesAllocateLittle(t *testing.T) {
 	c, _ := loneLeader(t)
 	e := Event(Request{1, Fetch{Epoch: c.Epoch(), Replica: keyOf(2), Offset: 1, LastEpoch: 1}})
@@ -110,8 +110,8 @@ func TestFetchesAllocateLittle(t *testing.T) {
 	}
 }
 
-// The voters and the level in force belong to an offset, so that a snapshot says what was
-// true of what it contains.
+// The voter set and kraft.version can be looked up by offset, so that a snapshot records the values at its
+// end.
 func TestVotersAtAnOffset(t *testing.T) {
 	c, d := loneLeader(t)
 	two := []Voter{{Key: keyOf(1)}, {Key: keyOf(2)}}
@@ -129,7 +129,7 @@ func TestVotersAtAnOffset(t *testing.T) {
 	}
 }
 
-func TestALevelGoesWithTheWholeBatchThatATruncationCuts(t *testing.T) {
+func TestTruncatingInsideABatchDropsItsKRaftVersion(t *testing.T) {
 	log := &store{entries: []entry{{epoch: 1}, {epoch: 1}, {epoch: 1}}}
 	static := []Voter{{Key: ReplicaKey{ID: 1}}, {Key: ReplicaKey{ID: 2}}}
 	c, err := New(Config{Self: keyOf(1), Log: log, Voters: []VoterSet{{-1, static}}, Levels: []Level{{1, 1}}, MaxKRaftVersion: 1})
@@ -139,7 +139,7 @@ func TestALevelGoesWithTheWholeBatchThatATruncationCuts(t *testing.T) {
 	s := &step{}
 	c.truncate(EpochEnd{Epoch: 1, EndOffset: 2}, s)
 	log.entries = log.entries[:1] // offsets 1 and 2 were one batch
-	c.synced(Synced{1}, s)
+	c.onSynced(Synced{1}, s)
 	if got := c.KRaftVersion(); got != 0 {
 		t.Errorf("kraft.version is %d without its record", got)
 	}

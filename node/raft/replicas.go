@@ -8,28 +8,29 @@ import (
 )
 
 const (
-	// observerSession is how long an observer that does not fetch is still named.
+	// observerSession is how long Describe still lists an observer after its last Fetch.
 	observerSession = 5 * time.Minute
-	// observersMax bounds what strangers can make the leader remember.
+	// observersMax limits the replicas that the leader tracks, since any node may fetch.
 	observersMax = 1000
 )
 
-// replica is what the leader knows of another replica, a voter or an observer.
+// replica is the leader's record of another voter or an observer.
 type replica struct {
 	key ReplicaKey
-	// directory is the one that it fetched from last, which is not in the key of a static voter.
+	// directory is the directory ID in the replica's last Fetch. A static voter's key lacks it.
 	directory [16]byte
-	// end is its durable end, -1 if it has not fetched in this epoch.
+	// end is the durable end of the replica's log, or -1 if it has not fetched in this epoch.
 	end int64
-	// When it fetched last, and when it last had all that the leader had. Never if never.
+	// The time of the last Fetch, and the last time that the replica had the leader's whole log. Either may be
+	// clock.Never.
 	lastFetch, caughtUp clock.Instant
-	// leaderEnd was the end of the leader's log at its last fetch.
+	// leaderEnd is the leader's log end offset at the time of the replica's last Fetch.
 	leaderEnd int64
-	// toldHW is the high watermark that it was told last.
-	toldHW int64
+	// sentHW is the high watermark in the last response to the replica.
+	sentHW int64
 }
 
-// canonical is the key under which a replica is kept: that of the voter that it is.
+// canonical returns the key under which the leader tracks a replica: the matching voter's key, or else k.
 func (c *Core) canonical(k ReplicaKey) ReplicaKey {
 	if v := c.voter(k); v != nil {
 		return v.Key
@@ -37,7 +38,7 @@ func (c *Core) canonical(k ReplicaKey) ReplicaKey {
 	return k
 }
 
-// replica is what is known of a replica, or nil.
+// replica returns the leader's record of a replica, or nil.
 func (c *Core) replica(k ReplicaKey) *replica {
 	for i := range c.lead.replicas {
 		if c.lead.replicas[i].key == k {
@@ -47,7 +48,7 @@ func (c *Core) replica(k ReplicaKey) *replica {
 	return nil
 }
 
-// replicaFetched notes what a valid Fetch says: all below its offset is durable there, in the
+// replicaFetched records a valid Fetch, which shows that the log is durable below its offset in the replica's
 // directory from.
 func (c *Core) replicaFetched(m Fetch, from [16]byte, s *step) {
 	if m.Replica.ID < 0 {
@@ -56,7 +57,7 @@ func (c *Core) replicaFetched(m Fetch, from [16]byte, s *step) {
 	r := c.replica(m.Replica)
 	if r == nil {
 		c.forgetObservers(s)
-		c.lead.replicas = append(c.lead.replicas, replica{key: m.Replica, end: -1, lastFetch: clock.Never, caughtUp: clock.Never, leaderEnd: -1, toldHW: -1})
+		c.lead.replicas = append(c.lead.replicas, replica{key: m.Replica, end: -1, lastFetch: clock.Never, caughtUp: clock.Never, leaderEnd: -1, sentHW: -1})
 		r = &c.lead.replicas[len(c.lead.replicas)-1]
 	}
 	end, _ := c.cfg.Log.End()
@@ -64,17 +65,17 @@ func (c *Core) replicaFetched(m Fetch, from [16]byte, s *step) {
 	case m.Offset >= end:
 		r.caughtUp = s.now
 	case r.leaderEnd >= 0 && m.Offset >= r.leaderEnd:
-		r.caughtUp = r.lastFetch // it had then all that there was at its last fetch
+		r.caughtUp = r.lastFetch // the replica now has all records that existed at its previous Fetch
 	}
 	r.directory, r.end, r.lastFetch, r.leaderEnd = from, m.Offset, s.now, end
 	c.heardFrom(m.Replica, s)
 	c.confirmVoter(m.Replica, s)
 	if c.voter(m.Replica) != nil {
-		c.advance(s)
+		c.advanceHighWatermark(s)
 	}
 }
 
-// forgetObservers makes room for another.
+// forgetObservers drops the expired observers or, at the limit, the one that has been silent for longest.
 func (c *Core) forgetObservers(s *step) {
 	l := c.lead
 	if len(l.replicas) < observersMax {
@@ -94,23 +95,24 @@ func (c *Core) forgetObservers(s *step) {
 	}
 }
 
-// ReplicaState is a replica as DescribeQuorum names it.
+// ReplicaState is a replica's entry in a DescribeQuorum response.
 type ReplicaState struct {
 	Key ReplicaKey
-	// End is its log end, -1 if it did not fetch in this epoch.
+	// End is the replica's log end offset, or -1 if it has not fetched in this epoch.
 	End int64
-	// When it fetched last, and when it last had everything; Never if it did not.
+	// The time of the last Fetch, and the last time that the replica had the leader's whole log. Either may be
+	// clock.Never.
 	LastFetch, LastCaughtUp clock.Instant
 }
 
-// Quorum is what a leader knows of the others: DescribeQuorum.
+// Quorum is the leader's view of all replicas, for DescribeQuorum.
 type Quorum struct {
 	Epoch, LeaderID   int32
 	HighWatermark     int64 // -1 if unknown
 	Voters, Observers []ReplicaState
 }
 
-// Describe is the state of the quorum; ok is false if this node does not lead.
+// Describe returns the state of the quorum; ok is false if this node is not the leader.
 func (c *Core) Describe(now clock.Instant) (q Quorum, ok bool) {
 	if c.role != Leader {
 		return Quorum{}, false

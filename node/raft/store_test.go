@@ -9,7 +9,7 @@ type snapshot struct {
 	id SnapshotID
 }
 
-// store is a node's disk: what is in it is the log of the core.
+// store is a node's disk, held in memory. It implements Log.
 type store struct {
 	start   int64
 	entries []entry

@@ -13,8 +13,8 @@ import (
 	"seedlog/clock"
 )
 
-// The transcripts in testdata are stories of node 1: a command a line, its effects indented
-// below. UPDATE=1 go test ./node/raft writes them anew.
+// transcript plays a file in testdata against the core of node 1. Each command has its own line, with its
+// effects indented below it. UPDATE=1 go test ./node/raft regenerates the effects. The commands are:
 //
 //	boot voters=1,2,3 level=1 state=EPOCH,LEADER,VOTED log=1*3,2*2 snapshot=END,EPOCH
 //	start | at MS | tick | append N | sync | resign | failed | installed END,EPOCH voters=1,2 | describe | voters 1,2 at=END
@@ -22,20 +22,20 @@ import (
 //	fetch from=2 epoch=1 at=OFFSET,EPOCH wait=500 | fetchsnapshot from=2 epoch=1 | add 4 | remove 2 | update from=2 epoch=1 host=h | raise 1 epoch=1 dry=1
 //	reply SEQ epoch=1 leader=2 code=0 granted=1 records=1*2 hw=5 diverging=EPOCH,END snapshot=END,EPOCH level=1
 //	silent SEQ | part epoch=1 leader=2
-type story struct {
-	core  *Core
-	disk  store
-	now   clock.Instant
-	rnd   *rand.Rand
-	event uint64
-	fresh []entry // that came with the present reply
-	out   strings.Builder
-	queue []Event
+type transcript struct {
+	core    *Core
+	disk    store
+	now     clock.Instant
+	rnd     *rand.Rand
+	event   uint64
+	fetched []entry // the records in the current reply
+	out     strings.Builder
+	queue   []Event
 }
 
 func keyOf(id int32) ReplicaKey { return ReplicaKey{id, [16]byte{byte(id)}} }
 
-// args are the words after the command: key=value, or positional as "".
+// args holds a command's key=value arguments. A positional argument has the key "".
 type args map[string]string
 
 func (a args) ints(key string) (out []int64) {
@@ -80,7 +80,7 @@ func votersOf(ids []int64, level int64) []Voter {
 	return out
 }
 
-func (st *story) boot(a args) error {
+func (st *transcript) boot(a args) error {
 	st.disk = store{entries: a.entries("log"), start: a.get("snapshot", 0, 0), state: st.disk.state}
 	if st.disk.start > 0 {
 		st.disk.snap = &snapshot{id: SnapshotID{st.disk.start, int32(a.get("snapshot", 1, 0))}}
@@ -103,7 +103,7 @@ func (st *story) boot(a args) error {
 }
 
 // play runs one command.
-func (st *story) play(line string) error {
+func (st *transcript) play(line string) error {
 	words := strings.Fields(line)
 	a := args{}
 	for _, w := range words[1:] {
@@ -143,7 +143,7 @@ func (st *story) play(line string) error {
 		st.step(Failed{})
 	case "describe":
 		st.describe()
-	case "voters": // of the last record
+	case "voters": // the voter set is the last record below at=
 		if level := a.get("level", 0, -1); level >= 0 {
 			st.step(KRaftVersionChanged{a.get("at", 0, 0) - 1, int16(level)})
 		}
@@ -155,7 +155,7 @@ func (st *story) play(line string) error {
 	case "part":
 		st.step(SnapshotPart{st.reply(a)})
 	case "reply":
-		st.fresh = a.entries("records")
+		st.fetched = a.entries("records")
 		st.step(Response{uint64(a.get("", 0, 0)), st.reply(a)})
 	case "silent":
 		st.step(NoResponse{uint64(a.get("", 0, 0))})
@@ -171,7 +171,7 @@ func (st *story) play(line string) error {
 	return nil
 }
 
-func (st *story) request(word string, a args, from ReplicaKey, epoch int32) Message {
+func (st *transcript) request(word string, a args, from ReplicaKey, epoch int32) Message {
 	switch word {
 	case "vote":
 		return Vote{Epoch: epoch, Candidate: from, Voter: keyOf(int32(a.get("for", 0, 1))), EndOffset: a.get("end", 0, 0), LastEpoch: int32(a.get("end", 1, 0)), PreVote: a["pre"] != ""}
@@ -201,7 +201,7 @@ func (st *story) request(word string, a args, from ReplicaKey, epoch int32) Mess
 	return nil
 }
 
-func (st *story) reply(a args) Reply {
+func (st *transcript) reply(a args) Reply {
 	r := Reply{Code: int16(a.get("code", 0, 0)), Epoch: int32(a.get("epoch", 0, -1)), LeaderID: int32(a.get("leader", 0, -1)), Granted: a["granted"] != "",
 		HighWatermark: a.get("hw", 0, -1), Records: a["records"] != "", MaxKRaftVersion: int16(a.get("level", 0, 0))}
 	if d := a.ints("diverging"); len(d) == 2 {
@@ -213,8 +213,8 @@ func (st *story) reply(a args) Reply {
 	return r
 }
 
-// step steps an event and what follows from it, as the host does.
-func (st *story) step(e Event) {
+// step passes an event and its follow-up events to the core, as the host does.
+func (st *transcript) step(e Event) {
 	st.queue = append(st.queue, e)
 	for len(st.queue) > 0 {
 		e, st.queue = st.queue[0], st.queue[1:]
@@ -222,14 +222,16 @@ func (st *story) step(e Event) {
 	}
 }
 
-func (st *story) printf(format string, args ...any) { fmt.Fprintf(&st.out, "  "+format+"\n", args...) }
+func (st *transcript) printf(format string, args ...any) {
+	fmt.Fprintf(&st.out, "  "+format+"\n", args...)
+}
 
-func (st *story) names(voters []Voter) {
+func (st *transcript) appendVoters(voters []Voter) {
 	st.queue = append(st.queue, VotersChanged{st.disk.end(), voters})
 	st.disk.entries = append(st.disk.entries, entry{epoch: st.core.Epoch(), voters: voters})
 }
 
-func (st *story) show(o Effects) {
+func (st *transcript) show(o Effects) {
 	if p := o.Persist; p != nil {
 		st.printf("persist epoch=%d leader=%d voted=%v", p.Epoch, p.LeaderID, p.Voted.ID)
 		st.disk.state = *p
@@ -243,8 +245,8 @@ func (st *story) show(o Effects) {
 		st.queue = append(st.queue, Synced{st.disk.end()})
 	}
 	if o.Append {
-		st.printf("append %d records", len(st.fresh))
-		st.disk.entries = append(st.disk.entries, st.fresh...)
+		st.printf("append %d records", len(st.fetched))
+		st.disk.entries = append(st.disk.entries, st.fetched...)
 		st.queue = append(st.queue, Synced{st.disk.end()})
 	}
 	if in := o.Install; in != nil {
@@ -291,14 +293,14 @@ func (st *story) show(o Effects) {
 	}
 }
 
-func (st *story) change(ch *Change) {
+func (st *transcript) change(ch *Change) {
 	if ch.KRaftVersion >= 0 {
 		st.printf("append kraft.version %d with %v", ch.KRaftVersion, keysOf(ch.Voters))
 		st.queue = append(st.queue, KRaftVersionChanged{st.disk.end(), ch.KRaftVersion})
 		st.disk.entries = append(st.disk.entries, entry{epoch: st.core.Epoch()})
 	}
 	st.printf("append voters %v", ids(ch.Voters))
-	st.names(ch.Voters)
+	st.appendVoters(ch.Voters)
 }
 
 func keyIDs(keys []ReplicaKey) (out []int32) {
@@ -348,7 +350,7 @@ func showMessage(m Message) string {
 	return strings.ToLower(strings.TrimPrefix(fmt.Sprintf("%T", m), "raft."))
 }
 
-func (st *story) describe() {
+func (st *transcript) describe() {
 	q, ok := st.core.Describe(st.now)
 	if !ok {
 		st.printf("not the leader")
@@ -378,7 +380,7 @@ func TestTranscripts(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		st := &story{disk: store{state: NoElection()}}
+		st := &transcript{disk: store{state: NoElection()}}
 		for line := range strings.Lines(string(raw)) {
 			line = strings.TrimRight(line, "\n")
 			if strings.HasPrefix(line, "  ") {

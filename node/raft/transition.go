@@ -8,11 +8,11 @@ import (
 	"seedlog/clock"
 )
 
-// observe takes in what another node says about the epoch and its leader. It reports whether
-// that changed the role or the epoch.
+// observe applies the epoch and leader that another node reports. It returns whether the role or the epoch
+// changed.
 func (c *Core) observe(epoch, leader int32, endpoints []Endpoint, s *step) bool {
 	if leader < 0 || leader == c.cfg.Self.ID {
-		leader = None // nobody else knows whether this node leads
+		leader = None // only this node knows whether it still leads
 	}
 	switch {
 	case epoch > c.state.Epoch && leader != None:
@@ -22,9 +22,9 @@ func (c *Core) observe(epoch, leader int32, endpoints []Endpoint, s *step) bool 
 	case epoch < c.state.Epoch || leader == None || c.role == Leader:
 		return false
 	case c.state.LeaderID != None && c.state.LeaderID != leader:
-		return false // an epoch has one leader: somebody is mistaken
+		return false // an epoch has only one leader, so the report is wrong
 	case c.role == Prospective && c.state.LeaderID == leader:
-		return false // others still follow the leader that this node has lost
+		return false // continue the pre-vote: other nodes may still report the leader that timed out here
 	case c.role == Follower:
 		if len(endpoints) > 0 && !slices.Equal(endpoints, c.leaderEndpoints) {
 			c.leaderEndpoints = endpoints
@@ -39,7 +39,7 @@ func (c *Core) observe(epoch, leader int32, endpoints []Endpoint, s *step) bool 
 
 // follow makes the node a follower of leader.
 func (c *Core) follow(epoch, leader int32, endpoints []Endpoint, s *step) {
-	c.leave(s)
+	c.leaveRole(s)
 	c.role = Follower
 	next := c.state
 	if epoch > next.Epoch {
@@ -51,43 +51,43 @@ func (c *Core) follow(epoch, leader int32, endpoints []Endpoint, s *step) {
 		endpoints = c.endpointsOf(leader)
 	}
 	c.leaderEndpoints = endpoints
-	c.roleAt = s.now.Add(c.cfg.FetchTimeout)
+	c.roleDeadline = s.now.Add(c.cfg.FetchTimeout)
 	c.elections = 0
-	c.update = updating{due: s.now}
+	c.update = updateState{due: s.now}
 	s.out.Follow = &Follow{epoch, leader, endpoints}
 	c.note(BecameFollower, ReplicaKey{ID: leader}, -1, s)
 }
 
-// becomeUnattached: nobody is known to lead the epoch. Who was unattached before waits no
-// longer than it would have.
+// becomeUnattached enters the Unattached role in epoch. A node that was already unattached keeps its election
+// deadline.
 func (c *Core) becomeUnattached(epoch int32, s *step) {
-	at := c.roleAt
+	at := c.roleDeadline
 	waits := c.role == Unattached && at != clock.Never
-	c.leave(s)
+	c.leaveRole(s)
 	c.role = Unattached
 	if epoch > c.state.Epoch {
 		c.persist(ElectionState{Epoch: epoch, LeaderID: None, Voted: NoReplica()}, s)
 	}
-	c.roleAt = clock.Never
+	c.roleDeadline = clock.Never
 	switch {
-	case c.canStand() && waits:
-		c.roleAt = at
-	case c.canStand():
-		c.roleAt = c.electionTimeout(s)
+	case c.canCampaign() && waits:
+		c.roleDeadline = at
+	case c.canCampaign():
+		c.roleDeadline = c.electionTimeout(s)
 	}
 	s.out.Follow = &Follow{Epoch: c.state.Epoch, LeaderID: None}
 }
 
-// seek looks for the leader everywhere: the one that this observer knew is silent.
-func (c *Core) seek(s *step) { c.becomeUnattached(c.state.Epoch, s) }
+// rediscoverLeader starts leader discovery after an observer's leader has stopped responding.
+func (c *Core) rediscoverLeader(s *step) { c.becomeUnattached(c.state.Epoch, s) }
 
-// leave ends a role: nothing of it is waited for any more.
-func (c *Core) leave(s *step) {
+// leaveRole clears the current role's state and abandons its requests.
+func (c *Core) leaveRole(s *step) {
 	c.stopLeading(kerr.NotLeaderForPartition.Code, s)
 	c.cancelInstall(s)
-	c.asks, c.granted, c.rejected = nil, nil, nil
-	c.fetch = fetching{due: s.now}
-	c.update = updating{due: clock.Never}
+	c.requests, c.granted, c.rejected = nil, nil, nil
+	c.fetch = fetchState{due: s.now}
+	c.update = updateState{due: clock.Never}
 	c.backingOff, c.provisional = false, 0
 	c.leaderEndpoints = nil
 }

@@ -6,30 +6,29 @@ import (
 	"slices"
 )
 
-// ErrConfig: the node cannot take part with this configuration or these voters.
+// ErrConfig means that the configuration or the voter set is invalid.
 var ErrConfig = errors.New("metadata quorum")
 
-// None is no node, as a leader or a vote.
+// None is the node ID that stands for no leader or no vote.
 const None = -1
 
-// ReplicaKey names a replica of the metadata log: its node id, and the id of the directory with
-// its log. A node that lost its directory is another voter (KIP-853). A zero Directory is
-// unknown, as it is with static voters.
+// ReplicaKey identifies a replica of the metadata log by its node ID and directory ID. A node with a new
+// directory is a different replica (KIP-853). Directory is zero if unknown, as for static voters.
 type ReplicaKey struct {
 	ID        int32
 	Directory [16]byte
 }
 
-// NoReplica is no replica.
+// NoReplica returns the key that stands for no replica.
 func NoReplica() ReplicaKey { return ReplicaKey{ID: None} }
 
-// Matches reports whether the voter k is the replica o: a voter whose directory is not known
-// is known by its id.
+// Matches reports whether the voter k is the replica o. A voter without a directory ID matches by node ID
+// alone.
 func (k ReplicaKey) Matches(o ReplicaKey) bool {
 	return k.ID == o.ID && (k.Directory == o.Directory || k.Directory == [16]byte{})
 }
 
-// Endpoint is where a voter listens; Name is the listener's.
+// Endpoint is the name and address of a voter's listener.
 type Endpoint struct {
 	Name, Host string
 	Port       uint16
@@ -39,7 +38,7 @@ type Endpoint struct {
 type Voter struct {
 	Key       ReplicaKey
 	Endpoints []Endpoint
-	// The levels of kraft.version that it supports.
+	// The range of kraft.version that the voter supports.
 	MinKRaftVersion, MaxKRaftVersion int16
 }
 
@@ -48,20 +47,20 @@ func (v Voter) equal(o Voter) bool {
 		v.MinKRaftVersion == o.MinKRaftVersion && v.MaxKRaftVersion == o.MaxKRaftVersion
 }
 
-// VoterSet is the voters that the log names from Offset on. Offset is -1 for static voters and
-// the snapshot's last offset for those of a snapshot.
+// VoterSet is the set of voters that applies from Offset on. Offset is -1 for static voters, and the
+// snapshot's last offset for voters from a snapshot.
 type VoterSet struct {
 	Offset int64
 	Voters []Voter
 }
 
-// Level is the level of kraft.version that the log names from Offset on.
+// Level is the level of kraft.version that applies from Offset on.
 type Level struct {
 	Offset  int64
 	Version int16
 }
 
-// SnapshotID names a snapshot: all below EndOffset, in which Epoch is the last.
+// SnapshotID identifies the snapshot of all records below EndOffset. Epoch is the epoch of the last of them.
 type SnapshotID struct {
 	EndOffset int64
 	Epoch     int32
@@ -73,35 +72,34 @@ type EpochEnd struct {
 	EndOffset int64
 }
 
-// ElectionState is what has to be durable before it is acted on: the file quorum-state.
+// ElectionState is the content of the quorum-state file. It must be durable before the node acts on it.
 type ElectionState struct {
 	Epoch    int32
 	LeaderID int32      // None if unknown
-	Voted    ReplicaKey // ID None if there was no vote in this epoch
+	Voted    ReplicaKey // the ID is None if the node has not voted in this epoch
 }
 
-// NoElection is the state of a node that never took part.
+// NoElection returns the election state of a new node.
 func NoElection() ElectionState {
 	return ElectionState{LeaderID: None, Voted: NoReplica()}
 }
 
-// Role is what a node is in its epoch.
+// Role is a node's Raft state in the current epoch.
 type Role uint8
 
-// The roles.
 const (
-	// Unattached: it does not know who leads, or has voted and waits.
+	// Unattached knows no leader. It may have voted for a candidate.
 	Unattached Role = iota
-	// Follower of a known leader, and a voter.
+	// Follower is a voter that fetches from a known leader.
 	Follower
-	// Prospective asks whether it would be voted for (KIP-996).
+	// Prospective requests pre-votes (KIP-996).
 	Prospective
-	// Candidate asks for votes.
+	// Candidate requests votes.
 	Candidate
 	Leader
-	// Resigned: it led and stopped, or led before the restart, in this epoch.
+	// Resigned was the leader of the current epoch, and has stepped down or restarted.
 	Resigned
-	// Observer: a follower that is not a voter.
+	// Observer is a follower that is not a voter.
 	Observer
 )
 

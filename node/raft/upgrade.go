@@ -7,13 +7,13 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 )
 
-// How static voters become those that the log names (kraft.version 0 to 1, KIP-853): each tells
-// every leader its directory, its endpoints and what it supports, which the leader keeps in
-// memory, for no record of level 0 has a place for it. When the level is raised, all of it goes
-// into the log behind the level, in one batch: no log has the one without the other. A majority
-// of the voters before is one of those after, so that both may count at the same time.
+// This file converts a static quorum to a dynamic one (kraft.version 0 to 1, KIP-853). Each static voter sends
+// its directory ID, endpoints and supported versions to every new leader. The leader keeps them in memory,
+// because level 0 has no record for them. When the level is raised, it appends the level and the voter set in
+// one batch, so no log has only one of the two. The old and the new set have the same majorities, so nodes may
+// safely disagree on which applies.
 
-// onStaticVoter takes in what a static voter says about itself.
+// onStaticVoter handles UpdateVoter in a static quorum, by keeping the voter's entry in memory.
 func (c *Core) onStaticVoter(id uint64, m UpdateVoter, s *step) {
 	code, text := c.leaderOnly(m.Epoch), ""
 	switch {
@@ -24,23 +24,23 @@ func (c *Core) onStaticVoter(id uint64, m UpdateVoter, s *step) {
 		code, text = kerr.VoterNotFound.Code, fmt.Sprintf("%v is not a voter", m.Voter.Key)
 	default:
 		other := func(v Voter) bool { return v.Key.ID == m.Voter.Key.ID }
-		c.lead.said = append(slices.DeleteFunc(c.lead.said, other), m.Voter)
+		c.lead.staticVoters = append(slices.DeleteFunc(c.lead.staticVoters, other), m.Voter)
 	}
-	c.refuseText(id, code, text, s)
+	c.respondText(id, code, text, s)
 }
 
-// onRaiseVersion finalizes a level of kraft.version, and with level 1 the voters.
+// onRaiseVersion appends a new level of kraft.version together with the voter set.
 func (c *Core) onRaiseVersion(id uint64, m RaiseVersion, s *step) {
 	ch := c.startChange(id, m.Epoch, VersionRaised, Voter{Key: c.cfg.Self}, 0, s)
 	if ch == nil {
 		return
 	}
-	voters, why := c.raised(m.Version)
+	voters, why := c.votersForLevel(m.Version)
 	switch {
 	case why != "":
-		c.refuseText(id, kerr.InvalidUpdateVersion.Code, why, s)
+		c.respondText(id, kerr.InvalidUpdateVersion.Code, why, s)
 	case m.ValidateOnly || m.Version == c.KRaftVersion():
-		c.refuse(id, 0, s)
+		c.respondCode(id, 0, s)
 	default:
 		ch.early = true
 		c.lead.change = ch
@@ -49,15 +49,15 @@ func (c *Core) onRaiseVersion(id uint64, m RaiseVersion, s *step) {
 	}
 }
 
-// raised are the voters as a level of kraft.version that is not below the present one needs
-// them, or why it cannot be.
-func (c *Core) raised(level int16) (voters []Voter, why string) {
+// votersForLevel returns the voter set to write with a level of kraft.version, or the reason why that level
+// cannot be finalized.
+func (c *Core) votersForLevel(level int16) (voters []Voter, why string) {
 	if level < c.KRaftVersion() {
 		return nil, fmt.Sprintf("kraft.version cannot be lowered from %d", c.KRaftVersion())
 	}
 	for _, v := range c.Voters() {
 		if v.Key.Directory == [16]byte{} {
-			if v, why = c.described(v); why != "" {
+			if v, why = c.reportedVoter(v); why != "" {
 				return nil, why
 			}
 		}
@@ -69,11 +69,12 @@ func (c *Core) raised(level int16) (voters []Voter, why string) {
 	return voters, ""
 }
 
-// described is a static voter as it has described itself, or why that is of no use.
-func (c *Core) described(v Voter) (out Voter, why string) {
-	for _, said := range append([]Voter{c.self()}, c.lead.said...) {
-		if v.Key.Matches(said.Key) {
-			out = said
+// reportedVoter returns the entry that a static voter has reported, or the reason why it is missing or
+// unusable.
+func (c *Core) reportedVoter(v Voter) (out Voter, why string) {
+	for _, reported := range append([]Voter{c.self()}, c.lead.staticVoters...) {
+		if v.Key.Matches(reported.Key) {
+			out = reported
 			break
 		}
 	}
@@ -89,9 +90,9 @@ func (c *Core) described(v Voter) (out Voter, why string) {
 	return out, ""
 }
 
-// knowDirectories keeps what is known of static voters for those of the same directory that
-// the log names now. Nothing else may count for them.
-func (c *Core) knowDirectories() {
+// rekeyReplicas moves the progress of static voters to their new keys, which include directory IDs. It drops
+// progress that was made with another directory than the one in the new voter set.
+func (c *Core) rekeyReplicas() {
 	for i := range c.lead.replicas {
 		r := &c.lead.replicas[i]
 		named := ReplicaKey{r.key.ID, r.directory}

@@ -7,12 +7,12 @@ import (
 	"seedlog/clock"
 )
 
-// Voters are the voters in force: the last that the log names, committed or not.
+// Voters returns the current voters: the latest set in the log, committed or not.
 func (c *Core) Voters() []Voter { return c.lastSet().Voters }
 
 func (c *Core) lastSet() VoterSet { return c.sets[len(c.sets)-1] }
 
-// VotersAt are the voters in force for a log that ends at end, as a snapshot needs them.
+// VotersAt returns the voters of a log or snapshot that ends at end.
 func (c *Core) VotersAt(end int64) []Voter {
 	i := len(c.sets) - 1
 	for i > 0 && c.sets[i].Offset >= end {
@@ -21,10 +21,10 @@ func (c *Core) VotersAt(end int64) []Voter {
 	return c.sets[i].Voters
 }
 
-// KRaftVersion is the level of kraft.version in force.
+// KRaftVersion returns the latest level of kraft.version in the log, committed or not.
 func (c *Core) KRaftVersion() int16 { return c.levels[len(c.levels)-1].Version }
 
-// KRaftVersionAt is the level in force for a log that ends at end.
+// KRaftVersionAt returns the level of kraft.version of a log or snapshot that ends at end.
 func (c *Core) KRaftVersionAt(end int64) int16 {
 	i := len(c.levels) - 1
 	for i > 0 && c.levels[i].Offset >= end {
@@ -36,17 +36,17 @@ func (c *Core) KRaftVersionAt(end int64) int16 {
 // IsVoter reports whether this node, with this directory, is one of the voters.
 func (c *Core) IsVoter() bool { return c.cfg.CanVote && c.voter(c.cfg.Self) != nil }
 
-// canStand reports whether it may be elected. A voter whose removal is not known to be
-// committed may, without a vote of its own: the voters that are left may lack its log's last
-// record, and could not elect anyone else against its vote if the removal comes undone.
-func (c *Core) canStand() bool {
+// canCampaign reports whether this node may start an election. A removed voter may do so, without its own
+// vote, until it knows that its removal is committed. The other voters may lack the removal record and still
+// need this node's vote, which it would refuse to their shorter logs.
+func (c *Core) canCampaign() bool {
 	if c.stopping || c.failed || !c.cfg.CanVote || c.state.Epoch == math.MaxInt32 {
 		return false
 	}
 	return c.IsVoter() || c.lastSet().Offset >= c.highWatermark && len(c.sets) > 1 && isIn(c.sets[len(c.sets)-2].Voters, c.cfg.Self)
 }
 
-// ownVote is the candidate's vote for itself, if it has one.
+// ownVote returns a list with this node's key, or nil if it is not a voter.
 func (c *Core) ownVote() []ReplicaKey {
 	if c.IsVoter() {
 		return []ReplicaKey{c.cfg.Self}
@@ -58,7 +58,7 @@ func isIn(voters []Voter, k ReplicaKey) bool {
 	return slices.ContainsFunc(voters, func(v Voter) bool { return v.Key.Matches(k) })
 }
 
-// voter is the voter that a replica is, or nil.
+// voter returns the voter that matches a replica, or nil.
 func (c *Core) voter(k ReplicaKey) *Voter {
 	voters := c.Voters()
 	for i := range voters {
@@ -78,8 +78,8 @@ func (c *Core) endpointsOf(id int32) []Endpoint {
 	return nil
 }
 
-// votersChanged: the log names other voters. They count from now on.
-func (c *Core) votersChanged(e VotersChanged, s *step) {
+// onVotersChanged puts an appended voter set into effect.
+func (c *Core) onVotersChanged(e VotersChanged, s *step) {
 	c.sets = append(c.sets, VoterSet{Offset: e.Offset, Voters: slices.Clone(e.Voters)})
 	c.forgetOldSets()
 	switch {
@@ -90,8 +90,8 @@ func (c *Core) votersChanged(e VotersChanged, s *step) {
 	}
 }
 
-// forgetOldSets drops what can neither be truncated to nor be in a snapshot any more: but the
-// last set below the high watermark.
+// forgetOldSets drops the voter sets and levels that no truncation or snapshot can need. Of those below both
+// the high watermark and the log start, it keeps the latest.
 func (c *Core) forgetOldSets() {
 	start := min(c.highWatermark, c.cfg.Log.Start())
 	for len(c.sets) > 1 && c.sets[1].Offset < start {
@@ -102,8 +102,8 @@ func (c *Core) forgetOldSets() {
 	}
 }
 
-// truncateVoters takes back the voters that the log named from offset on. Whether this voter is
-// among those before as it is has to be looked at again.
+// truncateVoters drops the voter sets and levels at or above offset. It schedules a check of this node's
+// entry, which may be out of date in the restored set.
 func (c *Core) truncateVoters(offset int64, s *step) {
 	for len(c.sets) > 1 && c.lastSet().Offset >= offset {
 		c.sets = c.sets[:len(c.sets)-1]
@@ -114,24 +114,24 @@ func (c *Core) truncateVoters(offset int64, s *step) {
 	c.update.due = min(c.update.due, s.now)
 }
 
-// updating is a follower's message to the leader about its own entry in the voter set.
-type updating struct {
+// updateState tracks the UpdateVoter request with which a follower corrects its own entry in the voter set.
+type updateState struct {
 	seq uint64
-	due clock.Instant // when to look again; Never for who is no follower
-	// told: this leader has taken one.
-	told bool
+	due clock.Instant // when to check the entry again; clock.Never unless the node is a follower
+	// accepted is true once the current leader has accepted an update.
+	accepted bool
 }
 
-// pumpUpdate tells the leader where this voter listens now and what it supports, if the voter
-// set says something else. Static voters tell every leader: it keeps that in memory.
-func (c *Core) pumpUpdate(s *step) {
+// sendDueUpdate sends UpdateVoter if this voter's entry in the voter set is out of date. A static voter sends
+// it to every new leader, because leaders keep its entry only in memory.
+func (c *Core) sendDueUpdate(s *step) {
 	if c.update.due > s.now || c.role != Follower {
 		return
 	}
 	c.update.seq, c.update.due = 0, clock.Never
 	mine := c.self()
 	v := c.voter(c.cfg.Self)
-	if v == nil || !c.cfg.CanVote || v.equal(mine) || c.KRaftVersion() < 1 && c.update.told {
+	if v == nil || !c.cfg.CanVote || v.equal(mine) || c.KRaftVersion() < 1 && c.update.accepted {
 		return
 	}
 	c.seq++
@@ -140,12 +140,12 @@ func (c *Core) pumpUpdate(s *step) {
 		Body: UpdateVoter{Epoch: c.state.Epoch, Voter: mine}})
 }
 
-// self is this node as the voter set should have it.
+// self returns the entry that the voter set should have for this node.
 func (c *Core) self() Voter {
 	return Voter{Key: c.cfg.Self, Endpoints: c.cfg.Endpoints, MinKRaftVersion: c.cfg.MinKRaftVersion, MaxKRaftVersion: c.cfg.MaxKRaftVersion}
 }
 
-// leaderKey is the leader that this node follows; its directory is that of the voter set.
+// leaderKey returns the current leader's key, with its directory ID if the voter set has one.
 func (c *Core) leaderKey() ReplicaKey {
 	for _, v := range c.Voters() {
 		if v.Key.ID == c.state.LeaderID {
@@ -155,10 +155,10 @@ func (c *Core) leaderKey() ReplicaKey {
 	return ReplicaKey{ID: c.state.LeaderID}
 }
 
-// updated: the leader answered. Whether it took the update shows in the log, if that names
-// voters.
-func (c *Core) updated(r Reply, s *step) {
+// onUpdateResponse handles the response to UpdateVoter. In a dynamic quorum, the request is repeated until the
+// log has the new entry.
+func (c *Core) onUpdateResponse(r Reply, s *step) {
 	c.update.seq, c.update.due = 0, s.now.Add(c.cfg.FetchTimeout)
-	c.update.told = c.update.told || r.Code == 0
+	c.update.accepted = c.update.accepted || r.Code == 0
 	c.observe(r.Epoch, r.LeaderID, r.Endpoints, s)
 }

@@ -7,12 +7,12 @@ import (
 	"time"
 )
 
-// Messages and answers with any numbers in them end no node, cost no committed record, take no
-// vote back, and every request has one answer at most.
-func TestAnyNumbersHarmNothing(t *testing.T) {
+// Requests and responses with arbitrary field values never cause a panic, lose a committed record or change a
+// vote. No request gets two responses.
+func TestArbitraryMessagesKeepRaftSafe(t *testing.T) {
 	for seed := range uint64(300) {
 		g := garbage{rand.New(rand.NewPCG(seed, 3))}
-		st := &story{disk: store{state: ElectionState{1, None, NoReplica()}}}
+		st := &transcript{disk: store{state: ElectionState{1, None, NoReplica()}}}
 		if err := st.play("boot voters=1,2,3 log=1*5"); err != nil {
 			t.Fatal(err)
 		}
@@ -56,7 +56,7 @@ func TestAnyNumbersHarmNothing(t *testing.T) {
 	}
 }
 
-// garbage draws numbers that are often near what matters.
+// garbage generates random field values, biased toward small numbers and limits.
 type garbage struct{ *rand.Rand }
 
 func (g garbage) n() int64 {

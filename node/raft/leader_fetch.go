@@ -8,15 +8,15 @@ import (
 	"seedlog/clock"
 )
 
-// parked is a Fetch that waits for news.
+// parked is a Fetch that waits for new records or a new high watermark.
 type parked struct {
 	id    uint64
 	fetch Fetch
 	until clock.Instant
 }
 
-// leaderOnly is the error of a request that only the leader of epoch answers; epoch -1 is not
-// checked.
+// leaderOnly returns 0 if this node is the leader of epoch, and otherwise the error code for the request. An
+// epoch of -1 matches any epoch.
 func (c *Core) leaderOnly(epoch int32) int16 {
 	switch {
 	case epoch >= 0 && epoch < c.state.Epoch:
@@ -29,76 +29,76 @@ func (c *Core) leaderOnly(epoch int32) int16 {
 	return 0
 }
 
-// onFetch answers a Fetch at once or when there is news.
+// onFetch responds to a Fetch, or parks it if there is nothing new.
 func (c *Core) onFetch(id uint64, m Fetch, s *step) {
 	if m.Offset < 0 || m.LastEpoch < 0 || m.Epoch >= 0 && m.LastEpoch > m.Epoch || m.MaxWait < 0 || m.Replica.ID == c.cfg.Self.ID {
-		c.refuse(id, kerr.InvalidRequest.Code, s)
+		c.respondCode(id, kerr.InvalidRequest.Code, s)
 		return
 	}
 	if code := c.leaderOnly(m.Epoch); code != 0 {
-		c.refuse(id, code, s)
+		c.respondCode(id, code, s)
 		return
 	}
 	from := m.Replica.Directory
 	m.Replica = c.canonical(m.Replica)
 	if !c.admits(m, s) {
-		c.refuse(id, kerr.LeaderNotAvailable.Code, s)
+		c.respondCode(id, kerr.LeaderNotAvailable.Code, s)
 		return
 	}
 	c.unpark(m.Replica, s)
 	r := c.fetchReply(m)
 	if r.Code != 0 || r.Diverging != nil || r.Snapshot != nil {
-		c.answer(id, r, s)
+		c.respond(id, r, s)
 		return
 	}
 	c.replicaFetched(m, from, s)
-	if c.role != Leader { // what this committed was the removal of the leader
-		c.refuse(id, kerr.NotLeaderForPartition.Code, s)
+	if c.role != Leader { // this Fetch committed the leader's own removal
+		c.respondCode(id, kerr.NotLeaderForPartition.Code, s)
 		return
 	}
 	p := parked{id, m, s.now.Add(min(m.MaxWait, c.cfg.FetchTimeout/2))}
-	if c.news(m) || m.MaxWait == 0 {
-		c.answerFetch(p, s)
+	if c.hasUpdate(m) || m.MaxWait == 0 {
+		c.respondToFetch(p, s)
 		return
 	}
 	c.lead.parked = append(c.lead.parked, p)
 }
 
-// unpark answers an older Fetch of the same replica, which has given it up.
+// unpark responds to a replica's parked Fetch, if there is one.
 func (c *Core) unpark(k ReplicaKey, s *step) {
 	if k.ID < 0 {
 		return
 	}
 	c.lead.parked = slices.DeleteFunc(c.lead.parked, func(p parked) bool {
 		if p.fetch.Replica == k {
-			c.answerFetch(p, s)
+			c.respondToFetch(p, s)
 			return true
 		}
 		return false
 	})
 }
 
-// answerParked answers who waited long enough, or for what is there now.
-func (c *Core) answerParked(s *step) {
+// completeParked responds to the parked fetches that have timed out or now have something to return.
+func (c *Core) completeParked(s *step) {
 	c.lead.parked = slices.DeleteFunc(c.lead.parked, func(p parked) bool {
-		if p.until <= s.now || c.news(p.fetch) {
-			c.answerFetch(p, s)
+		if p.until <= s.now || c.hasUpdate(p.fetch) {
+			c.respondToFetch(p, s)
 			return true
 		}
 		return false
 	})
 }
 
-func (c *Core) answerFetch(p parked, s *step) {
+func (c *Core) respondToFetch(p parked, s *step) {
 	r := c.fetchReply(p.fetch)
 	if rep := c.replica(p.fetch.Replica); rep != nil {
-		rep.toldHW = r.HighWatermark
+		rep.sentHW = r.HighWatermark
 	}
-	c.answer(p.id, r, s)
+	c.respond(p.id, r, s)
 }
 
-// news reports whether there is something that the replica does not have or know.
-func (c *Core) news(m Fetch) bool {
+// hasUpdate reports whether the leader has new records or a new high watermark for the sender of a Fetch.
+func (c *Core) hasUpdate(m Fetch) bool {
 	if m.Replica.ID < 0 {
 		return c.highWatermark > m.Offset
 	}
@@ -107,14 +107,14 @@ func (c *Core) news(m Fetch) bool {
 	}
 	known := m.HighWatermark
 	if rep := c.replica(m.Replica); known < 0 && rep != nil {
-		known = rep.toldHW
+		known = rep.sentHW
 	}
 	return c.knownHW() > known
 }
 
-// knownHW is the high watermark as a leader's answers have it, -1 until something of its own epoch
-// is committed: what it knew before may be less than what former leaders committed, and a
-// follower that starts must not take it for all that there is.
+// knownHW returns the high watermark for the leader's responses. It is -1 until a record of the leader's epoch
+// is committed. Before that, the leader's value may be below what earlier leaders committed, and a starting
+// follower would wrongly conclude that it has caught up.
 func (c *Core) knownHW() int64 {
 	if !c.committedInEpoch() {
 		return -1
@@ -122,7 +122,8 @@ func (c *Core) knownHW() int64 {
 	return c.highWatermark
 }
 
-// fetchReply is the answer to a Fetch: whether the replica's log is this one up to its end.
+// fetchReply compares the end of the sender's log with the leader's log. If they do not match, the reply has a
+// diverging epoch, a snapshot or an error.
 func (c *Core) fetchReply(m Fetch) Reply {
 	r := c.reply(0)
 	r.HighWatermark, r.LogStart = c.knownHW(), c.cfg.Log.Start()
@@ -142,7 +143,8 @@ func (c *Core) fetchReply(m Fetch) Reply {
 	return r
 }
 
-// onFetchSnapshot lets the host answer with a part of a snapshot, if this node leads.
+// onFetchSnapshot validates a FetchSnapshot request. If the reply has no error, the host adds the snapshot's
+// bytes.
 func (c *Core) onFetchSnapshot(id uint64, m FetchSnapshot, s *step) {
 	code := c.leaderOnly(m.Epoch)
 	switch {
@@ -154,5 +156,5 @@ func (c *Core) onFetchSnapshot(id uint64, m FetchSnapshot, s *step) {
 	if code == 0 && m.Replica.ID >= 0 {
 		c.heardFrom(c.canonical(m.Replica), s)
 	}
-	c.refuse(id, code, s)
+	c.respondCode(id, code, s)
 }
