@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -23,57 +24,54 @@ const silentChecks = 2
 
 var errVoterRuns = errors.New("another running node is a voter with this node.id")
 
-// joiner implements controller.quorum.auto.join.enable (KIP-853).
+// joiner implements controller.quorum.auto.join.enable (KIP-853). It belongs to the task that calls run.
 type joiner struct {
-	h      *Host
-	client *peer.Client
-	silent int    // checks in a row that found the voter with this node's ID silent
-	said   string // the last error that was reported
+	self           *localNode
+	view           *view
+	dialer         dialer
+	events         event.Sink
+	committed      *task.Signal // raised when more records are committed
+	leaderAddr     func() (id, epoch int32, addr string)
+	kraftVersion   func() int16
+	fetchTimeout   time.Duration
+	requestTimeout time.Duration
+
+	client    *peer.Client
+	silent    int    // checks in a row that found the voter with this node's ID silent
+	lastError string // the last error that was reported
 }
 
-// AutoJoin asks the leader to make this controller a voter whenever it is none, once per fetch timeout.
-// It returns when t's group stops.
-func (h *Host) AutoJoin(t *task.T) {
-	j := joiner{h: h, client: peer.NewClient(peer.Env{
-		RT: h.env.RT, Net: h.env.Net, ClientID: fmt.Sprintf("raft-client-%d", h.cfg.NodeID), Events: h.env.Events,
-		Credentials: h.env.Credentials,
-	}, "quorum joiner")}
+// run implements Host.AutoJoin.
+func (j *joiner) run(t *task.T) {
+	j.client = j.dialer.newClient("quorum joiner")
 	t.Go("quorum joiner stop", func(t *task.T) {
 		t.Sleep(clock.Never)
 		j.client.Close()
 	})
 	for !t.Stopping() {
-		seen := h.committed.Generation()
-		if !h.mayJoin() {
-			j.silent, j.said = 0, ""
-			stuck.Resolve(h.env.Events, joinFailed{})
-			h.committed.Wait(t, seen, clock.Never)
-		} else if t.Sleep(t.Now().Add(h.cfg.FetchTimeout)) && h.mayJoin() {
+		seen := j.committed.Generation()
+		if !j.mayJoin() {
+			j.silent, j.lastError = 0, ""
+			stuck.Resolve(j.events, joinFailed{})
+			j.committed.Wait(t, seen, clock.Never)
+		} else if t.Sleep(t.Now().Add(j.fetchTimeout)) && j.mayJoin() {
 			j.report(j.try(t))
 		}
 	}
 }
 
-// mayJoin reports whether the voters can change, and this node is none of them.
-func (h *Host) mayJoin() bool {
-	dynamic := h.KRaftVersion() >= 1
-	h.mu.Lock()
-	defer h.mu.Unlock()
-	return dynamic && !slices.ContainsFunc(h.known, func(v raft.Voter) bool { return v.Key == h.self })
-}
-
 func (j *joiner) report(err error) {
-	stuck.Set(j.h.env.Events, joinFailed{err}, err != nil)
-	if err != nil && err.Error() != j.said {
-		j.said = err.Error()
-		j.h.emit(joinFailed{err})
+	stuck.Set(j.events, joinFailed{err}, err != nil)
+	if err != nil && err.Error() != j.lastError {
+		j.lastError = err.Error()
+		emit(j.events, joinFailed{err})
 	}
 }
 
-// try requests one change: the removal of a voter with this node's ID and an earlier disk, or else the addition.
+// try requests one voter change. If a voter has this node's ID and an old directory ID, it requests that
+// voter's removal. Otherwise it requests this node's addition.
 func (j *joiner) try(t *task.T) error {
-	h := j.h
-	_, _, addr := h.LeaderAddr()
+	_, _, addr := j.leaderAddr()
 	if addr == "" {
 		return nil
 	}
@@ -81,33 +79,33 @@ func (j *joiner) try(t *task.T) error {
 	if err != nil {
 		return err
 	}
-	var namesake, leader *kmsg.DescribeQuorumResponseTopicPartitionReplicaState
+	var sameID, leader *kmsg.DescribeQuorumResponseTopicPartitionReplicaState
 	for i := range q.CurrentVoters {
 		v := &q.CurrentVoters[i]
-		if v.ReplicaID == h.self.ID {
-			namesake = v
+		if v.ReplicaID == j.self.key.ID {
+			sameID = v
 		}
 		if leader == nil || v.LastFetchTimestamp > leader.LastFetchTimestamp {
-			leader = v // its last fetch is the time of the response
+			leader = v // the leader reports the time of the response as its own last fetch
 		}
 	}
 	switch {
-	case namesake == nil:
+	case sameID == nil:
 		return j.add(t, addr)
-	case namesake.ReplicaDirectoryID == h.self.Directory:
+	case sameID.ReplicaDirectoryID == j.self.key.Directory:
 		return nil
-	case namesake.LastFetchTimestamp >= 0 && leader.LastFetchTimestamp-namesake.LastFetchTimestamp <= h.cfg.FetchTimeout.Milliseconds():
+	case sameID.LastFetchTimestamp >= 0 && leader.LastFetchTimestamp-sameID.LastFetchTimestamp <= j.fetchTimeout.Milliseconds():
 		j.silent = 0
 		return errVoterRuns
 	}
 	if j.silent++; j.silent < silentChecks {
 		return nil
 	}
-	return j.remove(t, addr, namesake.ReplicaDirectoryID)
+	return j.remove(t, addr, sameID.ReplicaDirectoryID)
 }
 
 func (j *joiner) call(t *task.T, addr string, req kmsg.Request) (kmsg.Response, error) {
-	return j.h.dial(t, j.client, addr, req, t.Now().Add(2*j.h.cfg.RequestTimeout))
+	return j.dialer.do(t, j.client, addr, req, t.Now().Add(2*j.requestTimeout))
 }
 
 func (j *joiner) describe(t *task.T, addr string) (*kmsg.DescribeQuorumResponseTopicPartition, error) {
@@ -119,17 +117,16 @@ func (j *joiner) describe(t *task.T, addr string) (*kmsg.DescribeQuorumResponseT
 	}
 	r := resp.(*kmsg.DescribeQuorumResponse)
 	if r.ErrorCode != 0 || len(r.Topics) != 1 || len(r.Topics[0].Partitions) != 1 {
-		return nil, errAnswer(r.ErrorCode)
+		return nil, responseError(r.ErrorCode)
 	}
 	q := &r.Topics[0].Partitions[0]
 	return q, kerr.ErrorForCode(q.ErrorCode)
 }
 
 func (j *joiner) add(t *task.T, addr string) error {
-	h := j.h
 	resp, err := j.call(t, addr, &kmsg.AddRaftVoterRequest{
-		Version: 1, ClusterID: h.wireID(), TimeoutMillis: int32(h.cfg.RequestTimeout.Milliseconds()),
-		VoterID: h.self.ID, VoterDirectoryID: h.self.Directory, Listeners: listenersOf[kmsg.AddRaftVoterRequestListener](h.cfg.Endpoints),
+		Version: 1, ClusterID: j.self.wireClusterID(), TimeoutMillis: int32(j.requestTimeout.Milliseconds()),
+		VoterID: j.self.key.ID, VoterDirectoryID: j.self.key.Directory, Listeners: listenersOf[kmsg.AddRaftVoterRequestListener](j.self.endpoints),
 	})
 	if err != nil {
 		return err
@@ -139,7 +136,7 @@ func (j *joiner) add(t *task.T, addr string) error {
 }
 
 func (j *joiner) remove(t *task.T, addr string, directory [16]byte) error {
-	resp, err := j.call(t, addr, &kmsg.RemoveRaftVoterRequest{ClusterID: j.h.wireID(), VoterID: j.h.self.ID, VoterDirectoryID: directory})
+	resp, err := j.call(t, addr, &kmsg.RemoveRaftVoterRequest{ClusterID: j.self.wireClusterID(), VoterID: j.self.key.ID, VoterDirectoryID: directory})
 	if err != nil {
 		return err
 	}
@@ -155,9 +152,17 @@ func changeError(code int16, message *string) error {
 	return fmt.Errorf("%s: %s", e.Message, *cmp.Or(message, &e.Description))
 }
 
-// joinFailed says why this node has not become a voter yet. It keeps trying.
+// mayJoin reports whether the quorum is dynamic and this node is not a voter.
+func (j *joiner) mayJoin() bool {
+	dynamic, voters := j.kraftVersion() >= 1, j.view.voters()
+	return dynamic && !slices.ContainsFunc(voters, func(v raft.Voter) bool { return v.Key == j.self.key })
+}
+
+// joinFailed reports why this node has not become a voter yet. The node keeps trying.
 type joinFailed struct{ err error }
 
-func (joinFailed) Name() string             { return "quorum-join-failed" }
-func (joinFailed) Level() event.Level       { return event.Warn }
+func (joinFailed) Name() string { return "quorum-join-failed" }
+
+func (joinFailed) Level() event.Level { return event.Warn }
+
 func (e joinFailed) Fields(f *event.Fields) { f.Err(e.err) }

@@ -1,61 +1,41 @@
 package quorum
 
 import (
-	"errors"
-
 	"seedlog/clock"
 	"seedlog/clock/task"
 	"seedlog/disk"
+	"seedlog/node/quorum/internal/metadir"
 	"seedlog/node/raft"
 	"seedlog/storage/checkpoint"
 )
 
-// catchingUpFile is an empty file beside the log, which keeps raft.Config.CatchingUp across restarts.
-const catchingUpFile = "catching-up"
-
 // beginCatchUp reports whether a controller may have lost records or votes since it last caught up with a leader.
 // It stores that before the node fetches anything, because a partly fetched log looks like an intact one.
-func beginCatchUp(t *task.T, d disk.Disk, y *history, cfg *raft.Config) (bool, error) {
-	if n := len(cfg.Voters); !cfg.CanVote || n > 0 && soleVoter(cfg.Voters[n-1].Voters, cfg.Self.ID) {
+func beginCatchUp(t *task.T, d disk.Disk, h *history, cfg *raft.Config) (bool, error) {
+	if n := len(cfg.Voters); !cfg.CanVote || n > 0 && metadir.SoleVoter(cfg.Voters[n-1].Voters, cfg.Self.ID) {
 		return false, nil
 	}
-	if marked, err := isCatchingUp(t, d, y.path); marked || err != nil {
+	if marked, err := metadir.IsCatchingUp(t, d, h.path); marked || err != nil {
 		return marked, err
 	}
 	end, epoch := cfg.Log.End()
 	lostVotes := end > cfg.Log.Start() && cfg.State.Epoch < epoch
-	if end == 0 && cfg.State.Epoch == 0 || lostVotes || y.lacking() {
-		return true, checkpoint.Replace(t, d, y.path+"/"+catchingUpFile, nil)
+	if end == 0 && cfg.State.Epoch == 0 || lostVotes || h.lacking() {
+		return true, checkpoint.Replace(t, d, h.path+"/"+metadir.CatchingUpFile, nil)
 	}
 	return false, nil
 }
 
-func isCatchingUp(t *task.T, d disk.Disk, logPath string) (bool, error) {
-	_, err := d.Stat(t, logPath+"/"+catchingUpFile)
-	if errors.Is(err, disk.ErrNotExist) {
-		return false, nil
-	}
-	return err == nil, err
-}
-
-func endCatchUp(t *task.T, d disk.Disk, logPath string) error {
-	return checkpoint.Remove(t, d, logPath+"/"+catchingUpFile)
-}
-
-func soleVoter(voters []raft.Voter, nodeID int32) bool {
-	return len(voters) == 1 && voters[0].Key.ID == nodeID
-}
-
-// standing is why a node may be unable to take full part in an election.
-type standing int64
+// logStatus is the reason, if any, why a node's log keeps it from taking full part in elections.
+type logStatus int64
 
 const (
-	intact standing = iota
+	intact logStatus = iota
 	catchingUp
 	lacksCommitted
 )
 
-func standingOf(c *raft.Core, now clock.Instant) standing {
+func logStatusOf(c *raft.Core, now clock.Instant) logStatus {
 	switch {
 	case c.LacksCommitted(now):
 		return lacksCommitted
@@ -65,7 +45,7 @@ func standingOf(c *raft.Core, now clock.Instant) standing {
 	return intact
 }
 
-func (s standing) explain() string {
+func (s logStatus) explain() string {
 	const remedy = `: start all other voters, or run "seedlog quorum recover" if their metadata is lost`
 	switch s {
 	case lacksCommitted:

@@ -7,7 +7,8 @@ import (
 	"seedlog/sim/sched"
 )
 
-// A paused leader does not know its successor, and the voter that elected that one has forgotten it.
+// A paused leader does not know that it was deposed. A voter that elected the successor and then lost its disk
+// must not give the old leader a majority.
 func TestAnEmptiedVoterDoesNotCommitForADeposedLeader(t *testing.T) {
 	c := newCluster(t, 1, 3, sched.Calm())
 	c.static = true
@@ -34,7 +35,7 @@ func TestAnEmptiedVoterDoesNotCommitForADeposedLeader(t *testing.T) {
 		t.Fatalf("committed up to %d, from %d\n%s", got, committed, c.describe())
 	}
 	successor.boot()
-	c.level()
+	c.converge()
 }
 
 func TestAMajorityOfNewVotersFormsACluster(t *testing.T) {
@@ -48,7 +49,7 @@ func TestAMajorityOfNewVotersFormsACluster(t *testing.T) {
 		c.members[1].boot()
 		c.moreAcked(5)
 		c.members[2].boot()
-		c.level()
+		c.converge()
 		c.leader().kill(true)
 		c.moreAcked(5)
 	}

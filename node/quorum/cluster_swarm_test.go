@@ -47,7 +47,7 @@ func swarm(t *testing.T, seed uint64) map[string]int {
 		if r.IntN(4) > 0 {
 			return
 		}
-		// Power fails behind the vote, and is back at once: an election within an election.
+		// Cut the power just after the vote and restart at once, while the election is still running.
 		m := c.members[voter-1]
 		c.s.At(c.s.Now().Add(time.Duration(r.IntN(3))*time.Millisecond), func() {
 			if m.inc != nil && !c.calm {
@@ -58,7 +58,7 @@ func swarm(t *testing.T, seed uint64) map[string]int {
 	}
 	voters := len(c.members)
 	if r.IntN(3) > 0 {
-		c.add().observer = r.IntN(4) == 0 // or one that may be made a voter
+		c.add().observer = r.IntN(4) == 0 // otherwise a controller that may be added as a voter
 	}
 	c.up(voters)
 	for range 12 {
@@ -77,9 +77,9 @@ func swarm(t *testing.T, seed uint64) map[string]int {
 	c.until("the cluster heals", time.Minute, func() bool { return c.leader() != nil })
 	before := len(c.acked)
 	c.until("values are acknowledged again", time.Minute, func() bool { return len(c.acked) > before })
-	c.level()
+	c.converge()
 	if c.static {
-		c.raised()
+		c.raiseAndVerify()
 	}
 	return c.counts
 }
@@ -92,8 +92,9 @@ func (c *cluster) raise() {
 	}
 }
 
-// raised waits until kraft.version can be raised, and everybody shows it, also after a restart.
-func (c *cluster) raised() {
+// raiseAndVerify retries raising kraft.version until every member reports it, and checks that it survives a
+// restart.
+func (c *cluster) raiseAndVerify() {
 	c.Helper()
 	shown := func() bool {
 		for _, m := range c.members {
@@ -115,11 +116,11 @@ func (c *cluster) raised() {
 		m.boot()
 	}
 	c.until("the level is shown again", time.Minute, shown)
-	c.level()
+	c.converge()
 }
 
-// fault does one thing to somebody. A majority of the initial voters keeps its disks whole at
-// every moment, so nothing that was committed may be lost.
+// fault injects one random fault or voter change. A majority of the initial voters always keeps its disks, so
+// no committed record may be lost.
 func (c *cluster) fault(r *rand.Rand, voters int) {
 	m := c.members[r.IntN(len(c.members))]
 	if r.IntN(3) == 0 {
@@ -132,13 +133,13 @@ func (c *cluster) fault(r *rand.Rand, voters int) {
 		m.kill(false)
 	case 2:
 		m.kill(true)
-	case 3: // everybody loses power
+	case 3: // all members lose power
 		for _, o := range c.members {
 			o.kill(true)
 		}
 	case 4:
 		c.isolate(m)
-	case 5: // one way
+	case 5: // a one-way partition
 		o := c.members[r.IntN(len(c.members))]
 		if o != m {
 			c.net.Partition(m.name, o.name)
@@ -166,7 +167,7 @@ func (c *cluster) fault(r *rand.Rand, voters int) {
 }
 
 // changeVoters asks the leader, if there is one, to add or remove a voter, and does not wait
-// for the answer.
+// for the response.
 func (c *cluster) changeVoters(m *member, add bool) {
 	l := c.leader()
 	if l == nil {

@@ -27,8 +27,8 @@ import (
 
 const controllerPort = 9093
 
-// cluster is a simulated quorum: machines whose disks outlive their processes, and what the
-// world has seen of them.
+// cluster is a simulated quorum, with the history that the checks need. Its machines' disks outlive their
+// processes.
 type cluster struct {
 	configure func(*quorum.Config) // may be nil
 	testing.TB
@@ -41,9 +41,9 @@ type cluster struct {
 	replayBytes   int32
 	static        bool // kraft.version 0
 
-	leaders map[int32]int32       // who led an epoch
-	starts  map[int32]int64       // and its first offset
-	votes   map[[2]int32]int32    // epoch and voter, and whom it voted for
+	leaders map[int32]int32       // the leader of each epoch
+	starts  map[int32]int64       // the first offset of each epoch
+	votes   map[[2]int32]int32    // the chosen candidate, by epoch and voter
 	images  map[int64]*meta.Image // committed, by offset
 	acked   map[string]int64      // values that were acknowledged, and their offsets
 	sent    int
@@ -60,12 +60,12 @@ type member struct {
 	disk     *simdisk.Disk
 	dir      meta.UUID
 	observer bool
-	silent   bool // it appends nothing when it leads
-	slow     bool // its listener does not go on
+	silent   bool // the member appends nothing while it leads
+	slow     bool // the member's listener blocks
 	port     int
 	cluster  string
-	seen     int64 // the offset of the newest image that one of its processes has shown
-	level    int16 // the highest kraft.version that one of them has shown
+	seen     int64 // the offset of the newest image published, across restarts
+	level    int16 // the highest kraft.version published, across restarts
 	inc      *incarnation
 }
 
@@ -80,9 +80,9 @@ type incarnation struct {
 	host  *quorum.Host
 	g     *task.Group
 	image *meta.Image
-	// deleted are the topics whose deletion its listener was told of.
+	// deleted lists the deleted topics that the listener has seen.
 	deleted []meta.UUID
-	term    int32 // the epoch in which it leads, as its writer knows, or -1
+	term    int32 // the epoch of the writer task's latest term, or -1
 	err     error
 }
 
@@ -108,7 +108,7 @@ func (c *cluster) add() *member {
 	return m
 }
 
-// voters are the machines of the initial quorum.
+// voters returns the first n machines as a voter set.
 func (c *cluster) voters(n int) (out []record.Voter) {
 	for _, m := range c.members[:n] {
 		out = append(out, record.Voter{ID: m.id, DirectoryID: m.dir, MaxKRaftVersion: 1,
@@ -117,7 +117,7 @@ func (c *cluster) voters(n int) (out []record.Voter) {
 	return out
 }
 
-// format formats a machine for a quorum of the first n; with n 0 it is to find its quorum.
+// format formats a machine with the first n machines as voters. If n is 0, it writes no voter set.
 func (c *cluster) format(m *member, n int) {
 	c.do(m.name+"/format", func(t *task.T, rt *sched.Runtime) error {
 		d := m.disk.Mount(rt)
@@ -137,7 +137,7 @@ func (c *cluster) format(m *member, n int) {
 	})
 }
 
-// do runs fn as a task of a process of its own to its end.
+// do runs fn in a new simulated process, and waits until it returns.
 func (c *cluster) do(name string, fn func(t *task.T, rt *sched.Runtime) error) {
 	c.Helper()
 	rt := c.s.NewRuntime(name, sched.ClockParams{})
@@ -153,20 +153,20 @@ func (c *cluster) do(name string, fn func(t *task.T, rt *sched.Runtime) error) {
 	}
 }
 
-// until runs the world until what is true.
-func (c *cluster) until(what string, within time.Duration, true_ func() bool) {
+// until runs the simulation until done returns true, and fails the test if that takes longer than within.
+func (c *cluster) until(what string, within time.Duration, done func() bool) {
 	c.Helper()
 	deadline := c.s.Now().Add(within)
-	c.s.Run(func() bool { return true_() || c.s.Now() >= deadline }, deadline)
+	c.s.Run(func() bool { return done() || c.s.Now() >= deadline }, deadline)
 	if f := c.s.Failure(); f != nil {
 		c.Fatalf("seed %d: %v", c.s.Seed(), f)
 	}
-	if !true_() {
+	if !done() {
 		c.Fatalf("seed %d: waited %v for: %s\n%s", c.s.Seed(), within, what, c.describe())
 	}
 }
 
-// pass lets time pass.
+// pass runs the simulation for d.
 func (c *cluster) pass(d time.Duration) {
 	c.Helper()
 	end := c.s.Now().Add(d)
@@ -365,8 +365,8 @@ func (inc *incarnation) leads() bool {
 	return id == inc.m.id && epoch == inc.term
 }
 
-// MetadataChanged implements quorum.Listener: what one member says is committed, all others
-// must say, and each sees every change once.
+// MetadataChanged implements quorum.Listener. It checks that all members publish the same image at an offset,
+// and that each sees every change once.
 func (inc *incarnation) MetadataChanged(t *task.T, d *meta.Delta) {
 	c := inc.m.c
 	for inc.m.slow && t.Sleep(t.Now().Add(10*time.Millisecond)) {
@@ -427,7 +427,7 @@ func (inc *incarnation) lead(t *task.T, term quorum.Term) {
 		}
 		var last int64
 		var values []string
-		for range 1 + c.sent%3 { // several in one sync
+		for range 1 + c.sent%3 { // several batches share one sync
 			c.sent++
 			value := strconv.Itoa(c.sent)
 			rec := meta.Record{Body: &meta.ConfigRecord{ResourceType: meta.BrokerResource, ResourceName: value, Name: "k", Value: &value}}
@@ -472,7 +472,7 @@ func (m *member) kill(power bool) {
 	inc.rt.Kill()
 }
 
-// isolate cuts the machine off from all others; heal connects everybody.
+// isolate partitions the machine from all others.
 func (c *cluster) isolate(m *member) {
 	for _, o := range c.members {
 		if o != m {
@@ -482,7 +482,7 @@ func (c *cluster) isolate(m *member) {
 	}
 }
 
-// leader is who leads the newest epoch that anybody leads, and has its term, or nil.
+// leader returns the member with the newest active term, or nil.
 func (c *cluster) leader() *member {
 	var best *member
 	for _, m := range c.members {
@@ -493,7 +493,7 @@ func (c *cluster) leader() *member {
 	return best
 }
 
-// up boots everybody, voters first.
+// up formats and boots all members. The first members, as many as voters, form the quorum.
 func (c *cluster) up(voters int) {
 	for i, m := range c.members {
 		n := voters
@@ -507,9 +507,9 @@ func (c *cluster) up(voters int) {
 	}
 }
 
-// level waits until everybody who is up has all that is committed, and checks that nothing
-// acknowledged is lost.
-func (c *cluster) level() {
+// converge waits until every running member has published the leader's whole log, and checks that no
+// acknowledged value is lost.
+func (c *cluster) converge() {
 	c.Helper()
 	for _, m := range c.members {
 		m.silent = true
@@ -551,15 +551,15 @@ func (c *cluster) reached(names ...string) {
 	}
 }
 
-// moreAcked waits for n values more.
+// moreAcked waits until n more values are acknowledged.
 func (c *cluster) moreAcked(n int) {
 	c.Helper()
 	want := len(c.acked) + n
 	c.until("acknowledged values", time.Minute, func() bool { return len(c.acked) >= want })
 }
 
-// client asks a member over the network, as an administrator does.
-func (c *cluster) ask(m *member, fn func(t *task.T, h *quorum.Host)) {
+// runOn runs fn in a task of a member's process, and waits until it returns.
+func (c *cluster) runOn(m *member, fn func(t *task.T, h *quorum.Host)) {
 	c.Helper()
 	done := false
 	m.inc.g.Go("ask", func(t *task.T) {
@@ -573,7 +573,7 @@ func (c *cluster) ask(m *member, fn func(t *task.T, h *quorum.Host)) {
 func (c *cluster) append(rec meta.Record) (offset int64) {
 	c.Helper()
 	l := c.leader()
-	c.ask(l, func(t *task.T, h *quorum.Host) {
+	c.runOn(l, func(t *task.T, h *quorum.Host) {
 		next, err := h.NextOffset(l.inc.term)
 		if err == nil {
 			offset, err = h.Append(t.UnixMilli(), l.inc.term, next, []meta.Record{rec})

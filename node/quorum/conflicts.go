@@ -17,10 +17,10 @@ const divergedRemedy = `Voters that started empty or from old copies formed anot
 	`Give the other side empty log directories. Start the kept voters first, and then all other nodes. ` +
 	`If no voter is kept, or no leader is elected, run "seedlog quorum recover" with only the kept nodes. See docs/quorum-recovery.md.`
 
-// conflicts reports the nodes that the screen refuses.
+// conflicts logs the nodes that the peerFilter rejects, at a limited rate.
 type conflicts struct {
 	events event.Sink
-	// When each kind may be logged again, as a clock.Instant.
+	// The earliest time, as a clock.Instant, at which each kind of conflict is logged again.
 	divergedAt, cloneAt task.Int64
 }
 
@@ -41,10 +41,11 @@ func (c *conflicts) report(t *task.T, next *task.Int64, e event.Event) {
 	c.events.Emit(e)
 }
 
-// historyDiverged: this node and another have committed different metadata, and ignore each other.
+// historyDiverged reports that this node and another have committed different metadata, and ignore each other.
 type historyDiverged struct{ peer int32 }
 
-func (historyDiverged) Name() string       { return "metadata-diverged" }
+func (historyDiverged) Name() string { return "metadata-diverged" }
+
 func (historyDiverged) Level() event.Level { return event.Error }
 
 func (e historyDiverged) Fields(f *event.Fields) {
@@ -53,13 +54,14 @@ func (e historyDiverged) Fields(f *event.Fields) {
 	f.Str("remedy", divergedRemedy)
 }
 
-// cloneRefused: a second process of a running node was told to exit.
+// cloneRefused reports that a second process of a running node was told to exit.
 type cloneRefused struct {
 	id   int32
 	addr string
 }
 
-func (cloneRefused) Name() string       { return "node-clone-refused" }
+func (cloneRefused) Name() string { return "node-clone-refused" }
+
 func (cloneRefused) Level() event.Level { return event.Warn }
 
 func (e cloneRefused) Fields(f *event.Fields) {

@@ -1,45 +1,26 @@
-// Package quorum hosts this node's part in the metadata quorum: it persists, appends, syncs,
-// sends and replays for the core of package raft, and publishes what is committed.
+// Package quorum runs this node's member of the metadata quorum. It does the I/O for the consensus core in
+// package raft, and publishes the committed metadata.
 //
-//	<log.dir>/meta.properties          whose directory it is; each log.dir has one
-//	<log.dir>/bootstrap.checkpoint     the records that a new cluster begins with
-//	<log.dir>/metadata-history         which metadata is known to be committed
-//	<metadata.log.dir>/__cluster_metadata-0/
-//	    00000000000000000000.log ...               the metadata log, every append synced
-//	    quorum-state                               epoch, leader, vote; durable before acted on
-//	    00000000000000000000-0000000000.checkpoint the first voters (KIP-853)
-//	    <end offset>-<epoch>.checkpoint            a snapshot of all below end offset
-//	    <snapshot>.<number>.part                   a leader's snapshot being fetched
-//	    catching-up                                the node may have lost records or votes
-//	    superseded                                 the quorum was recovered without this node
-//	<metadata.log.dir>/quorum-backup.<number>/     that folder before a recovery
+// A [Host] is a facade over these parts:
 //
-// A snapshot is a file of record batches: a control batch with the snapshot header, the
-// kraft.version and the voters; batches of the records; a control batch with the footer.
+//	server ------ requests ---> inbox --\              /--> transport: one sender task per member
+//	transport --- responses --> inbox ---+-> raftLoop +---> downloader: the leader's snapshot
+//	controller -- Append -> termState --/              \--> replayer --> publisher --> listeners
+//	                                                                 \-> snapshotter
 //
-// One task owns the core, the log and the election state:
+// The raftLoop is the one task that owns the core, the end of the log and the election state. It performs all
+// effects of a step before the next step: first the election state, then the log, then responses and requests.
+// So no message depends on state that is not durable, and a follower's Fetch acknowledges only synced records.
+// No other part has a reference to the loop.
 //
-//	requests of others --> inbox --\                      /--> lines: a task per member that is told something
-//	answers of others  --> inbox ---> raft task: step, --+--> fetcher: the log from the leader
-//	Append             --> queue --/  carry out in order  +--> installer: the leader's snapshot, in pieces
-//	the core's deadline -----------/                      |
-//	                                                       \--> replay what is committed, piece by piece
-//	                                                              --> Image --> publisher --> listeners
-//	                                                              --> snapshotter (on every member)
+// Other tasks exchange state with the loop through the inbox, the termState, the view and the publisher. These
+// four share one mutex, because raftLoop.publish and raftLoop.shutDown change several of them in one step.
+// Methods whose names end in Locked require that mutex. Every other part has its own mutex or belongs to one
+// task, and no two of the package's mutexes are held together.
 //
-// The effects of a step are carried out before the next: the election state first, then the
-// log, then answers and messages. So nothing is said that is not durable, and a follower's
-// Fetch acknowledges what is synced. What follows from an effect (the log names other voters,
-// it is synced) is stepped before anything else.
+// Formatting and quorum recovery work on stopped nodes, and are implemented in internal/offline. Package
+// internal/metadir describes the files.
 //
-// A leader's term begins when everything below its epoch's first record is replayed, and
-// ends when it resigns: who waits for a commit is told so then. Only the controller appends
-// in a term, but for the voters, which the core changes: its next append is ErrMoved then.
-//
-// A snapshot that a leader sent takes the place of the log, never on a node that leads. The
-// listeners get the difference to what they knew.
-//
-// What this package never does: decide what the records say (package controller does), who
-// leads or what is committed (package raft does), or go on after the metadata directory
-// failed.
+// This package does not decide what the records contain (see package controller), or who leads and what is
+// committed (see package raft). A Host stops if its metadata directory fails.
 package quorum

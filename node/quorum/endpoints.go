@@ -6,8 +6,8 @@ import (
 	"seedlog/node/raft"
 )
 
-// kmsg has a type of its own for the endpoints in each message. Those with the same fields
-// are one of these.
+// kmsg declares a separate endpoint type for each message. These constraints and structs convert between the
+// types that have the same fields.
 type (
 	listenerFields interface {
 		~struct {
@@ -39,7 +39,7 @@ type (
 	}
 )
 
-// endpointsOf are the endpoints that a message names by their listeners.
+// endpointsOf converts a message's listeners to endpoints.
 func endpointsOf[L listenerFields](listeners []L) []raft.Endpoint {
 	var out []raft.Endpoint
 	for _, l := range listeners {
@@ -58,23 +58,44 @@ func listenersOf[L listenerFields](endpoints []raft.Endpoint) []L {
 	return out
 }
 
-// leaderAmong is where the leader is that an answer names, for the listener that it was asked
-// through.
-func leaderAmong[N nodeFields](h *Host, leader int32, nodes []N) []raft.Endpoint {
+// leaderAmong returns the leader's endpoint from the nodes that a response lists, or nil.
+func leaderAmong[N nodeFields](c *codec, leader int32, nodes []N) []raft.Endpoint {
 	for _, n := range nodes {
 		if e := anyNode(n); e.NodeID == leader {
-			return h.endpoint(e.Host, int32(e.Port))
+			return c.endpoint(e.Host, int32(e.Port))
 		}
 	}
 	return nil
 }
 
-// leaderNode is the leader for whoever asked through the listener, and nothing if nobody is
-// known to lead.
-func leaderNode[N nodeFields](h *Host, listener string, reply raft.Reply) []N {
-	e, ok := h.through(listener, reply.Endpoints)
+// leaderNode returns the leader's endpoint for the response to a request that arrived on listener. It returns
+// nil if the leader is unknown.
+func leaderNode[N nodeFields](listener string, reply raft.Reply) []N {
+	e, ok := endpointFor(listener, reply.Endpoints)
 	if !ok || reply.LeaderID < 0 {
 		return nil
 	}
 	return []N{N(anyNode{NodeID: reply.LeaderID, Host: e.Host, Port: e.Port})}
+}
+
+// endpoint converts a host and port from a response to an endpoint of the quorum's listener. It returns nil if
+// they are invalid.
+func (c *codec) endpoint(host string, port int32) []raft.Endpoint {
+	if host == "" || port <= 0 || port > 65535 {
+		return nil
+	}
+	return []raft.Endpoint{{Name: c.self.listener, Host: host, Port: uint16(port)}}
+}
+
+// endpointFor returns the endpoint of the named listener, or else the first endpoint.
+func endpointFor(listener string, endpoints []raft.Endpoint) (raft.Endpoint, bool) {
+	for _, e := range endpoints {
+		if e.Name == listener {
+			return e, true
+		}
+	}
+	if len(endpoints) == 0 {
+		return raft.Endpoint{}, false
+	}
+	return endpoints[0], true
 }

@@ -5,13 +5,14 @@ import (
 	"seedlog/node/raft"
 )
 
-func (h *Host) emit(e event.Event) {
-	if h.env.Events != nil {
-		h.env.Events.Emit(e)
+// emit sends an event to sink, which may be nil.
+func emit(sink event.Sink, e event.Event) {
+	if sink != nil {
+		sink.Emit(e)
 	}
 }
 
-// LeaderElected: a node leads the quorum from offset on.
+// LeaderElected reports that this node became the quorum's leader. Its epoch starts at Offset.
 type LeaderElected struct {
 	NodeID, Epoch int32
 	Offset        int64
@@ -27,7 +28,8 @@ func (e LeaderElected) Fields(f *event.Fields) {
 	f.Int("offset", e.Offset)
 }
 
-// SnapshotWritten: a snapshot of all below Offset was written and the log cleaned, or not.
+// SnapshotWritten reports that the records below Offset were written to a snapshot and the log was cleaned.
+// Err is set if either step failed.
 type SnapshotWritten struct {
 	Offset int64
 	Epoch  int32
@@ -54,8 +56,8 @@ func (e SnapshotWritten) Fields(f *event.Fields) {
 	f.Err(e.Err)
 }
 
-// Failed: this node can take no further part in the quorum. The node ends with the same error
-// as its last words, so this is no error of its own in the log.
+// Failed reports that this node has left the quorum because of Err. It is not logged as an error, because the
+// node logs the same error when it exits.
 type Failed struct{ Err error }
 
 // Name implements event.Event.
@@ -64,7 +66,7 @@ func (Failed) Name() string { return "quorum-failed" }
 // Fields implements event.Event.
 func (e Failed) Fields(f *event.Fields) { f.Err(e.Err) }
 
-// LeaderResigned: this node stopped leading the quorum, or cannot go on leading it.
+// LeaderResigned reports that this node stopped leading the quorum.
 type LeaderResigned struct{ NodeID, Epoch int32 }
 
 // Name implements event.Event.
@@ -76,7 +78,7 @@ func (e LeaderResigned) Fields(f *event.Fields) {
 	f.Int("epoch", int64(e.Epoch))
 }
 
-// Truncated: the metadata log was cut at To, where it parts from the leader's.
+// Truncated reports that the metadata log was truncated to offset To, where it diverged from the leader's.
 type Truncated struct{ From, To int64 }
 
 // Name implements event.Event.
@@ -88,8 +90,8 @@ func (e Truncated) Fields(f *event.Fields) {
 	f.Int("to", e.To)
 }
 
-// SnapshotInstalled: the leader's snapshot of all below Offset took the place of the log, or
-// could not be fetched.
+// SnapshotInstalled reports that the leader's snapshot, which ends at Offset, replaced the log. Err is set if
+// the snapshot could not be fetched or used.
 type SnapshotInstalled struct {
 	Offset int64
 	Epoch  int32
@@ -119,7 +121,7 @@ func (e SnapshotInstalled) Fields(f *event.Fields) {
 	f.Err(e.Err)
 }
 
-// BadRecords: the leader sent records that this log cannot take.
+// BadRecords reports that the leader sent records that cannot be appended to this node's log.
 type BadRecords struct {
 	Leader int32
 	Err    error
@@ -137,7 +139,7 @@ func (e BadRecords) Fields(f *event.Fields) {
 	f.Err(e.Err)
 }
 
-// BadAnswer: another member answered what is no answer.
+// BadAnswer reports a response from another member that is malformed or rejects the whole request.
 type BadAnswer struct {
 	Peer string
 	Err  error
@@ -155,13 +157,11 @@ func (e BadAnswer) Fields(f *event.Fields) {
 	f.Err(e.Err)
 }
 
-// Noted: something the core decided; Kind says what.
+// Noted reports a decision of the Raft core, identified by Note.Kind.
 type Noted struct {
 	NodeID int32
 	Note   raft.Note
 }
-
-func (h *Host) note(n raft.Note) { h.emit(Noted{h.cfg.NodeID, n}) }
 
 // Name implements event.Event.
 func (e Noted) Name() string { return "quorum-" + e.Note.Kind.String() }

@@ -1,63 +1,139 @@
 package quorum
 
-import (
-	"fmt"
-	"slices"
-	"strconv"
-	"strings"
+// This file is the public API of formatting and of snapshot files. See internal/offline and internal/metadir.
 
+import (
+	"maps"
+	"slices"
+
+	"seedlog/clock/task"
+	"seedlog/disk"
 	"seedlog/node/meta"
+	"seedlog/node/quorum/internal/metadir"
+	"seedlog/node/quorum/internal/offline"
 	"seedlog/storage/record"
 )
 
-// ParseInitialVoters reads a list of voters as Kafka's tools take it,
-// id@host:port:directoryId,..., with the directory ids in base64. listener is the name of
-// their controller listener. A voter that is named twice, or a directory id that cannot be
-// one, is an error.
-func ParseInitialVoters(text, listener string) ([]record.Voter, error) {
-	var out []record.Voter
-	for _, e := range strings.Split(text, ",") {
-		v, err := parseVoter(strings.TrimSpace(e), listener)
-		if err != nil {
-			return nil, fmt.Errorf("initial controller %q: %w", e, err)
-		}
-		same := func(o record.Voter) bool { return o.ID == v.ID || o.DirectoryID == v.DirectoryID }
-		if slices.ContainsFunc(out, same) {
-			return nil, fmt.Errorf("initial controller %q: its node id or its directory id is named twice", e)
-		}
-		out = append(out, v)
-	}
-	return out, nil
+var (
+	// ErrFormatted means that a directory is already formatted.
+	ErrFormatted = offline.ErrFormatted
+	// ErrForeign means that a log directory belongs to another cluster or node.
+	ErrForeign = metadir.ErrForeign
+	// ErrSnapshot means that a snapshot file is damaged or incomplete.
+	ErrSnapshot = metadir.ErrSnapshot
+)
+
+// Identity is the content of a log directory's meta.properties.
+type Identity struct {
+	ClusterID   string
+	NodeID      int32
+	DirectoryID meta.UUID
 }
 
-func parseVoter(text, listener string) (record.Voter, error) {
-	form := fmt.Errorf("write id@host:port:directoryId")
-	idText, rest, ok := strings.Cut(text, "@")
-	colon := strings.LastIndexByte(rest, ':')
-	if !ok || colon < 0 {
-		return record.Voter{}, form
+// FormatSpec holds the arguments of Format.
+type FormatSpec struct {
+	LogDirs        []string
+	MetadataLogDir string // may or may not be one of LogDirs
+	ClusterID      string // generated if empty
+	NodeID         int32
+	Entropy        func([]byte) // fills a slice with random bytes, for new IDs
+	UnixMilli      int64
+	// Voters selects the source of the first voter set.
+	Voters Voters
+	// ControllerListener, Host and Port are this node's controller endpoint. Only Standalone uses them.
+	ControllerListener, Host string
+	Port                     uint16
+	// Initial is the voter set for InitialVoters. It need not include this node.
+	Initial []record.Voter
+	// Records are the cluster's bootstrap records; nil means meta.BootstrapRecords.
+	Records []meta.Record
+	// IgnoreFormatted leaves directories alone that are formatted already.
+	IgnoreFormatted bool
+}
+
+// Voters selects the source of a new quorum's first voter set.
+type Voters uint8
+
+const (
+	// Standalone makes this node the only voter of a dynamic quorum (kraft.version 1).
+	Standalone = Voters(offline.Standalone)
+	// InitialVoters makes FormatSpec.Initial the voters of a dynamic quorum.
+	InitialVoters = Voters(offline.InitialVoters)
+	// NoVoters writes no voter set, for a static quorum or a node that joins an existing one.
+	NoVoters = Voters(offline.NoVoters)
+)
+
+// Format creates log directories like Kafka's "storage format", and returns their identities by path.
+func Format(t *task.T, d disk.Disk, spec FormatSpec) (map[string]Identity, error) {
+	ids, err := offline.Format(t, d, spec.internal())
+	return publicIdentities(ids), err
+}
+
+func (s FormatSpec) internal() offline.FormatSpec {
+	return offline.FormatSpec{
+		LogDirs: s.LogDirs, MetadataLogDir: s.MetadataLogDir, ClusterID: s.ClusterID, NodeID: s.NodeID,
+		Entropy: s.Entropy, UnixMilli: s.UnixMilli, Voters: offline.Voters(s.Voters),
+		ControllerListener: s.ControllerListener, Host: s.Host, Port: s.Port,
+		Initial: s.Initial, Records: s.Records, IgnoreFormatted: s.IgnoreFormatted,
 	}
-	id, err := strconv.ParseInt(idText, 10, 32)
-	if err != nil || id < 0 {
-		return record.Voter{}, fmt.Errorf("%q is not a node id", idText)
+}
+
+// Found is the result of Load, by directory.
+type Found struct {
+	IDs        map[string]Identity
+	Missing    []string         // directories without meta.properties
+	Unreadable map[string]error // directories where reading meta.properties failed
+}
+
+// Load reads the meta.properties of each directory. It reports I/O errors in Found.Unreadable, and fails if a
+// file is damaged or belongs to another cluster or node.
+func Load(t *task.T, d disk.Disk, nodeID int32, dirs []string) (Found, error) {
+	found, err := offline.Load(t, d, nodeID, dirs)
+	return Found{publicIdentities(found.IDs), found.Missing, found.Unreadable}, err
+}
+
+func publicIdentities(ids map[string]offline.Identity) map[string]Identity {
+	if ids == nil {
+		return nil
 	}
-	dir, err := meta.ParseUUID(rest[colon+1:])
-	if err != nil {
-		return record.Voter{}, fmt.Errorf("directory id: %w; %w", err, form)
+	out := make(map[string]Identity, len(ids))
+	for _, dir := range slices.Sorted(maps.Keys(ids)) {
+		out[dir] = Identity(ids[dir])
 	}
-	if meta.ReservedUUID(dir) {
-		return record.Voter{}, fmt.Errorf("directory id %s is reserved", rest[colon+1:])
-	}
-	addr := rest[:colon]
-	colon = strings.LastIndexByte(addr, ':')
-	if colon <= 0 {
-		return record.Voter{}, form
-	}
-	port, err := strconv.ParseUint(addr[colon+1:], 10, 16)
-	if err != nil || port == 0 {
-		return record.Voter{}, fmt.Errorf("%q is not a port", addr[colon+1:])
-	}
-	host := strings.TrimSuffix(strings.TrimPrefix(addr[:colon], "["), "]")
-	return record.Voter{ID: int32(id), DirectoryID: dir, MaxKRaftVersion: meta.KRaftVersion,
-		Endpoints: []record.VoterEndpoint{{Name: listener, Host: host, Port: uint16(port)}}}, nil
+	return out
+}
+
+// Contents lists the entries of an unformatted directory, apart from system files and the remains of an
+// interrupted Format. A missing directory is empty.
+func Contents(t *task.T, d disk.Disk, dir string) (names []string, err error) {
+	return offline.Contents(t, d, dir)
+}
+
+// ParseInitialVoters parses a list of voters in the format of Kafka's tools, id@host:port:directoryId,...
+// listener is the name of the voters' controller listener.
+func ParseInitialVoters(text, listener string) ([]record.Voter, error) {
+	return offline.ParseInitialVoters(text, listener)
+}
+
+// Snapshot is the content of a snapshot file.
+type Snapshot struct {
+	LastContainedLogTimestamp int64
+	KRaftVersion              int16
+	Voters                    []record.Voter
+	Records                   []meta.Record
+}
+
+// ParseSnapshot parses a snapshot file. The error wraps ErrSnapshot, or meta.ErrUnknownRecord if the file is
+// intact but from a later version.
+func ParseSnapshot(b []byte) (*Snapshot, error) {
+	s, err := metadir.ParseSnapshot(b)
+	return (*Snapshot)(s), err
+}
+
+// SnapshotName returns the file name of the snapshot with the given end offset and last leader epoch.
+func SnapshotName(end int64, epoch int32) string { return metadir.SnapshotName(end, epoch) }
+
+// ParseSnapshotName is the inverse of SnapshotName.
+func ParseSnapshotName(name string) (end int64, epoch int32, ok bool) {
+	return metadir.ParseSnapshotName(name)
 }

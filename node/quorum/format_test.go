@@ -1,7 +1,10 @@
 package quorum
 
 import (
+	"bytes"
 	"errors"
+	"math/rand/v2"
+	"slices"
 	"strings"
 	"testing"
 
@@ -10,9 +13,144 @@ import (
 	"seedlog/clock/task"
 	"seedlog/disk"
 	"seedlog/node/meta"
+	"seedlog/node/quorum/internal/metadir"
+	"seedlog/sim/sched"
 	"seedlog/sim/simdisk"
+	"seedlog/storage/checkpoint"
 	"seedlog/storage/record"
 )
+
+// onDisk runs fn with a simulated disk.
+func onDisk(t *testing.T, fn func(tk *task.T, d *simdisk.Mount)) {
+	t.Helper()
+	err := sched.Main(1, func(tk *task.T) {
+		rt := tk.Runtime().(*sched.Runtime)
+		fn(tk, simdisk.New(simdisk.Config{Rand: rt.Scheduler().Stream}).Mount(rt))
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
+}
+
+func formatSpec() FormatSpec {
+	n := byte(0)
+	return FormatSpec{LogDirs: []string{"/a", "/b"}, MetadataLogDir: "/a", NodeID: 1, UnixMilli: 1000,
+		Entropy:            func(b []byte) { n++; copy(b, bytes.Repeat([]byte{n}, len(b))) },
+		ControllerListener: "CONTROLLER", Host: "localhost", Port: 9093}
+}
+
+func TestFormatWritesWhatKafkaReads(t *testing.T) {
+	onDisk(t, func(tk *task.T, d *simdisk.Mount) {
+		ids, err := Format(tk, d, formatSpec())
+		if err != nil {
+			t.Fatal(err)
+		}
+		if len(ids) != 2 || ids["/a"].ClusterID != ids["/b"].ClusterID || ids["/a"].DirectoryID == ids["/b"].DirectoryID {
+			t.Fatalf("%v", ids)
+		}
+		found, err := Load(tk, d, 1, []string{"/a", "/b", "/c"})
+		if err != nil || !slices.Equal(found.Missing, []string{"/c"}) || found.IDs["/a"] != ids["/a"] {
+			t.Errorf("%v %v", found, err)
+		}
+		s, err := metadir.ReadSnapshot(tk, d, "/a/__cluster_metadata-0/00000000000000000000-0000000000.checkpoint")
+		if err != nil {
+			t.Fatal(err)
+		}
+		want := record.Voter{ID: 1, DirectoryID: ids["/a"].DirectoryID, MaxKRaftVersion: 1,
+			Endpoints: []record.VoterEndpoint{{Name: "CONTROLLER", Host: "localhost", Port: 9093}}}
+		if s.KRaftVersion != 1 || len(s.Voters) != 1 || s.Voters[0].ID != want.ID || s.Voters[0].DirectoryID != want.DirectoryID ||
+			!slices.Equal(s.Voters[0].Endpoints, want.Endpoints) || s.LastContainedLogTimestamp != 1000 || len(s.Records) != 0 {
+			t.Errorf("%+v", s)
+		}
+		for _, dir := range []string{"/a", "/b"} {
+			records, err := metadir.ReadBootstrap(tk, d, dir)
+			if err != nil || len(records) != len(meta.BootstrapRecords()) || records[0].Body.(*meta.FeatureLevelRecord).FeatureLevel != meta.DefaultMetadataVersion {
+				t.Errorf("%s: %v %v", dir, records, err)
+			}
+		}
+	})
+}
+
+func TestFormatErrors(t *testing.T) {
+	onDisk(t, func(tk *task.T, d *simdisk.Mount) {
+		ids, err := Format(tk, d, formatSpec())
+		if err != nil {
+			t.Fatal(err)
+		}
+		if _, err := Format(tk, d, formatSpec()); !errors.Is(err, ErrFormatted) || !strings.Contains(err.Error(), "/a") {
+			t.Errorf("formatted twice: %v", err)
+		}
+		again := formatSpec()
+		again.IgnoreFormatted = true
+		again.LogDirs = append(again.LogDirs, "/c")
+		more, err := Format(tk, d, again)
+		if err != nil || more["/a"] != ids["/a"] || more["/c"].ClusterID != ids["/a"].ClusterID {
+			t.Errorf("a directory more: %v %v", more, err)
+		}
+		again.ClusterID = "other"
+		if _, err := Format(tk, d, again); !errors.Is(err, ErrForeign) {
+			t.Errorf("another cluster: %v", err)
+		}
+	})
+}
+
+func TestLoadNamesTheFile(t *testing.T) {
+	for name, content := range map[string]string{
+		"damaged":       "version=1\ncluster.id=x\n",
+		"other node":    "version=1\ncluster.id=x\nnode.id=2\n",
+		"other cluster": "version=1\ncluster.id=y\nnode.id=1\n",
+		"copied":        "version=1\ncluster.id=x\nnode.id=1\ndirectory.id=AQEBAQEBQQGBAQEBAQEBAQ\n",
+	} {
+		onDisk(t, func(tk *task.T, d *simdisk.Mount) {
+			for path, c := range map[string]string{"/a": "version=1\ncluster.id=x\nnode.id=1\ndirectory.id=AQEBAQEBQQGBAQEBAQEBAQ\n", "/b": content} {
+				if err := d.MkdirAll(tk, path); err != nil {
+					t.Fatal(err)
+				}
+				if err := checkpoint.Replace(tk, d, path+"/meta.properties", []byte(c)); err != nil {
+					t.Fatal(err)
+				}
+			}
+			_, err := Load(tk, d, 1, []string{"/a", "/b"})
+			if err == nil || !strings.Contains(err.Error(), "/b/meta.properties") || strings.Contains(err.Error(), "\n") {
+				t.Errorf("%s: %v", name, err)
+			}
+			if name != "damaged" && !errors.Is(err, ErrForeign) {
+				t.Errorf("%s is no %v: %v", name, ErrForeign, err)
+			}
+		})
+	}
+}
+
+// Load returns the other directories if one meta.properties is unreadable. Format fails, because it cannot
+// check that directory's identity.
+func TestLoadSkipsAnUnreadableDirectory(t *testing.T) {
+	disks := simdisk.New(simdisk.Config{Rand: func(string) *rand.Rand { return rand.New(rand.NewPCG(1, 1)) }})
+	broken := func() {
+		disks.Arm(&simdisk.Injection{Fault: simdisk.ReadError, Match: func(path string) bool { return path == "/a/meta.properties" }})
+	}
+	err := sched.Main(1, func(tk *task.T) {
+		d := disks.Mount(tk.Runtime().(*sched.Runtime))
+		ids, err := Format(tk, d, formatSpec())
+		if err != nil {
+			t.Fatal(err)
+		}
+		broken()
+		found, err := Load(tk, d, 1, []string{"/a", "/b"})
+		if err != nil || !errors.Is(found.Unreadable["/a"], disk.ErrIO) || len(found.Unreadable) != 1 || len(found.Missing) != 0 ||
+			len(found.IDs) != 1 || found.IDs["/b"] != ids["/b"] {
+			t.Errorf("%+v %v", found, err)
+		}
+		broken()
+		again := formatSpec()
+		again.IgnoreFormatted = true
+		if _, err := Format(tk, d, again); !errors.Is(err, disk.ErrIO) {
+			t.Errorf("formatted beside what cannot be read: %v", err)
+		}
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
+}
 
 const threeVoters = "1@one:9093:AAAAAAAAQACAAAAAAAAAAQ, 2@two:9093:AAAAAAAAQACAAAAAAAAAAg,3@[::1]:9093:AAAAAAAAQACAAAAAAAAAAw"
 
@@ -42,8 +180,8 @@ func TestInitialVotersParse(t *testing.T) {
 	}
 }
 
-// The directory of an initial voter has the id that all others know it by, and every node of
-// the cluster begins with the same checkpoint, voter or not.
+// An initial voter's metadata directory gets the ID from the voter list. Every node, voter or not, gets the
+// same first snapshot.
 func TestFormatWithInitialVoters(t *testing.T) {
 	voters, err := ParseInitialVoters(threeVoters, "CONTROLLER")
 	if err != nil {
@@ -63,7 +201,7 @@ func TestFormatWithInitialVoters(t *testing.T) {
 			if ids["/b"].DirectoryID == voters[1].DirectoryID {
 				t.Error("two directories with one id")
 			}
-			s, err := readSnapshot(tk, d, "/a/__cluster_metadata-0/00000000000000000000-0000000000.checkpoint")
+			s, err := metadir.ReadSnapshot(tk, d, "/a/__cluster_metadata-0/00000000000000000000-0000000000.checkpoint")
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -74,8 +212,8 @@ func TestFormatWithInitialVoters(t *testing.T) {
 	}
 }
 
-// With static voters, or to join a quorum, nothing is said about voters: kraft.version is 0
-// until the log says otherwise.
+// For a static quorum or a joining node, Format writes no voter set. kraft.version is then 0 until the log
+// raises it.
 func TestFormatWithoutVoters(t *testing.T) {
 	onDisk(t, func(tk *task.T, d *simdisk.Mount) {
 		spec := formatSpec()
@@ -90,7 +228,7 @@ func TestFormatWithoutVoters(t *testing.T) {
 		if _, err := d.Stat(tk, "/a/__cluster_metadata-0"); !errors.Is(err, disk.ErrNotExist) {
 			t.Errorf("a metadata log: %v", err)
 		}
-		records, err := readBootstrap(tk, d, "/b")
+		records, err := metadir.ReadBootstrap(tk, d, "/b")
 		if err != nil || records[0].Body.(*meta.FeatureLevelRecord).FeatureLevel != 27 {
 			t.Errorf("%v %v", records, err)
 		}

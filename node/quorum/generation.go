@@ -20,7 +20,7 @@ import (
 	"seedlog/clock/task"
 	"seedlog/disk"
 	"seedlog/node/meta"
-	"seedlog/storage/checkpoint"
+	"seedlog/node/quorum/internal/metadir"
 )
 
 // ErrSuperseded means that the quorum was recovered without this node.
@@ -30,80 +30,63 @@ const (
 	recoverySeparator = "/recovery/"
 	// generationTag is far above Kafka's tags. Its value is an int32.
 	generationTag = 0x5eed
-	// supersededFile holds the later generation that this node has heard of.
-	supersededFile = "superseded"
 )
 
-// refusedBy is a refusal by a member of this cluster with another recovery.
-type refusedBy struct{ generation int32 }
+// generationError means that a member of this cluster rejected a request because it has applied another
+// recovery plan.
+type generationError struct{ generation int32 }
 
-func (e refusedBy) Error() string {
+func (e generationError) Error() string {
 	return fmt.Sprintf("the other node has applied another recovery plan (generation %d)", e.generation)
 }
 
-func (h *Host) recovery() meta.Recovery {
-	if r := h.misfit.recovery.Load(); r != nil {
+func (n *localNode) recovery() meta.Recovery {
+	if r := n.lastRecovery.Load(); r != nil {
 		return *r
 	}
 	return meta.Recovery{}
 }
 
-// wireID is the cluster ID of requests between members.
-func (h *Host) wireID() *string {
-	id := h.ClusterID()
-	if r := h.recovery(); r.ID != "" {
+// wireClusterID returns the cluster ID to send to other members. After a recovery it includes the recovery's
+// ID.
+func (n *localNode) wireClusterID() *string {
+	id := n.clusterID
+	if r := n.recovery(); r.ID != "" {
 		id += recoverySeparator + r.ID
 	}
 	return &id
 }
 
-// memberRefusal is the error of a request that only a member of this generation may send. tags are the
-// response's.
-func (h *Host) memberRefusal(clusterID *string, tags *kmsg.Tags) int16 {
-	if clusterID == nil || *clusterID == *h.wireID() {
+// checkGeneration returns the error code for a request from another cluster or generation, or 0. If only the
+// generation differs, it adds this node's generation to the response's tags.
+func (n *localNode) checkGeneration(clusterID *string, tags *kmsg.Tags) int16 {
+	if clusterID == nil || *clusterID == *n.wireClusterID() {
 		return 0
 	}
-	sameCluster := *clusterID == h.ClusterID() || strings.HasPrefix(*clusterID, h.ClusterID()+recoverySeparator)
-	if r := h.recovery(); sameCluster && r.ID != "" {
+	sameCluster := *clusterID == n.clusterID || strings.HasPrefix(*clusterID, n.clusterID+recoverySeparator)
+	if r := n.recovery(); sameCluster && r.ID != "" {
 		tags.Set(generationTag, binary.BigEndian.AppendUint32(nil, uint32(r.Generation)))
 	}
 	return kerr.InconsistentClusterID.Code
 }
 
-// refusedGeneration returns a refusedBy if a response has the tag of memberRefusal.
+// refusedGeneration returns a generationError if a response has the tag that checkGeneration adds.
 func refusedGeneration(resp kmsg.Response) error {
 	if value, _ := tagged(tagsOf(resp), generationTag); len(value) == 4 {
-		return refusedBy{int32(binary.BigEndian.Uint32(value))}
+		return generationError{int32(binary.BigEndian.Uint32(value))}
 	}
 	return nil
 }
 
-func (h *Host) supersededError(generation int32) error {
+func supersededError(logPath string, generation int32) error {
 	return fmt.Errorf(`%w (generation %d, noted in %s/%s): run "seedlog quorum recover apply" on it, or replace it with a new node that has controller.quorum.bootstrap.servers`,
-		ErrSuperseded, generation, h.path, supersededFile)
+		ErrSuperseded, generation, logPath, metadir.SupersededFile)
 }
 
-// suspectRecovery ends a node that is refused by a later generation. A file keeps it from starting
-// again, even if it cannot reach the new quorum then.
-func (h *Host) suspectRecovery(t *task.T, err error) {
-	var later refusedBy
-	if !errors.As(err, &later) || later.generation <= h.recovery().Generation {
-		return
-	}
-	h.mu.Lock()
-	known := h.misfit.superseded
-	h.misfit.superseded = true
-	h.mu.Unlock()
-	if !known {
-		err := checkpoint.Replace(t, h.env.Disk, h.path+"/"+supersededFile, fmt.Appendf(nil, "%d\n", later.generation))
-		h.expel(errors.Join(h.supersededError(later.generation), err))
-	}
-}
-
-// checkSuperseded returns ErrSuperseded if suspectRecovery wrote a later generation than the snapshot's.
-func (h *Host) checkSuperseded(t *task.T) error {
-	path := h.path + "/" + supersededFile
-	b, err := readFile(t, h.env.Disk, path)
+// checkSuperseded returns ErrSuperseded if the marker file in logPath holds a later generation than current.
+func checkSuperseded(t *task.T, d disk.Disk, logPath string, current int32) error {
+	path := logPath + "/" + metadir.SupersededFile
+	b, err := metadir.ReadFile(t, d, path)
 	if errors.Is(err, disk.ErrNotExist) {
 		return nil
 	} else if err != nil {
@@ -113,8 +96,8 @@ func (h *Host) checkSuperseded(t *task.T) error {
 	if err != nil {
 		return fmt.Errorf("%s: %w", path, err)
 	}
-	if int32(generation) > h.recovery().Generation {
-		return h.supersededError(int32(generation))
+	if int32(generation) > current {
+		return supersededError(logPath, int32(generation))
 	}
 	return nil
 }

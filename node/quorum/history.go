@@ -5,94 +5,103 @@ import (
 
 	"seedlog/clock/task"
 	"seedlog/node/quorum/internal/lineage"
+	"seedlog/node/quorum/internal/metadir"
 	"seedlog/node/raft"
 	"seedlog/storage"
 	"seedlog/storage/record"
 )
 
-// history is what this node knows to be committed, across restarts. The raft task extends it, and any task reads it.
+// history tracks which metadata this node knows to be committed, across restarts. Only the Raft loop extends
+// it. Any task may call current and required.
 type history struct {
 	log   Log
-	path  string // of the log
+	path  string // the metadata log's folder
 	known task.Published[lineage.History]
 	files historyFiles
 
-	// Of the raft task alone.
-	generation int32           // of the log
-	end        int64           // the log is committed below it
-	epoch      int32           // the last one whose first batch was looked for
-	offered    lineage.History // the leader's, from the response that named a snapshot
+	// Only the Raft loop uses these fields.
+	generation int32           // the number of quorum recoveries that the log has been through
+	end        int64           // all offsets of the log below end are committed
+	epoch      int32           // the latest epoch for which stamp was called
+	offered    lineage.History // the leader's history, from the Fetch response that named a snapshot
 }
 
-func (y *history) current() lineage.History { return *y.known.Load() }
+func newHistory(env *Env, log Log, path string) *history {
+	h := &history{log: log, path: path}
+	h.known.Init(env.RT, &lineage.History{})
+	h.files.init(env, metadir.ParentOf(path), &h.known)
+	return h
+}
+
+func (h *history) current() lineage.History { return *h.known.Load() }
 
 // load reads the files, and returns how far they and the newest snapshot show the log to be committed.
-func (y *history) load(t *task.T, own raftLog, generation int32) (proven int64, err error) {
-	stored, err := y.files.read(t)
+func (h *history) load(t *task.T, own raftLog, generation int32) (proven int64, err error) {
+	stored, err := h.files.read(t)
 	if err != nil {
 		return 0, err
 	}
-	y.known.Store(&stored)
-	y.generation, y.epoch = generation, -1
+	h.known.Store(&stored)
+	h.generation, h.epoch = generation, -1
 	for _, s := range stored.Spans {
 		if e, ok := own.EpochEnd(s.Epoch); ok && e.Epoch == s.Epoch && stored.Generation == generation {
 			proven = max(proven, min(s.To, e.EndOffset))
 		}
 	}
 	if id, ok := own.Snapshot(); ok {
-		return max(proven, id.EndOffset), y.add(snapshotHistory(generation, idOf(id)))
+		return max(proven, id.EndOffset), h.add(snapshotHistory(generation, id))
 	}
 	return proven, nil
 }
 
-// required is the end that a leader's log must have reached.
-func (y *history) required() raft.EpochEnd { return endOf(y.current()) }
+// required returns the end of the records known to be committed, which any leader's log must reach.
+func (h *history) required() raft.EpochEnd { return endOf(h.current()) }
 
 func endOf(h lineage.History) raft.EpochEnd {
 	return raft.EpochEnd{Epoch: h.Last().Epoch, EndOffset: h.Last().To}
 }
 
-// lacking reports that the log does not have all that this node once knew to be committed.
-func (y *history) lacking() bool { return y.end < y.required().EndOffset }
+// lacking reports whether the log lacks records that this node once knew to be committed.
+func (h *history) lacking() bool { return h.end < h.required().EndOffset }
 
-// commit adds the log below end.
-func (y *history) commit(t *task.T, end int64) error {
-	if end <= y.end {
+// commit records that the log is committed below end.
+func (h *history) commit(t *task.T, end int64) error {
+	if end <= h.end {
 		return nil
 	}
-	news, before := lineage.History{Generation: y.generation}, y.epoch
-	epochs := y.log.Epochs()
+	added, before := lineage.History{Generation: h.generation}, h.epoch
+	epochs := h.log.Epochs()
 	for i, e := range epochs {
-		s := lineage.Span{Epoch: e.Epoch, From: max(e.Start, y.log.LogStartOffset()), To: end}
+		s := lineage.Span{Epoch: e.Epoch, From: max(e.Start, h.log.LogStartOffset()), To: end}
 		if i+1 < len(epochs) {
 			s.To = min(end, epochs[i+1].Start)
 		}
-		if s.To <= max(s.From, y.end) {
+		if s.To <= max(s.From, h.end) {
 			continue
 		}
-		if s.Epoch > y.epoch {
-			s.Stamp, y.epoch = y.stamp(t, s), s.Epoch
+		if s.Epoch > h.epoch {
+			s.Stamp, h.epoch = h.stamp(t, s), s.Epoch
 		}
-		news.Spans = append(news.Spans, s)
+		added.Spans = append(added.Spans, s)
 	}
-	if err := y.add(news); err != nil {
+	if err := h.add(added); err != nil {
 		return err
 	}
-	if y.end = end; y.epoch != before {
-		y.files.request(end)
+	if h.end = end; h.epoch != before {
+		h.files.request(end)
 	}
 	return nil
 }
 
 // stamp returns the CRC of the span's first batch if that begins the epoch, and else 0. A batch that cannot be
 // read is left to the replay, which fails if it needs it.
-func (y *history) stamp(t *task.T, s lineage.Span) (crc uint32) {
-	b, err := y.log.ReadInto(t, s.From, 1, storage.ToLogEnd, true, nil)
+func (h *history) stamp(t *task.T, s lineage.Span) (crc uint32) {
+	b, err := h.log.ReadInto(t, s.From, 1, storage.ToLogEnd, true, nil)
 	it := record.NewBatches(b)
 	if err != nil || !it.Next() || !it.Header().IsControl() || it.Header().LeaderEpoch != s.Epoch || record.CheckCRC(it.Bytes()) != nil {
 		return 0
 	}
-	_ = eachControl(it.Bytes(), func(offset int64, v record.ControlValue) error {
+	_ = metadir.EachControl(it.Bytes(), func(offset int64, v record.ControlValue) error {
 		if _, begins := v.(record.LeaderChangeValue); begins && offset == s.From {
 			crc = it.Header().CRC
 		}
@@ -101,32 +110,33 @@ func (y *history) stamp(t *task.T, s lineage.Span) (crc uint32) {
 	return crc
 }
 
-func (y *history) add(news lineage.History) error {
-	merged, ok := y.current().Merge(news)
+func (h *history) add(added lineage.History) error {
+	merged, ok := h.current().Merge(added)
 	if !ok {
-		return fmt.Errorf("%w: %s is not the metadata log that the %s files of the log directories describe", ErrLost, y.path, historyFile)
+		return fmt.Errorf("%w: %s is not the metadata log that the %s files of the log directories describe", ErrLost, h.path, metadir.HistoryFile)
 	}
-	y.known.Store(&merged)
+	h.known.Store(&merged)
 	return nil
 }
 
-func snapshotHistory(generation int32, id snapshotID) lineage.History {
-	return lineage.History{Generation: generation, Spans: []lineage.Span{{Epoch: id.epoch, From: id.end - 1, To: id.end}}}
+func snapshotHistory(generation int32, id raft.SnapshotID) lineage.History {
+	return lineage.History{Generation: generation, Spans: []lineage.Span{{Epoch: id.Epoch, From: id.EndOffset - 1, To: id.EndOffset}}}
 }
 
 // continuedBy reports whether a leader's snapshot may contain what this node has committed.
-func (y *history) continuedBy(generation int32, id snapshotID) bool {
-	known := y.current()
+func (h *history) continuedBy(generation int32, id raft.SnapshotID) bool {
+	known := h.current()
 	return generation >= known.Generation && !known.Contradicts(snapshotHistory(generation, id))
 }
 
-// install adds a leader's snapshot, with what the leader said about the log below it.
-func (y *history) install(generation int32, id snapshotID) error {
-	news, _ := snapshotHistory(generation, id).Merge(y.offered.Below(id.end))
-	y.generation, y.end, y.offered = generation, id.end, lineage.History{}
-	if err := y.add(news); err != nil {
+// install adds a leader's snapshot to the history, together with the leader's history below the snapshot's
+// end.
+func (h *history) install(generation int32, id raft.SnapshotID) error {
+	added, _ := snapshotHistory(generation, id).Merge(h.offered.Below(id.EndOffset))
+	h.generation, h.end, h.offered = generation, id.EndOffset, lineage.History{}
+	if err := h.add(added); err != nil {
 		return err
 	}
-	y.files.request(id.end)
+	h.files.request(id.EndOffset)
 	return nil
 }

@@ -3,13 +3,13 @@ package quorum
 import (
 	"errors"
 	"fmt"
-	"slices"
-	"strings"
 
 	"seedlog/clock/task"
 	"seedlog/disk"
 	"seedlog/node/meta"
-	"seedlog/storage"
+	"seedlog/node/quorum/internal/metadir"
+	"seedlog/node/quorum/internal/offline"
+	"seedlog/node/raft"
 	"seedlog/storage/record"
 )
 
@@ -28,8 +28,8 @@ type Inspection struct {
 	// Obstacles lists why the node cannot serve the metadata. Feature levels come first.
 	Obstacles []error
 
-	voters []record.Voter // the last that were read
-	end    snapshotID     // of what was read
+	voters []record.Voter  // the latest voter set that was read
+	end    raft.SnapshotID // the end offset and epoch of the records that were read
 }
 
 // Err returns nil, or ErrUnsupported with all obstacles on one line.
@@ -44,23 +44,26 @@ func (in *Inspection) Err() error {
 	return err
 }
 
-// Inspect reads the metadata in the log directory dir. It writes nothing and takes no lock. Of cfg
-// it uses Features, EnforcesACLs, Observer and StaticVoters. The error is a failed read or a damaged snapshot.
-// A damaged log is read up to the damage, which recovery judges.
+// Inspect reads the metadata in the log directory dir. It writes nothing and takes no lock. It fails on a read
+// error or a damaged snapshot. It reads a damaged log up to the damage, and leaves the rest to log recovery.
+//
+// Inspect uses only cfg.Features, EnforcesACLs, Observer and StaticVoters.
 func Inspect(t *task.T, d disk.Disk, dir string, cfg Config) (*Inspection, error) {
 	if cfg.Features == nil {
 		cfg.Features = meta.SupportedFeatures()
 	}
-	in := inspector{Inspection: Inspection{Image: meta.Empty()}, hasVoters: len(cfg.StaticVoters) > 0}
-	if err := in.read(t, d, dir+"/"+ClusterMetadata+"-0"); err != nil {
+	scan, err := offline.ScanDir(t, d, dir)
+	if err != nil {
 		return nil, err
 	}
-	if in.Image.MetadataVersion() == 0 && !in.Image.InTransaction() && in.hasVoters && !cfg.Observer {
+	hasVoters := scan.HasVoters || len(cfg.StaticVoters) > 0
+	if scan.Image.MetadataVersion() == 0 && !scan.Image.InTransaction() && hasVoters && !cfg.Observer {
 		// The log is new. As the first leader, this node would write its bootstrap records.
-		if err := in.readSnapshot(t, d, dir+"/"+bootstrapFile, snapshotID{}); err != nil && !errors.Is(err, disk.ErrNotExist) {
+		if err := scan.AddBootstrap(t, d, dir); err != nil {
 			return nil, err
 		}
 	}
+	in := &Inspection{Image: scan.Image, KRaftVersion: scan.KRaftVersion, Deleted: scan.Deleted, voters: scan.Voters, end: scan.End}
 	if err := cfg.Features.Check(meta.KRaftVersionFeature, in.KRaftVersion); err != nil {
 		in.Obstacles = append(in.Obstacles, err)
 	}
@@ -68,154 +71,40 @@ func Inspect(t *task.T, d disk.Disk, dir string, cfg Config) (*Inspection, error
 	if err := in.Image.CheckNoACLs(); err != nil && !cfg.EnforcesACLs {
 		in.Obstacles = append(in.Obstacles, err)
 	}
-	if in.unknown != nil {
-		in.Obstacles = append(in.Obstacles, in.unknown)
+	if scan.Unknown != nil {
+		in.Obstacles = append(in.Obstacles, scan.Unknown)
 	}
-	return &in.Inspection, nil
+	return in, nil
 }
 
-// inspector replays metadata. It skips unknown records to find the feature level that explains them.
-type inspector struct {
-	Inspection
-	hasVoters bool
-	unknown   error // of the first record that could not be decoded
-	lastTime  int64 // of the last record that was read
-	damage    error // of the batch after it, if it is damaged
-}
-
-func (in *inspector) read(t *task.T, d disk.Disk, path string) error {
-	list, err := d.ReadDir(t, path)
-	if errors.Is(err, disk.ErrNotExist) {
-		return nil
-	} else if err != nil {
+// CheckLogDirs returns an error if the log directories were last used with another metadata log than the
+// inspected one, and no other voter can supply the right log.
+//
+// It uses only cfg.NodeID, StaticVoters and Bootstrap.
+func (in *Inspection) CheckLogDirs(t *task.T, d disk.Disk, metadataLogDir string, logDirs []string, cfg Config) error {
+	if err := offline.CheckMoved(t, d, metadataLogDir, logDirs); err != nil {
 		return err
 	}
-	var newest snapshotID
-	for _, f := range slices.Backward(list) { // names sort by offset
-		if end, epoch, ok := ParseSnapshotName(f.Name); ok && !f.Dir {
-			newest = snapshotID{end, epoch}
-			if err := in.readSnapshot(t, d, path+"/"+f.Name, newest); err != nil {
-				return err
-			}
-			break
-		}
+	known, err := metadir.ReadHistory(t, metadir.HistoryDirs(d, metadataLogDir, logDirs), nil)
+	voters := cfg.StaticVoters
+	if in.voters != nil {
+		voters = metadir.RaftVoters(in.voters)
 	}
-	in.end = newest
-	snapshot, next := in.Image, newest.end
-	if next == 0 { // it has at most bootstrap records, which matter only while the log is new
-		in.Image = meta.Empty()
-	}
-	err = storage.ScanIntactLog(t, d, path, next-1, func(h *record.Header, batch []byte) bool {
-		if h.NextOffset() == newest.end {
-			return h.LeaderEpoch == newest.epoch // otherwise the snapshot replaces the log: see joinLog
-		}
-		follows := h.BaseOffset == next
-		next = h.NextOffset()
-		at := snapshotID{next, h.LeaderEpoch}
-		if !follows || in.apply(h, batch, at) != nil {
-			return false
-		}
-		in.end, in.lastTime = at, h.MaxTimestamp
-		return true
-	})
-	if errors.Is(err, storage.ErrBadBatch) {
-		in.damage, err = err, nil
-	}
-	if in.Image.MetadataVersion() == 0 && snapshot.MetadataVersion() != 0 {
-		in.Image = snapshot
-	}
-	return err
-}
-
-func (in *inspector) readSnapshot(t *task.T, d disk.Disk, path string, id snapshotID) error {
-	b, err := readFile(t, d, path)
-	if err != nil {
+	if err != nil || !metadir.SoleVoter(voters, cfg.NodeID) && len(voters)+len(cfg.Bootstrap) > 0 {
 		return err
 	}
-	if _, err = ParseSnapshot(b); errors.Is(err, meta.ErrUnknownRecord) {
-		err = nil
+	const restore = "no other voter has a copy: check log.dirs and metadata.log.dir, or put the log back"
+	path, committed := metadataLogDir+"/"+metadir.LogFolder, known.Last().To
+	if fetching, err := metadir.IsCatchingUp(t, d, path); err != nil || fetching && len(cfg.Bootstrap) > 0 {
+		return err // the rest of the log may name more voters
 	}
-	for it := record.NewBatches(b); err == nil && it.Next(); {
-		err = in.apply(it.Header(), it.Bytes(), id)
-	}
-	if err != nil {
-		return fmt.Errorf("%s: %w", path, err)
+	switch {
+	case in.end.EndOffset == 0 && (committed > 0 || in.Image.RestoreID() == "" && offline.HoldsPartitions(t, d, logDirs)):
+		return fmt.Errorf(`%w: %s has no records, but the log directories were used before, and %s; if a broker of this cluster survives, run "seedlog quorum recover" with its export; a new cluster needs empty directories`,
+			ErrLost, path, restore)
+	case in.end.EndOffset < committed:
+		return fmt.Errorf(`%w: %s is readable up to offset %d, but offsets below %d were committed, and %s; to go on without the later changes, run "seedlog quorum recover"`,
+			ErrLost, path, in.end.EndOffset, committed, restore)
 	}
 	return nil
-}
-
-// apply replays one batch, after which the image ends at the given offset and epoch.
-func (in *inspector) apply(h *record.Header, batch []byte, at snapshotID) error {
-	if h.IsControl() {
-		return eachControl(batch, func(_ int64, v record.ControlValue) error {
-			switch v := v.(type) {
-			case record.KRaftVersionValue:
-				in.KRaftVersion = v.KRaftVersion
-			case record.VotersValue:
-				in.hasVoters, in.voters = true, v.Voters
-			case record.SnapshotHeaderValue:
-				in.lastTime = v.LastContainedLogTimestamp
-			}
-			return nil
-		})
-	}
-	var records []meta.Record
-	it := record.NewRecords(batch, nil, inflatedMaxBytes)
-	defer it.Close()
-	for it.Next() {
-		r, err := meta.ParseRecord(it.Record().Value)
-		if err != nil && in.unknown == nil {
-			in.unknown = err
-		}
-		if err == nil && (in.unknown == nil || selfContained(r.Body)) {
-			records = append(records, r)
-		}
-	}
-	image, delta, err := in.Image.Apply(records, at.end-1, at.epoch)
-	if err != nil {
-		return err
-	}
-	for _, id := range delta.Deleted {
-		if topic := in.Image.TopicByID(id); topic != nil {
-			in.Deleted = append(in.Deleted, topic)
-		}
-	}
-	in.Image = image
-	return it.Err()
-}
-
-// selfContained reports whether a record matters for the obstacles and can be applied although
-// earlier ones were skipped.
-func selfContained(b meta.Body) bool {
-	switch b.(type) {
-	case *meta.FeatureLevelRecord, *meta.AccessControlEntryRecord, *meta.RemoveAccessControlEntryRecord,
-		*meta.BeginTransactionRecord, *meta.EndTransactionRecord, *meta.AbortTransactionRecord:
-		return true
-	}
-	return false
-}
-
-// Contents lists what an unformatted directory holds, apart from system files and the remains of an
-// interrupted Format. A missing directory is empty.
-func Contents(t *task.T, d disk.Disk, dir string) (names []string, err error) {
-	list, err := d.ReadDir(t, dir)
-	if errors.Is(err, disk.ErrNotExist) {
-		return nil, nil
-	}
-	for _, f := range list {
-		switch name := strings.TrimSuffix(f.Name, ".tmp"); {
-		case storage.IsSystemFile(f.Name), name == bootstrapFile, name == metaPropertiesFile, name == SnapshotName(0, 0):
-		case f.Dir && f.Name == ClusterMetadata+"-0":
-			inside, err := Contents(t, d, dir+"/"+f.Name)
-			if err != nil {
-				return nil, err
-			}
-			if len(inside) > 0 {
-				names = append(names, f.Name)
-			}
-		default:
-			names = append(names, f.Name)
-		}
-	}
-	return names, err
 }

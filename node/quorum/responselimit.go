@@ -3,10 +3,13 @@ package quorum
 import (
 	"cmp"
 	"time"
+
+	"seedlog/clock/task"
 )
 
 const (
-	// responseMinBytes is where the halving stops. A leader always sends one whole batch.
+	// responseMinBytes is the size below which the limit is not halved. A leader always sends at least one whole
+	// batch.
 	responseMinBytes     = 512
 	responseDefaultBytes = 1 << 20
 )
@@ -15,34 +18,50 @@ const (
 // the fetch timeout is abandoned, so a fixed limit would keep a follower on a slow link from ever
 // catching up. The zero value asks for the most.
 type responseLimit struct {
-	halvings   int
-	unanswered bool // the last request has no response yet
+	halvings    int
+	outstanding bool // the last request has no response yet
 }
 
-// ask returns the limit of the next request. It is an eighth of the last one if that got no response.
-func (l *responseLimit) ask(most int32) int32 {
-	for n := 0; l.unanswered && n < 3 && most>>l.halvings > responseMinBytes; n++ {
+// next returns the limit for the next request. It is an eighth of the previous limit if that request got no
+// response.
+func (l *responseLimit) next(most int32) int32 {
+	for n := 0; l.outstanding && n < 3 && most>>l.halvings > responseMinBytes; n++ {
 		l.halvings++
 	}
-	l.unanswered = true
+	l.outstanding = true
 	return most >> l.halvings
 }
 
-// answered doubles the limit if the response used at most a quarter of the timeout.
-func (l *responseLimit) answered(took, timeout time.Duration) {
-	if l.unanswered = false; took <= timeout/4 {
+// responded doubles the limit if the response used at most a quarter of the timeout.
+func (l *responseLimit) responded(took, timeout time.Duration) {
+	if l.outstanding = false; took <= timeout/4 {
 		l.halvings = max(l.halvings-1, 0)
 	}
 }
 
-func (h *Host) nextLimit(l *responseLimit, most int32) int32 {
-	h.mu.Lock()
-	defer h.mu.Unlock()
-	return l.ask(cmp.Or(most, responseDefaultBytes))
+// sharedLimit is a responseLimit with a lock. An abandoned request's task may still use it beside its successor.
+type sharedLimit struct {
+	maxBytes int32
+	timeout  time.Duration
+
+	mu    task.Mutex // guards limit
+	limit responseLimit
 }
 
-func (h *Host) noteResponse(l *responseLimit, took time.Duration) {
-	h.mu.Lock()
-	defer h.mu.Unlock()
-	l.answered(took, min(h.cfg.RequestTimeout, h.cfg.FetchTimeout))
+func newSharedLimit(rt task.Runtime, cfg *Config, maxBytes int32) *sharedLimit {
+	s := &sharedLimit{maxBytes: cmp.Or(maxBytes, responseDefaultBytes), timeout: min(cfg.RequestTimeout, cfg.FetchTimeout)}
+	s.mu.Init(rt, lockClass)
+	return s
+}
+
+func (s *sharedLimit) next() int32 {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.limit.next(s.maxBytes)
+}
+
+func (s *sharedLimit) responded(took time.Duration) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.limit.responded(took, s.timeout)
 }

@@ -11,11 +11,11 @@ func TestAFollowerCatchesUpOverALinkOfAnySpeed(t *testing.T) {
 		var limit responseLimit
 		abandoned := 0
 		for left := int64(backlog); left > 0 && abandoned <= 5; {
-			n := min(left, int64(limit.ask(fetchMaxBytes)))
+			n := min(left, int64(limit.next(fetchMaxBytes)))
 			if took := time.Duration(n * int64(time.Second) / bytesPerSecond); took > timeout {
 				abandoned++
 			} else {
-				limit.answered(took, timeout)
+				limit.responded(took, timeout)
 				left -= n
 			}
 		}
@@ -28,15 +28,15 @@ func TestAFollowerCatchesUpOverALinkOfAnySpeed(t *testing.T) {
 func TestTheResponseLimitRecoversAfterAnOutage(t *testing.T) {
 	var limit responseLimit
 	for range 100 {
-		if n := limit.ask(fetchMaxBytes); n < responseMinBytes {
+		if n := limit.next(fetchMaxBytes); n < responseMinBytes {
 			t.Fatalf("asks for %d bytes", n)
 		}
 	}
 	for range 14 {
-		limit.answered(time.Millisecond, time.Second)
-		limit.ask(fetchMaxBytes)
+		limit.responded(time.Millisecond, time.Second)
+		limit.next(fetchMaxBytes)
 	}
-	if limit.answered(time.Second, time.Second); limit.ask(fetchMaxBytes) != fetchMaxBytes {
+	if limit.responded(time.Second, time.Second); limit.next(fetchMaxBytes) != fetchMaxBytes {
 		t.Errorf("after 14 quick responses the limit is still %+v", limit)
 	}
 }

@@ -5,16 +5,17 @@ import (
 	"testing"
 
 	"seedlog/disk"
+	"seedlog/node/raft"
 )
 
 func TestRetentionRemovesTheOldestSnapshotsButNeverTheNewestTwo(t *testing.T) {
 	// Five snapshots of 10 bytes, one per second, each followed by a segment of 90 bytes.
-	var snapshots []snapshotID
+	var snapshots []raft.SnapshotID
 	files := []disk.Info{{Name: "quorum-state", Size: 1000}, {Name: "00000000000000000100.index", Size: 1000}}
 	for i := int64(1); i <= 5; i++ {
-		id := snapshotID{100 * i, 1}
+		id := raft.SnapshotID{EndOffset: 100 * i, Epoch: 1}
 		snapshots = append(snapshots, id)
-		files = append(files, disk.Info{Name: id.name(), Size: 10, ModMillis: 1000 * i}, disk.Info{Name: fmt.Sprintf("%020d.log", id.end), Size: 90})
+		files = append(files, disk.Info{Name: SnapshotName(id.EndOffset, id.Epoch), Size: 10, ModMillis: 1000 * i}, disk.Info{Name: fmt.Sprintf("%020d.log", id.EndOffset), Size: 90})
 	}
 	for _, c := range []struct {
 		Retention

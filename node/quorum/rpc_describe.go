@@ -1,8 +1,10 @@
 package quorum
 
-// DescribeQuorum: who leads, and how far everybody is.
+// DescribeQuorum returns the leader and the progress of each replica.
 //
-//	0  voters and observers     1  when they fetched (KIP-836)     2  directories, nodes, messages
+//	v0  voters and observers
+//	v1  fetch and catch-up times (KIP-836)
+//	v2  directory IDs, node endpoints and error messages
 
 import (
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -13,22 +15,21 @@ import (
 	"seedlog/node/raft"
 )
 
-// Describe answers a DescribeQuorum. Only the leader knows; the others say so.
-func (h *Host) Describe(t *task.T, req *kmsg.DescribeQuorumRequest) *kmsg.DescribeQuorumResponse {
+func (s *server) describe(t *task.T, req *kmsg.DescribeQuorumRequest) *kmsg.DescribeQuorumResponse {
 	resp := kmsg.NewPtrDescribeQuorumResponse()
-	asked := oneTopic(req.Topics, func(t *kmsg.DescribeQuorumRequestTopic) (string, []kmsg.DescribeQuorumRequestTopicPartition) {
+	requested := metadataPartition(req.Topics, func(t *kmsg.DescribeQuorumRequestTopic) (string, []kmsg.DescribeQuorumRequestTopicPartition) {
 		return t.Topic, t.Partitions
 	}, func(p *kmsg.DescribeQuorumRequestTopicPartition) int32 { return p.Partition })
-	if asked == nil {
+	if requested == nil {
 		return describeUnknown(req, resp)
 	}
 	var q raft.Quorum
 	var voters []raft.Voter
-	var now clock.Instant // of the core
+	var now clock.Instant // by the core's clock
 	leads := false
 	out := kmsg.NewDescribeQuorumResponseTopicPartition()
-	if !h.inspect(t, func(c *raft.Core) {
-		now = h.now
+	if !s.inbox.inspect(t, func(c *raft.Core, at clock.Instant) {
+		now = at
 		q, leads = c.Describe(now)
 		voters = c.Voters()
 	}) {
@@ -37,11 +38,11 @@ func (h *Host) Describe(t *task.T, req *kmsg.DescribeQuorumRequest) *kmsg.Descri
 	}
 	if leads {
 		out.LeaderID, out.LeaderEpoch, out.HighWatermark = q.LeaderID, q.Epoch, q.HighWatermark
-		for _, s := range q.Voters {
-			out.CurrentVoters = append(out.CurrentVoters, h.replicaState(t, s, now))
+		for _, r := range q.Voters {
+			out.CurrentVoters = append(out.CurrentVoters, replicaState(t, r, now))
 		}
-		for _, s := range q.Observers {
-			out.Observers = append(out.Observers, h.replicaState(t, s, now))
+		for _, r := range q.Observers {
+			out.Observers = append(out.Observers, replicaState(t, r, now))
 		}
 		resp.Nodes = describeNodes(voters)
 	} else {
@@ -53,9 +54,9 @@ func (h *Host) Describe(t *task.T, req *kmsg.DescribeQuorumRequest) *kmsg.Descri
 	return resp
 }
 
-// replicaState is a replica with wall-clock times. The leader itself fetched, and had all
-// there is, just now, as Kafka says.
-func (h *Host) replicaState(t *task.T, s raft.ReplicaState, now clock.Instant) kmsg.DescribeQuorumResponseTopicPartitionReplicaState {
+// replicaState converts a replica's state to its wire form, with wall-clock times. As in Kafka, the leader's
+// own last fetch and catch-up times are the current time.
+func replicaState(t *task.T, s raft.ReplicaState, now clock.Instant) kmsg.DescribeQuorumResponseTopicPartitionReplicaState {
 	out := kmsg.NewDescribeQuorumResponseTopicPartitionReplicaState()
 	out.ReplicaID, out.ReplicaDirectoryID, out.LogEndOffset = s.Key.ID, s.Key.Directory, s.End
 	wall := func(at clock.Instant) int64 {
@@ -78,7 +79,7 @@ func describeNodes(voters []raft.Voter) []kmsg.DescribeQuorumResponseNode {
 	return out
 }
 
-// describeUnknown answers for partitions that are no metadata log.
+// describeUnknown responds with UNKNOWN_TOPIC_OR_PARTITION for every requested partition.
 func describeUnknown(req *kmsg.DescribeQuorumRequest, resp *kmsg.DescribeQuorumResponse) *kmsg.DescribeQuorumResponse {
 	for _, rt := range req.Topics {
 		topic := kmsg.NewDescribeQuorumResponseTopic()

@@ -1,8 +1,9 @@
 package quorum
 
-// BeginQuorumEpoch: a new leader says so. EndQuorumEpoch: a leader resigns.
+// BeginQuorumEpoch announces a new leader. EndQuorumEpoch announces that a leader resigns.
 //
-//	0  a leader and its epoch     1  flexible; which voter it is for, directories, endpoints
+//	v0  the leader and its epoch
+//	v1  flexible encoding, the target voter, directory IDs and endpoints
 
 import (
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -12,45 +13,44 @@ import (
 	"seedlog/node/raft"
 )
 
-func (h *Host) beginRequest(m raft.BeginQuorumEpoch) kmsg.Request {
+func (c *codec) beginRequest(m raft.BeginQuorumEpoch) kmsg.Request {
 	p := kmsg.NewBeginQuorumEpochRequestTopicPartition()
 	p.VoterDirectoryID, p.LeaderID, p.LeaderEpoch = m.Voter.Directory, m.LeaderID, m.Epoch
 	topic := kmsg.NewBeginQuorumEpochRequestTopic()
 	topic.Topic, topic.Partitions = ClusterMetadata, []kmsg.BeginQuorumEpochRequestTopicPartition{p}
 	r := kmsg.NewPtrBeginQuorumEpochRequest()
-	r.Version, r.ClusterID, r.VoterID = beginVersion, h.wireID(), m.Voter.ID
+	r.Version, r.ClusterID, r.VoterID = beginVersion, c.self.wireClusterID(), m.Voter.ID
 	r.Topics = append(r.Topics, topic)
 	r.LeaderEndpoints = listenersOf[kmsg.BeginQuorumEpochRequestLeaderEndpoint](m.Endpoints)
 	return r
 }
 
-func (h *Host) beginReply(r *kmsg.BeginQuorumEpochResponse) (raft.Reply, []byte, error) {
-	p := oneTopic(r.Topics, func(t *kmsg.BeginQuorumEpochResponseTopic) (string, []kmsg.BeginQuorumEpochResponseTopicPartition) {
+func (c *codec) beginReply(r *kmsg.BeginQuorumEpochResponse) (raft.Reply, []byte, error) {
+	p := metadataPartition(r.Topics, func(t *kmsg.BeginQuorumEpochResponseTopic) (string, []kmsg.BeginQuorumEpochResponseTopicPartition) {
 		return t.Topic, t.Partitions
 	}, func(p *kmsg.BeginQuorumEpochResponseTopicPartition) int32 { return p.Partition })
 	if r.ErrorCode != 0 || p == nil {
-		return raft.Reply{}, nil, errAnswer(r.ErrorCode)
+		return raft.Reply{}, nil, responseError(r.ErrorCode)
 	}
 	reply := raft.Reply{Code: p.ErrorCode, Epoch: p.LeaderEpoch, LeaderID: p.LeaderID, HighWatermark: -1}
-	reply.Endpoints = leaderAmong(h, p.LeaderID, r.NodeEndpoints)
+	reply.Endpoints = leaderAmong(c, p.LeaderID, r.NodeEndpoints)
 	return reply, nil, nil
 }
 
-// BeginQuorumEpoch answers a request that came through listener.
-func (h *Host) BeginQuorumEpoch(t *task.T, req *kmsg.BeginQuorumEpochRequest, listener string) *kmsg.BeginQuorumEpochResponse {
+func (s *server) beginQuorumEpoch(t *task.T, req *kmsg.BeginQuorumEpochRequest, listener string) *kmsg.BeginQuorumEpochResponse {
 	resp := kmsg.NewPtrBeginQuorumEpochResponse()
-	p := oneTopic(req.Topics, func(t *kmsg.BeginQuorumEpochRequestTopic) (string, []kmsg.BeginQuorumEpochRequestTopicPartition) {
+	p := metadataPartition(req.Topics, func(t *kmsg.BeginQuorumEpochRequestTopic) (string, []kmsg.BeginQuorumEpochRequestTopicPartition) {
 		return t.Topic, t.Partitions
 	}, func(p *kmsg.BeginQuorumEpochRequestTopicPartition) int32 { return p.Partition })
-	if resp.ErrorCode = h.refusal(t, req.ClusterID, p != nil, &req.UnknownTags, &resp.UnknownTags); resp.ErrorCode != 0 {
+	if resp.ErrorCode = s.checkRequest(t, req.ClusterID, p != nil, &req.UnknownTags, &resp.UnknownTags); resp.ErrorCode != 0 {
 		return resp
 	}
 	m := raft.BeginQuorumEpoch{Epoch: p.LeaderEpoch, LeaderID: p.LeaderID, Voter: raft.NoReplica()}
 	if req.Version >= 1 {
-		m.Voter = key(req.VoterID, p.VoterDirectoryID)
+		m.Voter = replicaKey(req.VoterID, p.VoterDirectoryID)
 	}
 	m.Endpoints = endpointsOf(req.LeaderEndpoints)
-	reply, _, ok := h.ask(t, m, 0)
+	reply, _, ok := s.inbox.request(t, m, 0)
 	if !ok {
 		resp.ErrorCode = kerr.BrokerNotAvailable.Code
 		return resp
@@ -61,47 +61,46 @@ func (h *Host) BeginQuorumEpoch(t *task.T, req *kmsg.BeginQuorumEpochRequest, li
 	topic.Topic, topic.Partitions = ClusterMetadata, []kmsg.BeginQuorumEpochResponseTopicPartition{out}
 	resp.Topics = append(resp.Topics, topic)
 	if req.Version >= 1 {
-		resp.NodeEndpoints = leaderNode[kmsg.BeginQuorumEpochResponseNodeEndpoint](h, listener, reply)
+		resp.NodeEndpoints = leaderNode[kmsg.BeginQuorumEpochResponseNodeEndpoint](listener, reply)
 	}
 	return resp
 }
 
-func (h *Host) endRequest(m raft.EndQuorumEpoch) kmsg.Request {
+func (c *codec) endRequest(m raft.EndQuorumEpoch) kmsg.Request {
 	p := kmsg.NewEndQuorumEpochRequestTopicPartition()
 	p.LeaderID, p.LeaderEpoch = m.LeaderID, m.Epoch
 	for _, k := range m.Preferred {
-		c := kmsg.NewEndQuorumEpochRequestTopicPartitionPreferredCandidate()
-		c.CandidateID, c.CandidateDirectoryID = k.ID, k.Directory
-		p.PreferredCandidates = append(p.PreferredCandidates, c)
+		candidate := kmsg.NewEndQuorumEpochRequestTopicPartitionPreferredCandidate()
+		candidate.CandidateID, candidate.CandidateDirectoryID = k.ID, k.Directory
+		p.PreferredCandidates = append(p.PreferredCandidates, candidate)
 	}
 	topic := kmsg.NewEndQuorumEpochRequestTopic()
 	topic.Topic, topic.Partitions = ClusterMetadata, []kmsg.EndQuorumEpochRequestTopicPartition{p}
 	r := kmsg.NewPtrEndQuorumEpochRequest()
-	r.Version, r.ClusterID = endVersion, h.wireID()
+	r.Version, r.ClusterID = endVersion, c.self.wireClusterID()
 	r.Topics = append(r.Topics, topic)
 	r.LeaderEndpoints = listenersOf[kmsg.EndQuorumEpochRequestLeaderEndpoint](m.Endpoints)
 	return r
 }
 
-func (h *Host) endReply(r *kmsg.EndQuorumEpochResponse) (raft.Reply, []byte, error) {
-	p := oneTopic(r.Topics, func(t *kmsg.EndQuorumEpochResponseTopic) (string, []kmsg.EndQuorumEpochResponseTopicPartition) {
+func (c *codec) endReply(r *kmsg.EndQuorumEpochResponse) (raft.Reply, []byte, error) {
+	p := metadataPartition(r.Topics, func(t *kmsg.EndQuorumEpochResponseTopic) (string, []kmsg.EndQuorumEpochResponseTopicPartition) {
 		return t.Topic, t.Partitions
 	}, func(p *kmsg.EndQuorumEpochResponseTopicPartition) int32 { return p.Partition })
 	if r.ErrorCode != 0 || p == nil {
-		return raft.Reply{}, nil, errAnswer(r.ErrorCode)
+		return raft.Reply{}, nil, responseError(r.ErrorCode)
 	}
 	reply := raft.Reply{Code: p.ErrorCode, Epoch: p.LeaderEpoch, LeaderID: p.LeaderID, HighWatermark: -1}
-	reply.Endpoints = leaderAmong(h, p.LeaderID, r.NodeEndpoints)
+	reply.Endpoints = leaderAmong(c, p.LeaderID, r.NodeEndpoints)
 	return reply, nil, nil
 }
 
-// EndQuorumEpoch answers a request that came through listener.
-func (h *Host) EndQuorumEpoch(t *task.T, req *kmsg.EndQuorumEpochRequest, listener string) *kmsg.EndQuorumEpochResponse {
+func (s *server) endQuorumEpoch(t *task.T, req *kmsg.EndQuorumEpochRequest, listener string) *kmsg.EndQuorumEpochResponse {
 	resp := kmsg.NewPtrEndQuorumEpochResponse()
-	p := oneTopic(req.Topics, func(t *kmsg.EndQuorumEpochRequestTopic) (string, []kmsg.EndQuorumEpochRequestTopicPartition) {
+	p := metadataPartition(req.Topics, func(t *kmsg.EndQuorumEpochRequestTopic) (string, []kmsg.EndQuorumEpochRequestTopicPartition) {
 		return t.Topic, t.Partitions
 	}, func(p *kmsg.EndQuorumEpochRequestTopicPartition) int32 { return p.Partition })
-	if resp.ErrorCode = h.refusal(t, req.ClusterID, p != nil, &req.UnknownTags, &resp.UnknownTags); resp.ErrorCode != 0 {
+	if resp.ErrorCode = s.checkRequest(t, req.ClusterID, p != nil, &req.UnknownTags, &resp.UnknownTags); resp.ErrorCode != 0 {
 		return resp
 	}
 	m := raft.EndQuorumEpoch{Epoch: p.LeaderEpoch, LeaderID: p.LeaderID}
@@ -112,7 +111,7 @@ func (h *Host) EndQuorumEpoch(t *task.T, req *kmsg.EndQuorumEpochRequest, listen
 		m.Preferred = append(m.Preferred, raft.ReplicaKey{ID: c.CandidateID, Directory: c.CandidateDirectoryID})
 	}
 	m.Endpoints = endpointsOf(req.LeaderEndpoints)
-	reply, _, ok := h.ask(t, m, 0)
+	reply, _, ok := s.inbox.request(t, m, 0)
 	if !ok {
 		resp.ErrorCode = kerr.BrokerNotAvailable.Code
 		return resp
@@ -123,7 +122,7 @@ func (h *Host) EndQuorumEpoch(t *task.T, req *kmsg.EndQuorumEpochRequest, listen
 	topic.Topic, topic.Partitions = ClusterMetadata, []kmsg.EndQuorumEpochResponseTopicPartition{out}
 	resp.Topics = append(resp.Topics, topic)
 	if req.Version >= 1 {
-		resp.NodeEndpoints = leaderNode[kmsg.EndQuorumEpochResponseNodeEndpoint](h, listener, reply)
+		resp.NodeEndpoints = leaderNode[kmsg.EndQuorumEpochResponseNodeEndpoint](listener, reply)
 	}
 	return resp
 }

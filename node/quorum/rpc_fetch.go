@@ -1,9 +1,13 @@
 package quorum
 
-// Fetch of the metadata log, by a replica or whoever wants to read it.
+// Fetch reads the metadata log, for a replica or any other client.
 //
-//	to 12  by the topic's name     13  by its id     15  the replica in a tag
-//	16  the leader's endpoint      17  the replica's directory     18  its high watermark
+//	v12  the last version with a topic name
+//	v13  the topic ID
+//	v15  the replica ID moves to a tagged field
+//	v16  the leader's endpoint
+//	v17  the replica's directory ID
+//	v18  the replica's high watermark
 
 import (
 	"slices"
@@ -16,7 +20,7 @@ import (
 	"seedlog/node/raft"
 )
 
-func (h *Host) fetchRequest(m raft.Fetch, maxBytes int32) kmsg.Request {
+func (c *codec) fetchRequest(m raft.Fetch, maxBytes int32) kmsg.Request {
 	p := kmsg.NewFetchRequestTopicPartition()
 	p.CurrentLeaderEpoch, p.FetchOffset, p.LastFetchedEpoch = m.Epoch, m.Offset, m.LastEpoch
 	p.LogStartOffset, p.PartitionMaxBytes = -1, maxBytes
@@ -25,12 +29,12 @@ func (h *Host) fetchRequest(m raft.Fetch, maxBytes int32) kmsg.Request {
 	topic.Topic, topic.TopicID = ClusterMetadata, ClusterMetadataID()
 	topic.Partitions = append(topic.Partitions, p)
 	r := kmsg.NewPtrFetchRequest()
-	r.Version, r.ClusterID = fetchVersion, h.wireID()
+	r.Version, r.ClusterID = fetchVersion, c.self.wireClusterID()
 	r.ReplicaState.ID = m.Replica.ID
 	r.MaxWaitMillis, r.MaxBytes, r.SessionEpoch = int32(m.MaxWait/time.Millisecond), maxBytes, -1
 	r.Topics = append(r.Topics, topic)
-	if h.env.TagFetch != nil {
-		h.env.TagFetch(&r.UnknownTags)
+	if c.tagFetch != nil {
+		c.tagFetch(&r.UnknownTags)
 	}
 	if m.CatchingUp {
 		r.UnknownTags.Set(catchingUpTag, nil)
@@ -38,10 +42,10 @@ func (h *Host) fetchRequest(m raft.Fetch, maxBytes int32) kmsg.Request {
 	return r
 }
 
-func (h *Host) fetchReply(r *kmsg.FetchResponse) (raft.Reply, []byte, error) {
-	p := h.fetchedPartition(r)
+func (c *codec) fetchReply(r *kmsg.FetchResponse) (raft.Reply, []byte, error) {
+	p := fetchedPartition(r)
 	if r.ErrorCode != 0 || p == nil {
-		return raft.Reply{}, nil, errAnswer(r.ErrorCode)
+		return raft.Reply{}, nil, responseError(r.ErrorCode)
 	}
 	reply := raft.Reply{
 		Code: p.ErrorCode, Epoch: p.CurrentLeader.LeaderEpoch, LeaderID: p.CurrentLeader.LeaderID,
@@ -49,7 +53,7 @@ func (h *Host) fetchReply(r *kmsg.FetchResponse) (raft.Reply, []byte, error) {
 	}
 	for _, b := range r.Brokers {
 		if b.NodeID == reply.LeaderID {
-			reply.Endpoints = h.endpoint(b.Host, b.Port)
+			reply.Endpoints = c.endpoint(b.Host, b.Port)
 		}
 	}
 	var records []byte
@@ -59,25 +63,23 @@ func (h *Host) fetchReply(r *kmsg.FetchResponse) (raft.Reply, []byte, error) {
 	case p.SnapshotID.Epoch >= 0 || p.SnapshotID.EndOffset >= 0:
 		reply.Snapshot = &raft.SnapshotID{EndOffset: p.SnapshotID.EndOffset, Epoch: p.SnapshotID.Epoch}
 	default:
-		// They lie in the connection's buffer.
+		// The batches point into the connection's buffer, which the next response overwrites.
 		records = slices.Clone(p.RecordBatches)
 		reply.Records = len(records) > 0
 	}
 	return reply, records, nil
 }
 
-func (h *Host) fetchedPartition(r *kmsg.FetchResponse) *kmsg.FetchResponseTopicPartition {
+func fetchedPartition(r *kmsg.FetchResponse) *kmsg.FetchResponseTopicPartition {
 	if len(r.Topics) != 1 || r.Topics[0].TopicID != ClusterMetadataID() || len(r.Topics[0].Partitions) != 1 || r.Topics[0].Partitions[0].Partition != 0 {
 		return nil
 	}
 	return &r.Topics[0].Partitions[0]
 }
 
-// Fetch answers a Fetch of the metadata log that came through listener. It waits for news as
-// long as the request allows.
-func (h *Host) Fetch(t *task.T, req *kmsg.FetchRequest, listener string) *kmsg.FetchResponse {
+func (s *server) fetch(t *task.T, req *kmsg.FetchRequest, listener string) *kmsg.FetchResponse {
 	resp := kmsg.NewPtrFetchResponse()
-	p := oneTopic(req.Topics, func(t *kmsg.FetchRequestTopic) (string, []kmsg.FetchRequestTopicPartition) {
+	p := metadataPartition(req.Topics, func(t *kmsg.FetchRequestTopic) (string, []kmsg.FetchRequestTopicPartition) {
 		name := t.Topic
 		if req.Version >= 13 && t.TopicID == ClusterMetadataID() {
 			name = ClusterMetadata
@@ -85,10 +87,10 @@ func (h *Host) Fetch(t *task.T, req *kmsg.FetchRequest, listener string) *kmsg.F
 		return name, t.Partitions
 	}, func(p *kmsg.FetchRequestTopicPartition) int32 { return p.Partition })
 	clusterID := req.ClusterID
-	if p != nil && p.FetchOffset == 0 && !h.foreign(clusterID) {
-		clusterID = nil // an empty log is of no generation yet
+	if p != nil && p.FetchOffset == 0 && !s.self.isOtherCluster(clusterID) {
+		clusterID = nil // an empty log belongs to no generation yet
 	}
-	if resp.ErrorCode = h.refusal(t, clusterID, p != nil, &req.UnknownTags, &resp.UnknownTags); resp.ErrorCode != 0 {
+	if resp.ErrorCode = s.checkRequest(t, clusterID, p != nil, &req.UnknownTags, &resp.UnknownTags); resp.ErrorCode != 0 {
 		return resp
 	}
 	m := raft.Fetch{
@@ -105,17 +107,17 @@ func (h *Host) Fetch(t *task.T, req *kmsg.FetchRequest, listener string) *kmsg.F
 		m.HighWatermark = p.HighWatermark
 	}
 	_, m.CatchingUp = tagged(&req.UnknownTags, catchingUpTag)
-	reply, records, ok := h.ask(t, m, min(req.MaxBytes, p.PartitionMaxBytes))
+	reply, records, ok := s.inbox.request(t, m, min(req.MaxBytes, p.PartitionMaxBytes))
 	if !ok {
 		resp.ErrorCode = kerr.BrokerNotAvailable.Code
 		return resp
 	}
-	h.screen.refresh(&resp.UnknownTags, reply.Snapshot != nil)
-	h.fetchAnswer(resp, req.Version, listener, &reply, records)
+	s.filter.refresh(&resp.UnknownTags, reply.Snapshot != nil)
+	fillFetchResponse(resp, req.Version, listener, &reply, records)
 	return resp
 }
 
-func (h *Host) fetchAnswer(resp *kmsg.FetchResponse, version int16, listener string, reply *raft.Reply, records []byte) {
+func fillFetchResponse(resp *kmsg.FetchResponse, version int16, listener string, reply *raft.Reply, records []byte) {
 	out := kmsg.NewFetchResponseTopicPartition()
 	out.ErrorCode, out.HighWatermark, out.LastStableOffset, out.LogStartOffset = reply.Code, reply.HighWatermark, reply.HighWatermark, reply.LogStart
 	out.CurrentLeader.LeaderID, out.CurrentLeader.LeaderEpoch = reply.LeaderID, reply.Epoch
@@ -130,7 +132,7 @@ func (h *Host) fetchAnswer(resp *kmsg.FetchResponse, version int16, listener str
 	topic.Topic, topic.TopicID = ClusterMetadata, ClusterMetadataID()
 	topic.Partitions = append(topic.Partitions, out)
 	resp.Topics = append(resp.Topics, topic)
-	if e, ok := h.through(listener, reply.Endpoints); ok && version >= 16 && reply.LeaderID >= 0 {
+	if e, ok := endpointFor(listener, reply.Endpoints); ok && version >= 16 && reply.LeaderID >= 0 {
 		b := kmsg.NewFetchResponseBroker()
 		b.NodeID, b.Host, b.Port = reply.LeaderID, e.Host, int32(e.Port)
 		resp.Brokers = append(resp.Brokers, b)

@@ -1,9 +1,10 @@
 package quorum
 
-// Vote: a candidate asks for a vote.
+// Vote requests a vote for a candidate.
 //
-//	0  a flexible request     1  which voter it is for, directories; the leader's endpoint
-//	2  pre-vote (KIP-996)
+//	v0  the candidate, its epoch and the end of its log
+//	v1  the target voter, directory IDs and the leader's endpoint
+//	v2  pre-vote (KIP-996)
 
 import (
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -13,46 +14,45 @@ import (
 	"seedlog/node/raft"
 )
 
-func (h *Host) voteRequest(m raft.Vote) kmsg.Request {
+func (c *codec) voteRequest(m raft.Vote) kmsg.Request {
 	p := kmsg.NewVoteRequestTopicPartition()
 	p.CandidateEpoch, p.CandidateID, p.CandidateDirectoryID = m.Epoch, m.Candidate.ID, m.Candidate.Directory
 	p.VoterDirectoryID, p.LastOffsetEpoch, p.LastOffset, p.PreVote = m.Voter.Directory, m.LastEpoch, m.EndOffset, m.PreVote
 	topic := kmsg.NewVoteRequestTopic()
 	topic.Topic, topic.Partitions = ClusterMetadata, []kmsg.VoteRequestTopicPartition{p}
 	r := kmsg.NewPtrVoteRequest()
-	r.Version, r.ClusterID, r.VoterID, r.Topics = voteVersion, h.wireID(), m.Voter.ID, []kmsg.VoteRequestTopic{topic}
+	r.Version, r.ClusterID, r.VoterID, r.Topics = voteVersion, c.self.wireClusterID(), m.Voter.ID, []kmsg.VoteRequestTopic{topic}
 	return r
 }
 
-func (h *Host) voteReply(r *kmsg.VoteResponse) (raft.Reply, []byte, error) {
-	p := oneTopic(r.Topics, func(t *kmsg.VoteResponseTopic) (string, []kmsg.VoteResponseTopicPartition) {
+func (c *codec) voteReply(r *kmsg.VoteResponse) (raft.Reply, []byte, error) {
+	p := metadataPartition(r.Topics, func(t *kmsg.VoteResponseTopic) (string, []kmsg.VoteResponseTopicPartition) {
 		return t.Topic, t.Partitions
 	},
 		func(p *kmsg.VoteResponseTopicPartition) int32 { return p.Partition })
 	if r.ErrorCode != 0 || p == nil {
-		return raft.Reply{}, nil, errAnswer(r.ErrorCode)
+		return raft.Reply{}, nil, responseError(r.ErrorCode)
 	}
 	reply := raft.Reply{Code: p.ErrorCode, Epoch: p.LeaderEpoch, LeaderID: p.LeaderID, Granted: p.VoteGranted, HighWatermark: -1}
 	_, reply.Provisional = tagged(&r.UnknownTags, catchingUpTag)
-	reply.Endpoints = leaderAmong(h, p.LeaderID, r.NodeEndpoints)
+	reply.Endpoints = leaderAmong(c, p.LeaderID, r.NodeEndpoints)
 	return reply, nil, nil
 }
 
-// Vote answers a Vote request that came through listener.
-func (h *Host) Vote(t *task.T, req *kmsg.VoteRequest, listener string) *kmsg.VoteResponse {
+func (s *server) vote(t *task.T, req *kmsg.VoteRequest, listener string) *kmsg.VoteResponse {
 	resp := kmsg.NewPtrVoteResponse()
-	p := oneTopic(req.Topics, func(t *kmsg.VoteRequestTopic) (string, []kmsg.VoteRequestTopicPartition) {
+	p := metadataPartition(req.Topics, func(t *kmsg.VoteRequestTopic) (string, []kmsg.VoteRequestTopicPartition) {
 		return t.Topic, t.Partitions
 	},
 		func(p *kmsg.VoteRequestTopicPartition) int32 { return p.Partition })
-	if resp.ErrorCode = h.refusal(t, req.ClusterID, p != nil, &req.UnknownTags, &resp.UnknownTags); resp.ErrorCode != 0 {
+	if resp.ErrorCode = s.checkRequest(t, req.ClusterID, p != nil, &req.UnknownTags, &resp.UnknownTags); resp.ErrorCode != 0 {
 		return resp
 	}
 	voter := raft.NoReplica()
 	if req.Version >= 1 {
-		voter = key(req.VoterID, p.VoterDirectoryID)
+		voter = replicaKey(req.VoterID, p.VoterDirectoryID)
 	}
-	reply, _, ok := h.ask(t, raft.Vote{
+	reply, _, ok := s.inbox.request(t, raft.Vote{
 		Epoch: p.CandidateEpoch, Candidate: raft.ReplicaKey{ID: p.CandidateID, Directory: p.CandidateDirectoryID}, Voter: voter,
 		EndOffset: p.LastOffset, LastEpoch: p.LastOffsetEpoch, PreVote: p.PreVote,
 	}, 0)
@@ -69,19 +69,7 @@ func (h *Host) Vote(t *task.T, req *kmsg.VoteRequest, listener string) *kmsg.Vot
 	topic.Topic, topic.Partitions = ClusterMetadata, []kmsg.VoteResponseTopicPartition{out}
 	resp.Topics = append(resp.Topics, topic)
 	if req.Version >= 1 {
-		resp.NodeEndpoints = leaderNode[kmsg.VoteResponseNodeEndpoint](h, listener, reply)
+		resp.NodeEndpoints = leaderNode[kmsg.VoteResponseNodeEndpoint](listener, reply)
 	}
 	return resp
-}
-
-// refusal is the error of a request as a whole: of another cluster or generation, not about
-// the metadata log, or of a sender that the screen refuses.
-func (h *Host) refusal(t *task.T, clusterID *string, ours bool, req, resp *kmsg.Tags) int16 {
-	if code := h.memberRefusal(clusterID, resp); code != 0 {
-		return code
-	}
-	if !ours {
-		return kerr.InvalidRequest.Code
-	}
-	return h.screen.admit(t, req, resp)
 }

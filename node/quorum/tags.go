@@ -12,8 +12,8 @@ import (
 
 // Private tagged fields of the messages between members. Kafka and earlier releases ignore them.
 const (
-	// senderTag holds a sender. A response has it only if its request has.
-	senderTag = 10030
+	// processTag holds a processInfo. A response has this tag only if its request had it.
+	processTag = 10030
 	// catchingUpTag is empty. It is raft.Fetch.CatchingUp in a request, and raft.Reply.Provisional in a response.
 	catchingUpTag = 10031
 )
@@ -30,23 +30,23 @@ const (
 	provenClone
 )
 
-// sender describes the process that sent a message.
-type sender struct {
+// processInfo describes the process that sent a message.
+type processInfo struct {
 	replica raft.ReplicaKey
 	process uint64
 	uptime  time.Duration
 	address string
-	// registered says that it is only a broker, and that the controller has accepted its registration.
+	// registered is true for a broker-only node whose registration the controller has accepted.
 	registered bool
-	// ticket is of package clones: a new one in a response, and the last one received in a request.
+	// ticket is newly issued in a response, and the last one received in a request. See package clones.
 	ticket    ticket
-	objection objection // in a response
+	objection objection // set only in a response
 	history   lineage.History
 }
 
 type ticket struct{ issuer, number uint64 }
 
-func (s *sender) attach(tags *kmsg.Tags) {
+func (s *processInfo) attach(tags *kmsg.Tags) {
 	b := kbin.AppendInt32(make([]byte, 0, 160), s.replica.ID)
 	b = kbin.AppendUuid(b, s.replica.Directory)
 	for _, n := range []uint64{s.process, uint64(s.uptime), s.ticket.issuer, s.ticket.number} {
@@ -55,12 +55,12 @@ func (s *sender) attach(tags *kmsg.Tags) {
 	b = kbin.AppendInt8(b, int8(s.objection))
 	b = kbin.AppendBool(b, s.registered)
 	b = kbin.AppendCompactString(b, s.address)
-	tags.Set(senderTag, kbin.AppendCompactBytes(b, s.history.Encode()))
+	tags.Set(processTag, kbin.AppendCompactBytes(b, s.history.Encode()))
 }
 
-// senderOf returns false if the tags have no valid sender.
-func senderOf(tags *kmsg.Tags) (s sender, ok bool) {
-	value, ok := tagged(tags, senderTag)
+// processOf decodes the processInfo in tags. It returns false if that is missing or invalid.
+func processOf(tags *kmsg.Tags) (s processInfo, ok bool) {
+	value, ok := tagged(tags, processTag)
 	if !ok {
 		return s, false
 	}
@@ -72,7 +72,7 @@ func senderOf(tags *kmsg.Tags) (s sender, ok bool) {
 	address := r.CompactBytes()
 	history, err := lineage.Decode(r.CompactBytes())
 	if err != nil || !r.Ok() || len(address) > addressMaxBytes || s.uptime < 0 {
-		return sender{}, false
+		return processInfo{}, false
 	}
 	s.address, s.history = string(address), history
 	return s, true

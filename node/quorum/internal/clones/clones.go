@@ -1,8 +1,9 @@
-// Package clones tells a restarted node from a copy of a node that still runs.
+// Package clones distinguishes a restarted node from a copy of a node that still runs.
 //
-// Requests of a dead process may arrive at any time, so their order proves nothing. A node therefore numbers its
-// responses, and each request returns the last such ticket. Two processes ran at the same time if each returns a ticket
-// that was issued after the other was first seen. The one that started later is the clone.
+// Requests of a dead process may arrive at any time, so their order proves nothing. A node therefore puts an
+// increasing number, a ticket, in each response, and each request echoes the last ticket received. Two
+// processes ran at the same time if each echoes a ticket that was issued after the other was first seen. The
+// one that started later is the clone.
 package clones
 
 import (
@@ -13,37 +14,36 @@ import (
 	"seedlog/node/raft"
 )
 
-// Limits of what a Registry remembers.
+// These limits bound the memory of a Registry.
 const (
 	maxReplicas  = 4096
-	maxProcesses = 4 // of one replica
+	maxProcesses = 4 // per replica
 )
 
-// Process is what the sender of a request says about itself.
+// Process describes the sender of a request, as reported by that sender.
 type Process struct {
 	ID      uint64
 	Started clock.Instant // by the receiver's clock
-	Address string        // of its controller listener, if it has one
-	// Ticket is the last one that it got from this Registry, or 0.
+	Address string        // the address of its controller listener, if it has one
+	// Ticket is the last ticket that the process received from this Registry, or 0.
 	Ticket uint64
 }
 
-// Verdict says what to do with a request.
+// Verdict is the decision about a request.
 type Verdict uint8
 
-// The verdicts.
 const (
 	// Admit serves the request.
 	Admit Verdict = iota
-	// Hold refuses it for now: an older process at another address may still run.
+	// Hold rejects the request for now, because an older process at another address may still run.
 	Hold
-	// Clone refuses it for good: an older process runs.
+	// Clone rejects the request permanently, because an older process is running.
 	Clone
 )
 
 type sighting struct {
 	Process
-	first uint64 // the ticket of its first request
+	first uint64 // the ticket issued for the process's first request
 	last  clock.Instant
 }
 
@@ -82,7 +82,7 @@ func (r *Registry) note(replica raft.ReplicaKey, p Process, now clock.Instant) s
 		list = append(list[:i], sighting{Process: p, first: r.tickets})
 	}
 	s := &list[i]
-	s.Started, s.Ticket, s.last = min(s.Started, p.Started), max(s.Ticket, p.Ticket), now // a delay makes it look younger
+	s.Started, s.Ticket, s.last = min(s.Started, p.Started), max(s.Ticket, p.Ticket), now // a delayed request overestimates Started
 	r.seen[replica] = list
 	return *s
 }

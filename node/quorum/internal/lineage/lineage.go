@@ -25,7 +25,8 @@ const MaxBytes = headerBytes + MaxSpans*spanBytes + crcBytes
 // ErrDamaged means that bytes are not an encoded History.
 var ErrDamaged = errors.New("damaged metadata history")
 
-// Span says that the offsets [From, To) are committed in a leader epoch. The epoch may have more.
+// Span is a range of offsets [From, To) that was committed in one leader epoch. It need not cover the whole
+// epoch.
 type Span struct {
 	Epoch    int32
 	From, To int64
@@ -46,9 +47,9 @@ func (s Span) contradicts(o Span) bool {
 		s.Stamp != 0 && o.Stamp != 0 && s.Stamp != o.Stamp
 }
 
-// History is what is known of a committed log. It is immutable, and the zero value knows nothing.
+// History holds the known spans of a committed log. It is immutable. The zero value is an empty history.
 type History struct {
-	// Generation counts the recoveries of the quorum. Each gives up the earlier history.
+	// Generation counts the recoveries of the quorum. Each recovery discards the earlier history.
 	Generation int32
 	// Spans are sorted by epoch. There may be gaps between them.
 	Spans []Span
@@ -94,8 +95,8 @@ func find(spans []Span, epoch int32) (int, bool) {
 	return slices.BinarySearchFunc(spans, epoch, func(s Span, epoch int32) int { return int(s.Epoch) - int(epoch) })
 }
 
-// Merge returns what both know together, or the one of the later generation. If they contradict each other,
-// it returns h and false.
+// Merge returns the union of two histories, or the later one if their generations differ. If they contradict
+// each other, it returns h and false.
 func (h History) Merge(o History) (History, bool) {
 	switch {
 	case h.Generation < o.Generation:

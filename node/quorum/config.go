@@ -1,0 +1,104 @@
+package quorum
+
+import (
+	"math/rand/v2"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"seedlog/clock/task"
+	"seedlog/disk"
+	"seedlog/net"
+	"seedlog/node/event"
+	"seedlog/node/internal/failure/watchdog"
+	"seedlog/node/meta"
+	"seedlog/node/peer"
+	"seedlog/node/raft"
+	"seedlog/storage"
+	"seedlog/storage/epoch"
+)
+
+// Env holds the dependencies of a Host.
+type Env struct {
+	RT   task.Runtime
+	Disk disk.Disk
+	// Net connects to the other members. It may be nil if there are none.
+	Net    net.Network
+	Rand   *rand.Rand // for election timeouts
+	Events event.Sink // may be nil
+	// LeaderMoved, if set, is called when Leader has changed. It must not wait.
+	LeaderMoved func()
+	// Credentials secure the connections to other members; nil is PLAINTEXT.
+	Credentials peer.Credentials
+	// DiskFull, if set, reports that space is short. Snapshots then keep the log small.
+	DiskFull func() bool
+	// HeldBack, if set, reports that a listener has not acted on any delta yet, although it may have
+	// received some. Until it has, deletions count as unseen and no snapshot is taken.
+	HeldBack func() bool
+	// DiskCalls, if set, counts the steps that may write to the metadata directory.
+	DiskCalls *watchdog.DiskCalls
+	// TagFetch, if set, may add tagged fields to each Fetch request. It must not wait.
+	TagFetch func(*kmsg.Tags)
+	// DataDirs, if set, lists the node's other log directories. Each records which metadata is committed.
+	DataDirs func() []*storage.Dir
+}
+
+// Config holds the settings of a Host.
+type Config struct {
+	NodeID        int32
+	Identity      Identity // of the metadata log directory, from Load or Format
+	SnapshotBytes int64    // metadata.log.max.record.bytes.between.snapshots
+	// SnapshotInterval is metadata.log.max.snapshot.interval.ms; with 0, only SnapshotBytes counts.
+	SnapshotInterval time.Duration
+	// Retention keeps older snapshots and their log. With nil, the newest two stay.
+	Retention *Retention
+	// FetchMaxBytes and FetchSnapshotMaxBytes limit the size of the leader's responses; 0 is 1 MiB.
+	FetchMaxBytes, FetchSnapshotMaxBytes int32
+	// ReplayMaxBytes is how much of the log is replayed before waiting messages are handled; 0 is 1 MiB.
+	ReplayMaxBytes int32
+	// Observer is true if the node is not a controller. It then replicates the log and never votes.
+	Observer bool
+	// StaticVoters is controller.quorum.voters. It applies if the directories were formatted without voters
+	// (kraft.version 0). Static voters have no directory IDs.
+	StaticVoters []raft.Voter
+	// Bootstrap is controller.quorum.bootstrap.servers, as "host:port". A node that knows no leader discovers it
+	// through these servers and the voters.
+	Bootstrap []string
+	// Features are the feature levels that this node supports; nil means all that the build supports. The Host
+	// fails if any other level is finalized.
+	Features meta.Levels
+	// EnforcesACLs is true if the node has an authorizer. Otherwise it does not start on metadata with ACLs.
+	EnforcesACLs bool
+	// Listener is the name of the listener through which the members reach each other: the
+	// first of controller.listener.names.
+	Listener string
+	// Endpoints are this node's advertised controller listeners.
+	Endpoints []raft.Endpoint
+	// Guessed is true if the host names in Endpoints were not configured. If the voter set lists this node with
+	// the same ports, its host names are used instead.
+	Guessed bool
+
+	// These are controller.quorum.{election.timeout, election.backoff.max, fetch.timeout, request.timeout,
+	// retry.backoff}.ms. Zero selects Kafka's default.
+	ElectionTimeout, ElectionBackoffMax, FetchTimeout, RequestTimeout, RetryBackoff time.Duration
+	// FastFailover starts a pre-vote as soon as the leader's port refuses connections.
+	FastFailover bool
+}
+
+// Log is the part of *storage.Log that a Host uses.
+type Log interface {
+	Append(t *task.T, leaderEpoch int32, batches []byte, origin storage.Origin) (storage.AppendInfo, error)
+	AppendFollower(t *task.T, batches []byte) (storage.AppendInfo, error)
+	SyncTo(t *task.T, offset int64) error
+	ReadInto(t *task.T, offset int64, max int32, bound storage.Bound, minOne bool, dst []byte) ([]byte, error)
+	LogStartOffset() int64
+	LogEndOffset() int64
+	LatestEpoch() int32
+	EpochAt(offset int64) int32
+	Epochs() []epoch.Entry
+	SetHighWatermark(hw int64) int64
+	TruncateTo(t *task.T, offset int64) error
+	TruncateFullyAt(t *task.T, offset int64) error
+	DeleteRecords(t *task.T, before int64) (int64, error)
+	Roll(t *task.T) error
+}

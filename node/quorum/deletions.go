@@ -1,0 +1,105 @@
+package quorum
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	"seedlog/clock/task"
+	"seedlog/disk"
+	"seedlog/node/meta"
+	"seedlog/node/quorum/internal/metadir"
+	"seedlog/node/raft"
+	"seedlog/storage/checkpoint"
+	"seedlog/storage/record"
+)
+
+// deletions maintains metadir.DeletedFile, and belongs to the Raft loop's task.
+//
+// A snapshot does not record deletions. Without the file, a broker that is killed after installing a leader's
+// snapshot would treat the directories of deleted topics as strays. Stale entries are harmless, because topic
+// IDs are never reused.
+type deletions struct {
+	disk   disk.Disk
+	path   string
+	reader *logReader
+
+	topics []meta.UUID
+	end    int64 // the end of the snapshot; topics can be dropped once the listeners have reached it
+}
+
+// add appends the topics that are not listed yet.
+func (d *deletions) add(topics []meta.UUID) {
+	listed := make(map[meta.UUID]bool, len(d.topics)+len(topics))
+	for _, id := range d.topics {
+		listed[id] = true
+	}
+	for _, id := range topics {
+		if !listed[id] {
+			listed[id] = true
+			d.topics = append(d.topics, id)
+		}
+	}
+}
+
+// load reads the file, if there is one, and passes its topics to the replayer for the first delta.
+func (d *deletions) load(t *task.T, r *replayer) error {
+	path := d.path + "/" + metadir.DeletedFile
+	b, err := metadir.ReadFile(t, d.disk, path)
+	if err != nil && !errors.Is(err, disk.ErrNotExist) {
+		return err
+	}
+	for line := range strings.Lines(string(b)) {
+		id, err := meta.ParseUUID(strings.TrimSpace(line))
+		if err != nil {
+			return fmt.Errorf("%s: line %d: %w", path, len(d.topics)+1, err)
+		}
+		d.topics = append(d.topics, id)
+	}
+	d.end = r.next
+	r.deleted = slices.Clone(d.topics)
+	return nil
+}
+
+// save updates the file before a leader's snapshot replaces the log. It lists the topics that the replayed
+// image or the log has and the snapshot lacks, and the deletions that some listener has not seen. Any of these
+// topics may have directories on this node, even from before a restart.
+func (d *deletions) save(t *task.T, id raft.SnapshotID, image *meta.Image, r *replayer, p *publisher) error {
+	if p.published.Load() >= d.end-1 {
+		d.topics = nil
+	}
+	d.add(slices.Concat(r.deleted, p.queuedDeletions()))
+	for topic := range r.image.Topics() {
+		if image.TopicByID(topic.ID) == nil {
+			d.topics = append(d.topics, topic.ID)
+		}
+	}
+	err := d.reader.readToEnd(t, r.next, func(head *record.Header, batch []byte) error {
+		if head.IsControl() {
+			return nil
+		}
+		records, err := metadir.DecodeRecords(nil, batch)
+		for _, rec := range records {
+			if topic, ok := rec.Body.(*meta.TopicRecord); ok && image.TopicByID(topic.TopicID) == nil {
+				d.topics = append(d.topics, topic.TopicID)
+			}
+		}
+		return err
+	})
+	if err != nil {
+		return err
+	}
+	d.end = id.EndOffset
+	if !r.published {
+		r.deleted = slices.Clone(d.topics)
+	}
+	if len(d.topics) == 0 {
+		return nil
+	}
+	var text strings.Builder
+	for _, topic := range d.topics {
+		text.WriteString(meta.UUIDString(topic) + "\n")
+	}
+	return checkpoint.Replace(t, d.disk, d.path+"/"+metadir.DeletedFile, []byte(text.String()))
+}

@@ -1,0 +1,74 @@
+package metadir
+
+import (
+	"errors"
+	"fmt"
+
+	"seedlog/clock/task"
+	"seedlog/disk"
+	"seedlog/node/quorum/internal/lineage"
+	"seedlog/storage"
+)
+
+// HistoryDir is a log directory, which holds one copy of HistoryFile.
+type HistoryDir struct {
+	Disk disk.Disk
+	Path string
+	Data *storage.Dir // nil for the metadata log's directory, and on a stopped node
+}
+
+// HistoryDirs returns the directories of a stopped node, with the metadata log's first.
+func HistoryDirs(d disk.Disk, metadataLogDir string, logDirs []string) []HistoryDir {
+	dirs := []HistoryDir{{Disk: d, Path: metadataLogDir}}
+	for _, dir := range logDirs {
+		if dir != metadataLogDir {
+			dirs = append(dirs, HistoryDir{Disk: d, Path: dir})
+		}
+	}
+	return dirs
+}
+
+// Offline reports whether the directory has failed.
+func (d HistoryDir) Offline() bool { return d.Data != nil && d.Data.Err() != nil }
+
+// Read reads the directory's history file.
+func (d HistoryDir) Read(t *task.T) (lineage.History, error) {
+	path := d.Path + "/" + HistoryFile
+	if info, err := d.Disk.Stat(t, path); err != nil {
+		return lineage.History{}, err
+	} else if info.Size > lineage.MaxBytes {
+		return lineage.History{}, lineage.ErrDamaged
+	}
+	b, err := ReadFile(t, d.Disk, path)
+	if err != nil {
+		return lineage.History{}, err
+	}
+	return lineage.Decode(b)
+}
+
+// ReadHistory merges the history files of dirs, of which the first holds the metadata log. A missing file is
+// ignored, because Kafka and earlier releases write none. A damaged file, or an unreadable one in a data
+// directory, is reported to skipped if that is not nil.
+func ReadHistory(t *task.T, dirs []HistoryDir, skipped func(dir string, err error)) (all lineage.History, err error) {
+	for i, dir := range dirs {
+		if dir.Offline() {
+			continue
+		}
+		one, err := dir.Read(t)
+		switch {
+		case err == nil, errors.Is(err, disk.ErrNotExist):
+		case i > 0, errors.Is(err, lineage.ErrDamaged): // a broker starts with a failing data directory
+			if skipped != nil {
+				skipped(dir.Path, err)
+			}
+		default:
+			return all, err
+		}
+		var ok bool
+		if all, ok = all.Merge(one); !ok {
+			return all, fmt.Errorf("%w: %s/%s describes other metadata than this node's other log directories, although the cluster.id is the same; mount the right disk, or replace it with an empty one",
+				ErrForeign, dir.Path, HistoryFile)
+		}
+	}
+	return all, nil
+}

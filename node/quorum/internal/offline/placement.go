@@ -1,0 +1,61 @@
+package offline
+
+// A node must not start a new metadata log beside partitions that belong to the old one: it would set them
+// aside as strays. These checks only read.
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	"seedlog/clock/task"
+	"seedlog/disk"
+	"seedlog/node/quorum/internal/metadir"
+	"seedlog/storage/checkpoint"
+)
+
+// CheckMoved refuses a metadata directory without a log if one of the other directories has it.
+func CheckMoved(t *task.T, d disk.Disk, metadataLogDir string, logDirs []string) error {
+	for _, dir := range logDirs {
+		if dir == metadataLogDir {
+			continue
+		}
+		if there, _ := holdsMetadata(t, d, dir); !there { // a broker starts without a failed data directory
+			continue
+		}
+		if here, err := holdsMetadata(t, d, metadataLogDir); here || err != nil {
+			return err
+		}
+		return fmt.Errorf("the metadata log is in %s, but metadata.log.dir, or else the first entry of log.dirs, is %s: set metadata.log.dir=%[1]s", dir, metadataLogDir)
+	}
+	return nil
+}
+
+// holdsMetadata reports whether a log directory has metadata records, in a segment or in a snapshot.
+func holdsMetadata(t *task.T, d disk.Disk, dir string) (bool, error) {
+	files, err := d.ReadDir(t, dir+"/"+metadir.LogFolder)
+	if errors.Is(err, disk.ErrNotExist) {
+		return false, nil
+	}
+	return slices.ContainsFunc(files, func(f disk.Info) bool {
+		_, ok := metadir.FileOffset(f.Name)
+		return ok && f.Size > 0 && f.Name != metadir.SnapshotName(0, 0)
+	}), err
+}
+
+// HoldsPartitions reports whether a log directory has a replica with a topic ID.
+func HoldsPartitions(t *task.T, d disk.Disk, logDirs []string) bool {
+	for _, dir := range logDirs {
+		list, _ := d.ReadDir(t, dir) // opening the directory reports the error later
+		for _, f := range list {
+			if !f.Dir || f.Name == metadir.LogFolder || !strings.HasSuffix(strings.TrimRight(f.Name, "0123456789"), "-") {
+				continue
+			}
+			if _, err := checkpoint.ReadPartitionMetadata(t, d, dir+"/"+f.Name+"/"+checkpoint.PartitionMetadataFile); err == nil {
+				return true
+			}
+		}
+	}
+	return false
+}

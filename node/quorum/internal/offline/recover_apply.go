@@ -1,0 +1,252 @@
+package offline
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"io"
+	"slices"
+	"strconv"
+	"strings"
+
+	"seedlog/clock/task"
+	"seedlog/disk"
+	"seedlog/node/meta"
+	"seedlog/node/quorum/internal/metadir"
+	"seedlog/node/raft"
+	"seedlog/storage/checkpoint"
+)
+
+// Errors of ApplyRecovery.
+var (
+	// ErrRecovered means that the plan was already applied to the node.
+	ErrRecovered = errors.New("this plan was already applied")
+	// ErrUnplanned means that the node may hold metadata that the plan did not take into account.
+	ErrUnplanned = errors.New("the plan does not cover this node")
+)
+
+// backupPrefix, with a number, names a copy of the metadata log's folder in the metadata log directory.
+const backupPrefix = "quorum-backup."
+
+// ApplyOptions mirrors quorum.ApplyOptions, which documents the fields.
+type ApplyOptions struct {
+	Force     bool
+	DryRun    bool
+	Listening []string
+}
+
+// Applied mirrors quorum.Applied, which documents the fields.
+type Applied struct {
+	Backup     string
+	Unplanned  error
+	Unassigned []string
+}
+
+// ApplyRecovery copies a stopped node's metadata log to a backup, and then adds the plan's snapshot. That
+// is one rename, so a crash leaves the node in either generation. At its start the node replaces its log with
+// the snapshot, as with one from a leader.
+func ApplyRecovery(t *task.T, d disk.Disk, n StoppedNode, p *RecoveryPlan, o ApplyOptions) (*Applied, error) {
+	image, err := p.image()
+	if err != nil {
+		return nil, err
+	}
+	id, lock, err := n.lock(t, d)
+	if err != nil {
+		return nil, err
+	}
+	defer lock.Close(t)
+	if id.ClusterID != p.ClusterID {
+		return nil, fmt.Errorf("%w: %s has cluster.id %s, and the plan is for %s", metadir.ErrForeign, n.MetadataLogDir, id.ClusterID, p.ClusterID)
+	}
+	in, err := n.read(t, d)
+	if err != nil {
+		return nil, err
+	}
+	if in.Image.Recovery().ID == image.Recovery().ID { // the first run may have been killed before its last sync
+		return nil, cmp.Or(d.SyncDir(t, n.logPath()), fmt.Errorf("%w to node %d: start it", ErrRecovered, n.NodeID))
+	}
+	if err := cmp.Or(p.checkReplaces(in, image), p.checkKeptLog(id, in.position())); err != nil {
+		return nil, err
+	}
+	result := &Applied{Unplanned: cmp.Or(p.checkCovers(id, in.position()), checkStillLost(o.Listening))}
+	if result.Unassigned, err = n.unassigned(t, d, image); err != nil || o.DryRun {
+		return result, err
+	}
+	if result.Unplanned != nil && !o.Force {
+		return nil, result.Unplanned
+	}
+	if result.Backup, err = n.backUp(t, d); err != nil {
+		return nil, fmt.Errorf("backing up %s: %w", n.logPath(), err)
+	}
+	if err := makeDir(t, d, n.logPath()); err != nil {
+		return nil, err
+	}
+	if err := n.giveUpHistory(t, d, image.Recovery().Generation); err != nil {
+		return nil, err
+	}
+	// Deletions of the old generation may be among the lost records.
+	if err := checkpoint.Remove(t, d, n.logPath()+"/"+metadir.DeletedFile); err != nil {
+		return nil, err
+	}
+	return result, checkpoint.Replace(t, d, n.logPath()+"/"+metadir.SnapshotName(image.Recovery().Offset, p.Epoch), p.Snapshot)
+}
+
+// image checks the plan and returns its metadata.
+func (p *RecoveryPlan) image() (*meta.Image, error) {
+	if p.Format != planFormat || len(p.Survivors) == 0 {
+		return nil, fmt.Errorf("this is not a recovery plan: its format is %q, not %q", p.Format, planFormat)
+	}
+	s, err := metadir.ParseSnapshot(p.Snapshot)
+	if err != nil {
+		return nil, fmt.Errorf("the plan: %w", err)
+	}
+	image, err := metadir.SnapshotImage(s, raft.SnapshotID{})
+	if err == nil && (image.Recovery().ID == "" || len(s.Voters) == 0) {
+		err = errors.New("the plan's snapshot is not that of a recovery")
+	}
+	return image, err
+}
+
+// checkReplaces returns an error unless the plan's snapshot is a successor of the node's log.
+func (p *RecoveryPlan) checkReplaces(in *Scan, image *meta.Image) error {
+	has, r := in.Image.Recovery(), image.Recovery()
+	if has.Generation > r.Generation {
+		return fmt.Errorf("this node has applied a later plan, of generation %d, and this one is of generation %d", has.Generation, r.Generation)
+	}
+	if !image.Continues(has.ID) {
+		return errors.New("this node has applied another plan, and all nodes need the same: restore its backup if it has not started since, or else replace it with an empty node")
+	}
+	if in.End.EndOffset >= r.Offset || in.End.Epoch >= p.Epoch {
+		return fmt.Errorf("this node's metadata log, at offset %d in epoch %d, is too far ahead of the plan", in.End.EndOffset, in.End.Epoch)
+	}
+	return nil
+}
+
+// checkKeptLog refuses a new voter that has lost its log since the export. It may have started with the plan
+// before, and would then begin the same quorum a second time.
+func (p *RecoveryPlan) checkKeptLog(id Identity, at LogPosition) error {
+	s := p.survivor(id.NodeID)
+	if !slices.Contains(p.Voters, id.NodeID) || s == nil || s.DirectoryID != meta.UUIDString(id.DirectoryID) || s.Position.EndOffset == 0 || at.EndOffset > 0 {
+		return nil
+	}
+	return fmt.Errorf("node %d has lost its metadata log since the export: if the recovered quorum runs, replace the node's disk, or else export and plan again", id.NodeID)
+}
+
+// checkStillLost returns ErrUnplanned if nodes have returned since the plan was made. They may have a quorum again.
+func checkStillLost(listening []string) error {
+	if len(listening) == 0 {
+		return nil
+	}
+	return fmt.Errorf("%w, because nodes that it gives up accept connections at %s: if the old quorum works again, start this node without the plan; if they are replacements, pass --force",
+		ErrUnplanned, strings.Join(listening, ", "))
+}
+
+// checkCovers returns ErrUnplanned unless the node is a survivor whose log is no newer than the recovered one.
+func (p *RecoveryPlan) checkCovers(id Identity, at LogPosition) error {
+	const remedy = "export it and plan again, or pass --force to give up what only this node has"
+	switch s := p.survivor(id.NodeID); {
+	case s == nil || s.DirectoryID != meta.UUIDString(id.DirectoryID):
+		return fmt.Errorf("%w, because it has no export of node %d with this directory: %s", ErrUnplanned, id.NodeID, remedy)
+	case at.compare(p.Survivors[0].Position) > 0:
+		return fmt.Errorf("%w, whose metadata log has grown beyond the recovered one since its export: %s", ErrUnplanned, remedy)
+	}
+	return nil
+}
+
+// unassigned lists the partition folders that the image does not assign to this node.
+func (n *StoppedNode) unassigned(t *task.T, d disk.Disk, image *meta.Image) (paths []string, err error) {
+	for _, dir := range n.LogDirs {
+		list, err := d.ReadDir(t, dir)
+		if err != nil && dir == n.MetadataLogDir {
+			return nil, err
+		} // a broker starts without a failed data directory
+		for _, f := range list {
+			index, err := strconv.ParseInt(f.Name[strings.LastIndexByte(f.Name, '-')+1:], 10, 32)
+			if !f.Dir || err != nil || f.Name == metadir.LogFolder {
+				continue
+			}
+			path := dir + "/" + f.Name
+			topic, err := checkpoint.ReadPartitionMetadata(t, d, path+"/"+checkpoint.PartitionMetadataFile)
+			if state := image.Partition(topic, int32(index)); err == nil && (state == nil || !slices.Contains(state.Replicas, n.NodeID)) {
+				paths = append(paths, path)
+			}
+		}
+	}
+	return paths, nil
+}
+
+// backUp copies the metadata log's folder durably to the first free backup name, and returns that.
+func (n *StoppedNode) backUp(t *task.T, d disk.Disk) (string, error) {
+	files, err := d.ReadDir(t, n.logPath())
+	if errors.Is(err, disk.ErrNotExist) {
+		return "", nil
+	} else if err != nil {
+		return "", err
+	}
+	partial := n.MetadataLogDir + "/" + backupPrefix + "tmp"
+	if err := makeEmptyDir(t, d, partial); err != nil {
+		return "", err
+	}
+	for _, f := range files {
+		if f.Dir {
+			continue
+		}
+		if err := copyFile(t, d, n.logPath()+"/"+f.Name, partial+"/"+f.Name); err != nil {
+			return "", err
+		}
+	}
+	if err := d.SyncDir(t, partial); err != nil {
+		return "", err
+	}
+	for i := 1; ; i++ {
+		backup := n.MetadataLogDir + "/" + backupPrefix + strconv.Itoa(i)
+		if _, err := d.Stat(t, backup); err == nil {
+			continue
+		} else if !errors.Is(err, disk.ErrNotExist) {
+			return "", err
+		}
+		if err := d.Rename(t, partial, backup); err != nil {
+			return "", err
+		}
+		return backup, d.SyncDir(t, n.MetadataLogDir)
+	}
+}
+
+// makeEmptyDir creates a directory, or removes the files of an interrupted backup from it.
+func makeEmptyDir(t *task.T, d disk.Disk, path string) error {
+	if err := makeDir(t, d, path); err != nil {
+		return err
+	}
+	files, err := d.ReadDir(t, path)
+	for _, f := range files {
+		err = cmp.Or(err, d.Remove(t, path+"/"+f.Name))
+	}
+	return err
+}
+
+// copyFile writes and syncs a new file.
+func copyFile(t *task.T, d disk.Disk, from, to string) (err error) {
+	src, err := d.Open(t, from, disk.Read)
+	if err != nil {
+		return err
+	}
+	defer src.Close(t)
+	dst, err := d.Open(t, to, disk.Create)
+	if err != nil {
+		return err
+	}
+	defer func() { err = cmp.Or(err, dst.Close(t)) }()
+	buf := make([]byte, 256<<10)
+	for at := int64(0); ; {
+		n, readErr := src.ReadAt(t, buf, at)
+		if readErr != nil && !errors.Is(readErr, io.EOF) {
+			return readErr
+		}
+		if _, err := dst.WriteAt(t, buf[:n], at); err != nil {
+			return err
+		}
+		if at += int64(n); readErr != nil {
+			return dst.Sync(t)
+		}
+	}
+}

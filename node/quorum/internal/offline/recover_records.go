@@ -1,0 +1,86 @@
+package offline
+
+import (
+	"errors"
+	"math"
+	"slices"
+
+	"seedlog/node/meta"
+	"seedlog/node/quorum/internal/metadir"
+	"seedlog/storage/record"
+)
+
+// The lost tail of the log may have assigned broker epochs, which are offsets, and producer IDs that are still
+// in use. The new log skips this many of each.
+const (
+	offsetGap     = 1_000_000_000
+	producerIDGap = 1 << 32
+)
+
+func skipEpochs(epoch int32) int32 {
+	return epoch + meta.RecoveryEpochGap(epoch)
+}
+
+// writeSnapshot sets the plan's snapshot: the old image without anything that the lost records may contradict.
+func (p *RecoveryPlan) writeSnapshot(old *meta.Image, voters []record.Voter, id string) error {
+	source := p.Survivors[0].Position
+	var end int64
+	for _, s := range p.Survivors {
+		end, p.Epoch = max(end, s.Position.EndOffset), max(p.Epoch, s.Position.Epoch)
+	}
+	if end > math.MaxInt64/2 || old.NextProducerID() > math.MaxInt64/2 {
+		return errors.New("the metadata log has used up its offsets or producer IDs")
+	}
+	p.Epoch = skipEpochs(p.Epoch)
+	recovery := meta.Recovery{ID: id, Generation: source.Generation + 1, Offset: end + offsetGap}
+	records, lostBrokers := p.resetRecords(old)
+	records = slices.Concat(records, old.GroupHashRecords(), old.RecoveryRecords(recovery, lostBrokers), []meta.Record{
+		{Body: &meta.ProducerIdsRecord{BrokerID: -1, BrokerEpoch: -1, NextProducerID: old.NextProducerID() + producerIDGap}},
+	})
+	image, _, err := meta.Empty().Apply(records, recovery.Offset-1, p.Epoch)
+	if err != nil {
+		return err
+	}
+	p.Snapshot, err = metadir.EncodeSnapshot(metadir.SnapshotSpec{
+		Epoch: p.Epoch, UnixMilli: source.LastRecordMs, LastTimestamp: source.LastRecordMs,
+		KRaftVersion: meta.KRaftVersion, Voters: voters, Records: image.Records(),
+	})
+	return err
+}
+
+// resetRecords returns the image's records with all brokers fenced and no leaders, and the brokers whose
+// replicas are lost.
+func (p *RecoveryPlan) resetRecords(old *meta.Image) (records []meta.Record, lostBrokers []int32) {
+	elr := old.Feature(meta.ELRVersionFeature) > 0 && old.MetadataVersion() >= meta.MetadataVersion40IV1
+	for r := range old.Records() {
+		switch b := r.Body.(type) { // Records allocates broker and partition records, so they may be modified
+		case *meta.RegisterBrokerRecord:
+			b.Fenced, b.InControlledShutdown = true, false
+		case *meta.PartitionRecord:
+			resetPartition(b, elr)
+			for _, id := range b.Replicas {
+				if s := p.survivor(id); (s == nil || !s.Broker) && !slices.Contains(lostBrokers, id) {
+					lostBrokers = append(lostBrokers, id)
+				}
+			}
+		case *meta.RegisterControllerRecord, *meta.ProducerIdsRecord:
+			continue // controllers register again
+		}
+		records = append(records, r)
+	}
+	return records, sortedSet(lostBrokers)
+}
+
+// resetPartition clears the leader, ISR and ELR, which the lost records may have changed. The controller then
+// elects a leader by comparing the replicas' logs.
+func resetPartition(r *meta.PartitionRecord, elr bool) {
+	r.Leader, r.ISR, r.EligibleLeaderReplicas, r.LastKnownELR, r.LeaderRecoveryState = meta.NoLeader, nil, nil, nil, 1
+	r.LeaderEpoch, r.PartitionEpoch = skipEpochs(r.LeaderEpoch), skipEpochs(r.PartitionEpoch)
+	switch {
+	case len(r.Replicas) > 1:
+	case elr:
+		r.LastKnownELR = r.Replicas
+	default:
+		r.ISR = r.Replicas
+	}
+}

@@ -1,0 +1,109 @@
+package quorum
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"seedlog/clock"
+	"seedlog/clock/task"
+	"seedlog/disk"
+	"seedlog/node/quorum/internal/metadir"
+	"seedlog/node/raft"
+	"seedlog/storage/checkpoint"
+)
+
+// ErrMisfit means that this node does not belong to the quorum that it found.
+var ErrMisfit = errors.New("this node cannot join the metadata quorum")
+
+// duplicateTimeouts is how many fetch timeouts a node tolerates a leader with its own ID at another address.
+// After the node restarts on a new address, the other members report the old one until the next election.
+const duplicateTimeouts = 3
+
+// joinGuard stops a node that does not belong in the quorum: it has another cluster ID, its node ID is taken,
+// or the quorum was recovered without it. The senders pass responses to the guard, and the Raft loop checks
+// for a failure after each turn.
+type joinGuard struct {
+	self         *localNode
+	disk         disk.Disk
+	path         string
+	fetchTimeout time.Duration
+	// joined reports whether the node has published an image. From then on, a conflict over the cluster ID or the
+	// node ID is blamed on the other node.
+	joined func() bool
+	work   *task.Signal // wakes the Raft loop
+
+	mu         *task.Mutex   // guards the fields below
+	err        error         // never changes once set
+	duplicate  string        // the address of a reported leader that has this node's ID, or ""
+	since      clock.Instant // when duplicate was first reported
+	superseded bool          // a later generation of the quorum has rejected this node
+}
+
+// checkClusterID stops this node if err shows that the quorum has another cluster ID. A recovered node is
+// exempt, because voters of the old generation return the same error to it.
+func (g *joinGuard) checkClusterID(addr string, err error) {
+	if g.joined() || g.self.recovery().ID != "" || !errors.Is(err, kerr.InconsistentClusterID) {
+		return
+	}
+	g.fail(fmt.Errorf("%w: INCONSISTENT_CLUSTER_ID: this node has cluster.id %s, but the controller at %s has a different cluster.id; check the quorum's addresses and log.dirs",
+		ErrMisfit, g.self.clusterID, addr))
+}
+
+// checkLeaderID stops this node if responses keep naming a leader with this node's ID at another address.
+func (g *joinGuard) checkLeaderID(t *task.T, r *raft.Reply) {
+	if g.joined() || r.LeaderID == raft.None {
+		return
+	}
+	ours := func(e raft.Endpoint) bool { return slices.Contains(g.self.endpoints, e) }
+	duplicate := ""
+	if r.LeaderID == g.self.key.ID && len(r.Endpoints) > 0 && !slices.ContainsFunc(r.Endpoints, ours) {
+		duplicate = g.self.address(r.Endpoints)
+	}
+	g.mu.Lock()
+	if duplicate != g.duplicate {
+		g.duplicate, g.since = duplicate, t.Now()
+	}
+	long := duplicate != "" && t.Now() >= g.since.Add(duplicateTimeouts*g.fetchTimeout)
+	g.mu.Unlock()
+	if long {
+		g.fail(fmt.Errorf("%w: node.id %d is taken by the quorum leader at %s; give each node a node.id of its own", ErrMisfit, g.self.key.ID, duplicate))
+	}
+}
+
+// checkRecovery stops this node if err shows that a later generation rejected it. A marker file keeps the node
+// from starting again, even if it cannot reach the new quorum then.
+func (g *joinGuard) checkRecovery(t *task.T, err error) {
+	var later generationError
+	if !errors.As(err, &later) || later.generation <= g.self.recovery().Generation {
+		return
+	}
+	g.mu.Lock()
+	known := g.superseded
+	g.superseded = true
+	g.mu.Unlock()
+	if !known {
+		err := checkpoint.Replace(t, g.disk, g.path+"/"+metadir.SupersededFile, fmt.Appendf(nil, "%d\n", later.generation))
+		g.fail(errors.Join(supersededError(g.path, later.generation), err))
+	}
+}
+
+// fail makes the Raft loop exit with err. The first error wins.
+func (g *joinGuard) fail(err error) {
+	g.mu.Lock()
+	if g.err == nil {
+		g.err = err
+	}
+	g.mu.Unlock()
+	g.work.Raise()
+}
+
+// failure returns the error that was passed to fail, or nil.
+func (g *joinGuard) failure() error {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	return g.err
+}

@@ -1,0 +1,149 @@
+package quorum
+
+import (
+	"errors"
+	"fmt"
+
+	"seedlog/clock/task"
+	"seedlog/node/quorum/internal/metadir"
+	"seedlog/node/raft"
+	"seedlog/storage/destroy"
+	"seedlog/storage/record"
+)
+
+var errFetched = errors.New("invalid records from the quorum leader")
+
+// appendFetched appends and syncs the records of the current Fetch response, and reports its control records
+// to the core. It validates all batches before it appends any.
+func (l *raftLoop) appendFetched(t *task.T) error {
+	batches, controls, err := l.checkFetched(l.fetched)
+	if err != nil {
+		emit(l.events, BadRecords{Leader: l.view.currentLeader().LeaderID, Err: err})
+		l.followUps = append(l.followUps, raft.AppendFailed{})
+		return nil
+	}
+	if _, err := l.log.AppendFollower(t, batches); err != nil {
+		return err
+	}
+	for _, c := range controls {
+		if err := l.reportControl(c.offset, c.value); err != nil {
+			return err
+		}
+	}
+	return l.sync(t)
+}
+
+// controlRecord is a control record in a fetched batch.
+type controlRecord struct {
+	offset int64
+	value  record.ControlValue
+}
+
+// checkFetched returns the complete batches at the start of b, and their control records. The offsets must
+// continue the log. The epochs must not decrease or exceed the current epoch, because a later leader's records
+// are safe only once the log has been compared with that leader's (KAFKA-18723).
+func (l *raftLoop) checkFetched(b []byte) (batches []byte, controls []controlRecord, err error) {
+	next := l.log.LogEndOffset()
+	_, latest := raftLog{l.log, l.snapshots}.End()
+	it := record.NewBatches(b)
+	n := 0
+	for it.Next() {
+		head := it.Header()
+		switch {
+		case head.BaseOffset != next || head.LastOffsetDelta < 0:
+			err = fmt.Errorf("%w: offset %d where %d is next", errFetched, head.BaseOffset, next)
+		case head.LeaderEpoch < latest || head.LeaderEpoch > l.core.Epoch():
+			err = fmt.Errorf("%w: epoch %d at offset %d, after %d and in epoch %d", errFetched, head.LeaderEpoch, next, latest, l.core.Epoch())
+		default:
+			err = record.CheckCRC(it.Bytes())
+		}
+		if err == nil && head.IsControl() {
+			err = metadir.EachControl(it.Bytes(), func(offset int64, v record.ControlValue) error {
+				controls = append(controls, controlRecord{offset, v})
+				return nil
+			})
+		}
+		if err != nil {
+			return nil, nil, err
+		}
+		next, latest = head.NextOffset(), head.LeaderEpoch
+		n += len(it.Bytes())
+	}
+	if it.Err() != nil {
+		return nil, nil, fmt.Errorf("%w: %w", errFetched, it.Err())
+	}
+	if n == 0 {
+		return nil, nil, fmt.Errorf("%w: no whole batch in %d bytes", errFetched, len(b))
+	}
+	return b[:n], controls, nil
+}
+
+// truncate truncates the log where it diverges from the leader's. It fails rather than remove committed
+// records, which would mean that this node or the leader has lost data.
+func (l *raftLoop) truncate(t *task.T, offset int64) error {
+	if err := destroy.Check(offset, l.log.LogEndOffset(), destroy.Uncommitted{Committed: l.history.end}); err != nil {
+		return fmt.Errorf("%w: cannot truncate %s: %w", ErrLost, l.path, err)
+	}
+	emit(l.events, Truncated{From: l.log.LogEndOffset(), To: offset})
+	if err := l.log.TruncateTo(t, offset); err != nil {
+		return err
+	}
+	return l.sync(t)
+}
+
+// finishDownload installs a downloaded snapshot, or reports the failure to the core. It discards the snapshot
+// if the leader has changed meanwhile. In particular, an active controller never loads a snapshot.
+func (l *raftLoop) finishDownload(t *task.T, d *download) error {
+	if l.downloader.currentTarget() != d.target || l.leads() {
+		return l.downloader.discard(t, d.part)
+	}
+	l.downloader.setTarget(nil)
+	if d.err == nil && d.target.ID.EndOffset <= l.replay.to {
+		d.err = fmt.Errorf("%w: it ends at offset %d, and this node has already applied offsets below %d", errDownload, d.target.ID.EndOffset, l.replay.to)
+	}
+	if d.err == nil && !l.history.continuedBy(d.image.Recovery().Generation, d.target.ID) {
+		d.err = fmt.Errorf("%w: %w", errDownload, errOtherHistory)
+		l.conflicts.divergedPeer(t, d.target.To.ID)
+	}
+	if d.err != nil {
+		emit(l.events, SnapshotInstalled{Offset: d.target.ID.EndOffset, Epoch: d.target.ID.Epoch, Err: d.err})
+		l.followUps = append(l.followUps, raft.SnapshotFailed{ID: d.target.ID})
+		return l.downloader.discard(t, d.part)
+	}
+	if err := l.installSnapshot(t, d); err != nil {
+		return err
+	}
+	emit(l.events, SnapshotInstalled{Offset: d.target.ID.EndOffset, Epoch: d.target.ID.Epoch})
+	l.followUps = append(l.followUps, raft.SnapshotInstalled{ID: d.target.ID, Voters: metadir.RaftVoters(d.snapshot.Voters), KRaftVersion: d.snapshot.KRaftVersion})
+	return nil
+}
+
+// installSnapshot renames the snapshot into place and then restarts the log at its end. After a crash between
+// these two steps, loader.alignLog completes the second.
+func (l *raftLoop) installSnapshot(t *task.T, d *download) error {
+	id := d.target.ID
+	if err := l.deletions.save(t, id, d.image, l.replay, l.publisher); err != nil {
+		return err
+	}
+	if err := l.disk.Rename(t, d.part, metadir.SnapshotPath(l.path, id)); err != nil {
+		return err
+	}
+	if err := l.disk.SyncDir(t, l.path); err != nil {
+		return err
+	}
+	if err := restartLog(t, l.log, id.EndOffset, l.history.end); err != nil {
+		return err
+	}
+	l.log.SetHighWatermark(id.EndOffset)
+	older := l.snapshots.add(id)
+	image, delta := d.image.Since(l.replay.image)
+	l.replay.resetTo(id, d.snapshot, image)
+	l.replay.commit(id.EndOffset)
+	if err := l.history.install(image.Recovery().Generation, id); err != nil {
+		return err
+	}
+	if err := l.publish(delta); err != nil {
+		return err
+	}
+	return l.snapshots.remove(t, older)
+}

@@ -1,0 +1,50 @@
+package quorum
+
+import (
+	"seedlog/clock/task"
+	"seedlog/node/meta"
+)
+
+// replayChunk replays and publishes the next chunk of committed records. The loop handles messages between
+// chunks, so that a long log does not keep this node from responding.
+func (l *raftLoop) replayChunk(t *task.T) error {
+	delta, err := l.replay.replayChunk(t, l.now)
+	if err != nil {
+		return err
+	}
+	return l.publish(delta)
+}
+
+// publish makes the replayed image visible and queues its delta for the listeners. A leader's term begins
+// here, once the replay has reached the leader's own epoch.
+func (l *raftLoop) publish(delta *meta.Delta) error {
+	r := l.replay
+	delta, err := r.beforePublish(delta)
+	if delta == nil {
+		return err
+	}
+	if !delta.Empty() {
+		l.history.files.request(r.next)
+	}
+	l.publisher.setImage(r.image, r.kraft)
+	l.shared.Lock()
+	l.term.commitLocked(r.next)
+	l.publisher.enqueueLocked(delta)
+	if l.leads() && r.next > l.begunAt && !r.behind() {
+		l.term.beginLocked(l.begun.Epoch, r.image, l.log)
+	}
+	l.shared.Unlock()
+	l.publisher.queued.Raise()
+	l.term.changed.Raise()
+	if r.afterPublish(delta) {
+		l.offerSnapshot()
+	}
+	return nil
+}
+
+// offerSnapshot passes the replayed image to the snapshotter if a snapshot is due.
+func (l *raftLoop) offerSnapshot() {
+	if l.snapshotter.dueAt(l.replay) <= l.now {
+		l.snapshotter.request(l.replay.captureSnapshot())
+	}
+}

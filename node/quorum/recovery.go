@@ -1,0 +1,201 @@
+package quorum
+
+// This file is the public API of quorum recovery, including its JSON formats. See internal/offline.
+
+import (
+	"errors"
+
+	"seedlog/clock/task"
+	"seedlog/disk"
+	"seedlog/node/quorum/internal/offline"
+	"seedlog/node/raft"
+	"seedlog/storage/record"
+)
+
+var (
+	// ErrRecovered means that the recovery plan was already applied to the node.
+	ErrRecovered = offline.ErrRecovered
+	// ErrUnplanned means that the node may hold metadata that the recovery plan did not take into account.
+	ErrUnplanned = offline.ErrUnplanned
+)
+
+// StoppedNode holds the settings of a node that is not running.
+type StoppedNode struct {
+	NodeID         int32
+	LogDirs        []string
+	MetadataLogDir string
+	Broker         bool
+	// Endpoints are a controller's advertised listeners. A host is empty if the settings name none.
+	Endpoints    []raft.Endpoint
+	StaticVoters []raft.Voter
+}
+
+// LogPosition is the end of a metadata log. It is zero for a node without metadata.
+type LogPosition struct {
+	Generation int32 `json:"generation"`
+	Epoch      int32 `json:"epoch"`
+	EndOffset  int64 `json:"endOffset"`
+	// LastRecordMs is the timestamp of the last record.
+	LastRecordMs int64 `json:"lastRecordMs"`
+}
+
+// Survivor describes a node that takes part in a recovery.
+type Survivor struct {
+	NodeID      int32  `json:"nodeId"`
+	DirectoryID string `json:"directoryId"`
+	Broker      bool   `json:"broker"`
+	// Endpoints are empty unless the node is a controller.
+	Endpoints []record.VoterEndpoint `json:"endpoints"`
+	Position  LogPosition            `json:"position"`
+	// Damage is the reason why the log could not be read beyond Position. It is empty if the log ends there.
+	Damage string `json:"damage,omitempty"`
+	// Incomplete is true if the node may have lost records, and so cannot vote until it has caught up.
+	Incomplete bool `json:"incomplete,omitempty"`
+}
+
+// NodeExport is a node's metadata. It includes secrets, such as SCRAM credentials.
+type NodeExport struct {
+	Format    string `json:"format"`
+	ClusterID string `json:"clusterId"`
+	Survivor
+	// RecoveryID is the ID of the last plan that the node has applied, if any.
+	RecoveryID string `json:"recoveryId,omitempty"`
+	// History identifies the metadata that the node knew to be committed. Earlier releases export none.
+	History []byte `json:"history,omitempty"`
+	// Snapshot holds all that is in the node's log, committed or not, and the voters. It is nil without metadata.
+	Snapshot []byte `json:"snapshot"`
+}
+
+// ExportNode reads a node's metadata for PlanRecovery. The error is disk.ErrLocked if the node is running.
+func ExportNode(t *task.T, d disk.Disk, n StoppedNode) (*NodeExport, error) {
+	e, err := offline.ExportNode(t, d, offline.StoppedNode(n))
+	return publicExport(e), err
+}
+
+// RecoverySpec holds the operator's input to PlanRecovery.
+type RecoverySpec struct {
+	Exports []*NodeExport
+	// Lost must list exactly the voters and brokers without an export, so that none is forgotten.
+	Lost []int32
+	// Voters are those of the new quorum. By default they are the surviving voters, or else all surviving controllers.
+	Voters []int32
+	// Force plans a recovery although the old quorum could still elect a leader.
+	Force   bool
+	Entropy func([]byte)
+}
+
+// RecoveryPlan holds the new quorum's first snapshot, and lists the data that may be lost. It includes
+// secrets.
+type RecoveryPlan struct {
+	Format    string `json:"format"`
+	ClusterID string `json:"clusterId"`
+	// Survivors are sorted by log position, newest first. The first survivor's log is recovered.
+	Survivors []Survivor `json:"survivors"`
+	Voters    []int32    `json:"voters"`
+	Lost      []int32    `json:"lost"`
+	// FormerAddresses are where the lost nodes and the moved voters listened. Nothing should listen there now.
+	FormerAddresses []string `json:"formerAddresses"`
+	// Unavailable partitions have no surviving replica. OutOfSync ones have none that was in sync or eligible.
+	Unavailable []string `json:"unavailable"`
+	OutOfSync   []string `json:"outOfSync"`
+	// Tiered is true if the new quorum takes over the old quorum's object store.
+	Tiered bool `json:"tiered"`
+	// Epoch is the leader epoch of Snapshot. The snapshot's end offset is in its records.
+	Epoch    int32  `json:"epoch"`
+	Snapshot []byte `json:"snapshot"`
+}
+
+// LostNodesError means that RecoverySpec.Lost is not the list of nodes without an export.
+type LostNodesError struct{ Missing []int32 }
+
+func (e *LostNodesError) Error() string { return (*offline.LostNodesError)(e).Error() }
+
+// PlanRecovery picks the newest exported log and derives a new quorum's first snapshot from it. It does no I/O.
+func PlanRecovery(spec RecoverySpec) (*RecoveryPlan, error) {
+	in := offline.RecoverySpec{Lost: spec.Lost, Voters: spec.Voters, Force: spec.Force, Entropy: spec.Entropy}
+	for _, e := range spec.Exports {
+		in.Exports = append(in.Exports, internalExport(e))
+	}
+	p, err := offline.PlanRecovery(in)
+	if lost, ok := errors.AsType[*offline.LostNodesError](err); ok {
+		err = (*LostNodesError)(lost)
+	}
+	return publicPlan(p), err
+}
+
+// ApplyOptions modify ApplyRecovery.
+type ApplyOptions struct {
+	// Force overrides ErrUnplanned.
+	Force bool
+	// DryRun runs the checks and changes nothing. It reports ErrUnplanned only in Applied.Unplanned.
+	DryRun bool
+	// Listening are those of the plan's FormerAddresses that accept connections now.
+	Listening []string
+}
+
+// Applied is the result of ApplyRecovery.
+type Applied struct {
+	// Backup is the copy of the old metadata log. It is empty after a dry run, or if there was no log.
+	Backup string
+	// Unplanned is nil, or the ErrUnplanned that Force overrides.
+	Unplanned error
+	// Unassigned are the node's partition folders that the recovered metadata does not assign to it.
+	// The node keeps them, and does not serve them.
+	Unassigned []string
+}
+
+// ApplyRecovery backs up a stopped node's metadata log, and then atomically adds the plan's snapshot. The
+// snapshot replaces the log when the node starts.
+func ApplyRecovery(t *task.T, d disk.Disk, n StoppedNode, p *RecoveryPlan, o ApplyOptions) (*Applied, error) {
+	applied, err := offline.ApplyRecovery(t, d, offline.StoppedNode(n), internalPlan(p), offline.ApplyOptions(o))
+	return (*Applied)(applied), err
+}
+
+func publicSurvivor(s offline.Survivor) Survivor {
+	return Survivor{s.NodeID, s.DirectoryID, s.Broker, s.Endpoints, LogPosition(s.Position), s.Damage, s.Incomplete}
+}
+
+func internalSurvivor(s Survivor) offline.Survivor {
+	return offline.Survivor{
+		NodeID: s.NodeID, DirectoryID: s.DirectoryID, Broker: s.Broker, Endpoints: s.Endpoints,
+		Position: offline.LogPosition(s.Position), Damage: s.Damage, Incomplete: s.Incomplete,
+	}
+}
+
+func publicExport(e *offline.NodeExport) *NodeExport {
+	if e == nil {
+		return nil
+	}
+	return &NodeExport{e.Format, e.ClusterID, publicSurvivor(e.Survivor), e.RecoveryID, e.History, e.Snapshot}
+}
+
+func internalExport(e *NodeExport) *offline.NodeExport {
+	return &offline.NodeExport{
+		Format: e.Format, ClusterID: e.ClusterID, Survivor: internalSurvivor(e.Survivor),
+		RecoveryID: e.RecoveryID, History: e.History, Snapshot: e.Snapshot,
+	}
+}
+
+func publicPlan(p *offline.RecoveryPlan) *RecoveryPlan {
+	if p == nil {
+		return nil
+	}
+	var survivors []Survivor
+	for _, s := range p.Survivors {
+		survivors = append(survivors, publicSurvivor(s))
+	}
+	return &RecoveryPlan{
+		p.Format, p.ClusterID, survivors, p.Voters, p.Lost, p.FormerAddresses, p.Unavailable, p.OutOfSync, p.Tiered, p.Epoch, p.Snapshot,
+	}
+}
+
+func internalPlan(p *RecoveryPlan) *offline.RecoveryPlan {
+	out := &offline.RecoveryPlan{
+		Format: p.Format, ClusterID: p.ClusterID, Voters: p.Voters, Lost: p.Lost, FormerAddresses: p.FormerAddresses,
+		Unavailable: p.Unavailable, OutOfSync: p.OutOfSync, Tiered: p.Tiered, Epoch: p.Epoch, Snapshot: p.Snapshot,
+	}
+	for _, s := range p.Survivors {
+		out.Survivors = append(out.Survivors, internalSurvivor(s))
+	}
+	return out
+}

@@ -1,0 +1,147 @@
+package quorum
+
+import (
+	"time"
+
+	"seedlog/clock"
+	"seedlog/clock/task"
+	"seedlog/disk"
+	"seedlog/node/event"
+	"seedlog/node/meta"
+	"seedlog/node/quorum/internal/metadir"
+	"seedlog/node/raft"
+	"seedlog/storage/checkpoint"
+	"seedlog/storage/destroy"
+	"seedlog/storage/record"
+)
+
+// snapshotter is the task that writes this node's snapshots and applies retention to the log.
+//
+// It writes a snapshot only after every listener has seen its image. A snapshot does not record deletions, so
+// a broker that is killed before it removes a topic's directories must still find the deletion in the log.
+type snapshotter struct {
+	disk             disk.Disk
+	path             string
+	log              Log
+	snapshots        *snapshotStore
+	publisher        *publisher
+	events           event.Sink
+	snapshotBytes    int64
+	snapshotInterval time.Duration
+	retention        *Retention
+	diskFull         func() bool // Env.DiskFull
+
+	due  *task.Signal // raised when next is set
+	mu   *task.Mutex  // guards next
+	next *dueSnapshot
+}
+
+// dueSnapshot is a snapshot to be written.
+type dueSnapshot struct {
+	image        *meta.Image
+	lastTime     int64
+	kraftVersion int16
+	voters       []record.Voter
+}
+
+// dueAt returns when the next snapshot of the replayed image is due. Only the Raft loop calls it.
+func (sn *snapshotter) dueAt(r *replayer) clock.Instant {
+	switch {
+	case !r.complete || r.sinceBytes == 0:
+		return clock.Never
+	case sn.snapshotBytes > 0 && r.sinceBytes >= sn.threshold(r.image):
+		return r.changedAt
+	case sn.snapshotInterval > 0:
+		return r.changedAt.Add(sn.snapshotInterval)
+	}
+	return clock.Never
+}
+
+// threshold returns how many bytes are replayed between snapshots. On a full disk it is about the size of a
+// snapshot, so that restarts and elections do not use up the reserved space.
+func (sn *snapshotter) threshold(image *meta.Image) int64 {
+	if sn.diskFull != nil && sn.diskFull() {
+		return min(sn.snapshotBytes, 16<<10+256*int64(image.NumPartitions()))
+	}
+	return sn.snapshotBytes
+}
+
+// request schedules a snapshot. It replaces an earlier request that has not been started.
+func (sn *snapshotter) request(s *dueSnapshot) {
+	sn.mu.Lock()
+	sn.next = s
+	sn.mu.Unlock()
+	sn.due.Raise()
+}
+
+// run writes the requested snapshots until t's group stops. A failed write only leaves the log longer, so it
+// is not retried before the next snapshot is due.
+func (sn *snapshotter) run(t *task.T) {
+	for !t.Stopping() {
+		seen := sn.due.Generation()
+		sn.mu.Lock()
+		s := sn.next
+		sn.next = nil
+		sn.mu.Unlock()
+		if s == nil {
+			sn.due.Wait(t, seen, clock.Never)
+			continue
+		}
+		if sn.publisher.waitPublished(t, s.image.Offset, clock.Never) != task.Woken {
+			return
+		}
+		id := raft.SnapshotID{EndOffset: s.image.Offset + 1, Epoch: s.image.Epoch}
+		n, err := sn.write(t, id, s)
+		if err == nil {
+			err = sn.clean(t, id)
+		}
+		emit(sn.events, SnapshotWritten{Offset: id.EndOffset, Epoch: id.Epoch, Bytes: n, Err: err})
+	}
+}
+
+// spaceAdmitter is a Log that keeps background work from using up the producers' disk space.
+type spaceAdmitter interface {
+	AdmitTemporary(t *task.T, bytes int64) error
+}
+
+func (sn *snapshotter) write(t *task.T, id raft.SnapshotID, s *dueSnapshot) (bytes int, err error) {
+	b, err := metadir.EncodeSnapshot(metadir.SnapshotSpec{
+		Epoch: id.Epoch, UnixMilli: t.UnixMilli(), LastTimestamp: s.lastTime,
+		KRaftVersion: s.kraftVersion, Voters: s.voters, Records: s.image.Records(),
+	})
+	if err != nil {
+		return 0, err
+	}
+	if log, ok := sn.log.(spaceAdmitter); ok {
+		if err := log.AdmitTemporary(t, int64(len(b))); err != nil {
+			return 0, err
+		}
+	}
+	return len(b), checkpoint.Replace(t, sn.disk, metadir.SnapshotPath(sn.path, id), b)
+}
+
+// clean applies retention after the snapshot id was written. It first deletes the log below the oldest
+// retained snapshot, and then the older snapshots. So the log always starts at or below the end of a snapshot,
+// and a member that lags a little can catch up from the log. It also rolls the log, so that a later call can
+// delete the current segment.
+func (sn *snapshotter) clean(t *task.T, id raft.SnapshotID) error {
+	snapshots := append(sn.snapshots.add(id), id)
+	if err := sn.log.Roll(t); err != nil || len(snapshots) == 1 {
+		return err
+	}
+	n := len(snapshots) - 2
+	if r := sn.retention; r != nil && (sn.diskFull == nil || !sn.diskFull()) {
+		files, err := sn.disk.ReadDir(t, sn.path)
+		if err != nil {
+			return err
+		}
+		n = r.expired(snapshots, files, t.UnixMilli())
+	}
+	if err := destroy.Check(sn.log.LogStartOffset(), snapshots[n].EndOffset, destroy.Replaced{End: id.EndOffset}); err != nil {
+		return err
+	}
+	if _, err := sn.log.DeleteRecords(t, snapshots[n].EndOffset); err != nil {
+		return err
+	}
+	return sn.snapshots.remove(t, snapshots[:n])
+}

@@ -1,0 +1,101 @@
+package quorum
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+
+	"seedlog/clock"
+	"seedlog/clock/task"
+	"seedlog/node/raft"
+)
+
+// contactFailuresMax bounds the addresses whose last error is kept.
+const contactFailuresMax = 16
+
+// contact holds the outcomes of the latest requests to other members. It is used only for diagnostics.
+type contact struct {
+	// leaderUntil is the time of the leader's last Fetch response plus the fetch timeout.
+	leaderUntil clock.Instant
+	failures    []contactFailure // oldest first
+}
+
+type contactFailure struct {
+	addr string
+	err  error
+}
+
+func (c *contact) forget(addr string) {
+	c.failures = slices.DeleteFunc(c.failures, func(f contactFailure) bool { return f.addr == addr })
+}
+
+// reached records a response from addr. leads is true if only the leader could have sent it.
+func (w *view) reached(t *task.T, addr string, leads bool) {
+	now := t.Now()
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	w.contact.forget(addr)
+	if leads {
+		w.contact.leaderUntil = now.Add(w.fetchTimeout)
+	}
+}
+
+// notReached records that a request to addr got no usable response.
+func (w *view) notReached(addr string, err error) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	c := &w.contact
+	c.forget(addr)
+	if len(c.failures) == contactFailuresMax {
+		c.failures = slices.Delete(c.failures, 0, 1)
+	}
+	c.failures = append(c.failures, contactFailure{addr, err})
+}
+
+// explainNoLeader implements Host.WithoutLeader.
+func (w *view) explainNoLeader(now clock.Instant) string {
+	w.mu.Lock()
+	inContact := w.leading || w.downloading.Load() != 0 || now < w.contact.leaderUntil
+	voters, failures := w.voterSet, slices.Clone(w.contact.failures)
+	w.mu.Unlock()
+	if inContact {
+		return ""
+	}
+	parts, relevant := []string{w.describeVoters(voters)}, slices.Clone(w.bootstrap)
+	for _, v := range voters {
+		relevant = append(relevant, w.self.address(v.Endpoints))
+	}
+	slices.SortFunc(failures, func(a, b contactFailure) int { return cmp.Compare(a.addr, b.addr) })
+	for _, f := range failures {
+		if f.addr != "" && (len(voters) == 0 || slices.Contains(relevant, f.addr)) {
+			parts = append(parts, fmt.Sprintf("cannot reach %s: %v", f.addr, f.err))
+		}
+	}
+	if why := logStatus(w.logStatus.Load()).explain(); why != "" {
+		parts = append(parts, why)
+	}
+	return strings.Join(parts, "; ")
+}
+
+func (w *view) describeVoters(voters []raft.Voter) string {
+	if len(voters) == 0 {
+		return "no leader was found through controller.quorum.bootstrap.servers=" + strings.Join(w.bootstrap, ",")
+	}
+	var names []string
+	for _, v := range voters {
+		names = append(names, fmt.Sprintf("%d@%s", v.Key.ID, w.self.address(v.Endpoints)))
+	}
+	return fmt.Sprintf("a leader needs %d of the voters %s", len(voters)/2+1, strings.Join(names, ","))
+}
+
+func (w *view) setLogStatus(s logStatus) { w.logStatus.Store(int64(s)) }
+
+// setDownloading records whether a snapshot download is running, which counts as contact with the leader.
+func (w *view) setDownloading(active bool) {
+	if active {
+		w.downloading.Store(1)
+	} else {
+		w.downloading.Store(0)
+	}
+}
