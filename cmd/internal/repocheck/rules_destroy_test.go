@@ -35,11 +35,11 @@ var needsNoDecision = map[string][]string{
 		segment.Segment.EmptyIndexes segment.Segment.StoreTxns segment.txnFile.reset segment.indexFile.seal segment.indexFile.save
 		segment.indexFile.activate recovery.loading.removeOrphans folder.Folder.discardFile folder.Folder.writeSnapshotFiles folder.Folder.WithdrawSegmentPoint
 		folder.Manifest.keepNewest storage.takeCleanMarker storage.Dir.unmark storage.gapMarker.expire restore.nodeDirs.write
-		quorum.endCatchUp quorum.ApplyRecovery quorum.StoppedNode.giveUpHistory`),
+		metadir.EndCatchUp offline.ApplyRecovery offline.StoppedNode.giveUpHistory`),
 	"their own unfinished or empty files": words(`
 		checkpoint.Replace checkpoint.writeTemp files.Put files.PutEmpty files.WriteNew segment.Segment.Activate folder.Folder.BeginSetAside
 		storage.replacement.Close storage.writer.replaceEmpty storage.writer.writeBatches
-		quorum.listSnapshots quorum.Host.fetchPieces quorum.Host.discard quorum.makeEmptyDir`),
+		metadir.ListSnapshots quorum.downloader.fetchChunks quorum.downloader.discard offline.makeEmptyDir`),
 	"caches and ballast": words(`
 		tiering.newChunkCache tiering.chunkCache.writeFile tiering.chunkCache.removeLeftovers space.Guard.ShrinkBallast space.Guard.removeBallast`),
 	"a damaged segment, for its repaired copy": words(`repair.Repairer.replaceSegment repair.Repairer.replaceUnloaded`),

@@ -15,6 +15,7 @@ var pure = []string{
 
 // waiting lists the packages of class T, whose code runs in tasks and may wait.
 var waiting = []string{
+	"node/quorum/internal/metadir", "node/quorum/internal/offline",
 	"node/api/internal/wire", "node/api/internal/fetchsession",
 	"node/internal/failure/failover", "node/internal/failure/watchdog", "node/internal/remote/tiering", "node/internal/remote/tiering/cache",
 	"storage/internal/cleanup", "storage/internal/files", "storage/internal/folder", "storage/internal/layout", "storage/internal/logview",
@@ -54,7 +55,7 @@ var forbidden = []struct{ from, to, instead string }{
 	{"node/...", "seedlog/sim/...", "everything comes in node.Host"},
 	{"node/partition", "seedlog/storage", "take offsets and epochs as arguments"},
 	{"node/replica", "seedlog/node/api", "api calls replica"},
-	{"node/quorum", "seedlog/node/controller", "node/control hosts the controller"},
+	{"node/quorum/...", "seedlog/node/controller", "node/control hosts the controller"},
 	{"node/coord", "seedlog/node/api", "api calls coord"},
 	{"scenarios/internal/disklog", "seedlog/checker", "it only observes: judge in package oracle"},
 	{"scenarios/internal/disklog", "seedlog/storage/...", "parse batches with checker/logfile"},
