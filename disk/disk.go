@@ -1,20 +1,19 @@
-// Package disk is the contract for files and directories: what each call does, who may
-// call it at once, and what survives which failure.
+// Package disk defines the interface to files and directories, with its concurrency rules and crash
+// guarantees.
 //
-// Two failures matter. A process kill loses nothing that was written: the kernel has it. A
-// power loss keeps what [File.Sync] (contents and size) and [Disk.SyncDir] (names) returned
-// for, plus, of the rest, whatever the device likes: all, none, a prefix with a torn last
-// sector, or holes; per file and independently; a size may be durable before its data
-// (zeros or garbage); an unsynced truncate or rename may come undone.
+// A process kill loses no completed write, because the kernel has it. A power loss preserves the contents and
+// sizes that [File.Sync] covered, and the names that [Disk.SyncDir] covered. Of its unsynced data, each file
+// may independently keep all, none, a prefix with a torn last sector, or parts with holes. A size may become
+// durable before its data, leaving zeros or garbage. An unsynced truncation or rename may be undone.
 //
-// A failed Sync leaves the unsynced data in doubt for good. Retrying it proves nothing:
-// the caller stops using the file, reopens it and verifies what is there.
+// After a failed Sync, the unsynced data may be lost even if a retry succeeds. The caller must stop using the
+// file, reopen it and verify its contents.
 //
-// Every call may wait, and every one may be where the process ends. Files are used by
-// several tasks at once; writes to overlapping ranges are ordered by the caller.
+// Any call may block, and the process may die during any call. Several tasks may use a file at once, but the
+// caller must order overlapping writes.
 //
-// Paths are slash-separated. In production they are those of the operating system; in the
-// simulator each machine has its own tree.
+// Paths are slash-separated. In production they are those of the operating system; in the simulator each
+// machine has its own tree.
 package disk
 
 import (
@@ -60,7 +59,7 @@ type DescriptorLimiter interface {
 	DescriptorLimit() int
 }
 
-// Mode says how a file is opened.
+// Mode describes how a file is opened.
 type Mode uint8
 
 const (
@@ -68,9 +67,9 @@ const (
 	Read Mode = iota
 	// Write opens an existing file for reading and writing.
 	Write
-	// Create opens for reading and writing and makes the file if there is none.
+	// Create opens a file for reading and writing, creating it if necessary.
 	Create
-	// CreateNew is Create, and ErrExist if there is a file.
+	// CreateNew is like Create, but fails with ErrExist if the file exists.
 	CreateNew
 )
 
@@ -82,7 +81,7 @@ type Info struct {
 	ModMillis int64 // wall clock of the last change, milliseconds
 }
 
-// Usage is what is known about the file system that a path is on, in bytes.
+// Usage is the total and free space of a file system, in bytes.
 type Usage struct {
 	Total, Free int64
 }
@@ -96,30 +95,28 @@ type Disk interface {
 	Stat(t *task.T, path string) (Info, error)
 	// ReadDir lists a directory in the order of names.
 	ReadDir(t *task.T, path string) ([]Info, error)
-	// MkdirAll makes the directory and its parents; names are durable after SyncDir of
-	// each parent.
+	// MkdirAll creates a directory and its parents. Each is durable after SyncDir of its parent.
 	MkdirAll(t *task.T, path string) error
-	// Rename replaces to by from, atomically while power lasts; durable after SyncDir of
-	// both directories. It works on directories where to does not exist.
+	// Rename renames from to to, replacing an existing file. It is atomic except on power loss, and durable after
+	// SyncDir of both directories. A directory can be renamed if to does not exist.
 	Rename(t *task.T, from, to string) error
 	// Remove removes a file or an empty directory. Open files stay readable.
 	Remove(t *task.T, path string) error
 	// SyncDir makes the names in a directory durable.
 	SyncDir(t *task.T, path string) error
-	// Lock makes and locks the lock file of the directory tree around it (path is the file,
-	// dir/.lock; the lock is an fcntl one, as Kafka's), or returns ErrLocked. It is released
-	// by Close of the result and by the end of the process.
+	// Lock creates the lock file at path, such as dir/.lock, and takes an fcntl lock on it as Kafka does. It
+	// returns ErrLocked if the lock is held. Closing the result or ending the process releases it.
 	Lock(t *task.T, path string) (Closer, error)
-	// Usage tells the size and the free space behind a path.
+	// Usage returns the size and free space of the file system that holds path.
 	Usage(t *task.T, path string) (Usage, error)
 }
 
-// Closer is something to be closed.
+// Closer is io.Closer for tasks.
 type Closer interface {
 	Close(t *task.T) error
 }
 
-// Advice is what is known about a range's future use.
+// Advice is a hint about the future use of a file range.
 type Advice uint8
 
 const (
@@ -131,8 +128,8 @@ const (
 
 // CacheProber is implemented by a File that knows what is in the page cache.
 type CacheProber interface {
-	// Cached reports whether [off, off+n), which lies within the open file, can be read without the
-	// device. It does not wait, and reads nothing.
+	// Cached reports whether [off, off+n), which is within the open file, can be read without the device. It does not wait,
+	// and reads nothing.
 	Cached(off, n int64) bool
 }
 
@@ -155,29 +152,28 @@ func StartWriteback(t *task.T, f File, off, n int64) error {
 type File interface {
 	// ReadAt reads len(p) bytes at off, or fewer with io.EOF at the end of the file.
 	ReadAt(t *task.T, p []byte, off int64) (int, error)
-	// WriteAt writes all of p at off, extending the file (holes read as zeros). On an error n
-	// bytes may have been written, and what lies in the rest of the range is unknown.
+	// WriteAt writes all of p at off, extending the file if necessary. Holes read as zeros. After an error, n
+	// bytes may have been written, and the rest of the range is undefined.
 	WriteAt(t *task.T, p []byte, off int64) (int, error)
 	// WriteVec writes the buffers one after the other at off, in one system call if it can.
 	WriteVec(t *task.T, bufs [][]byte, off int64) (int64, error)
-	// Truncate sets the size. Before the file is cut, every live Range that reaches above
-	// size is cut too: its reads end, and the connection that sends it ends (see Range).
+	// Truncate sets the size. It first cuts every unreleased Range that extends beyond size, which fails its reads
+	// and closes the connection that sends it (see Range).
 	Truncate(t *task.T, size int64) error
-	// Sync makes contents and size durable. It covers every write that returned before Sync
-	// was called. After an error nothing unsynced may be trusted again, and every live Range
-	// is cut: the kernel may have dropped what it would send.
+	// Sync makes contents and size durable. It covers every write that returned before the call. After an error,
+	// unsynced data must not be trusted. Every unreleased Range is then cut, because the kernel may have dropped
+	// its data.
 	Sync(t *task.T) error
 	// Size is the current size.
 	Size(t *task.T) (int64, error)
-	// Advise passes a hint for the range on; it never fails visibly.
+	// Advise gives the kernel a hint about the range. Errors are ignored.
 	Advise(t *task.T, a Advice, off, n int64)
-	// PunchHole gives the space of the range back; it reads as zeros.
+	// PunchHole deallocates the range, which then reads as zeros.
 	PunchHole(t *task.T, off, n int64) error
 	// Range pins [off, off+n) for sending. The pin keeps the descriptor open after Close.
 	Range(off, n int64) *Range
-	// HasRanges reports whether a Range of this open file is not released. Truncate and Sync
-	// know of the ranges of the file that they are called on, and of no others: who closes one
-	// that has ranges, and opens it again, can cut them no more.
+	// HasRanges reports whether the file has an unreleased Range. Truncate and Sync cut only the ranges of their
+	// own File, so a caller that closes and reopens a file can no longer cut the old ranges.
 	HasRanges() bool
 	// Close closes the file once its last Range is released. Unsynced data is not lost by it.
 	Close(t *task.T) error

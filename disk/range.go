@@ -6,14 +6,13 @@ import (
 	"seedlog/clock/task"
 )
 
-// Range is a part of a file that is to be sent later. Its bytes are bound late: they are
-// read piece by piece while it is sent, so whoever overwrites or truncates them changes
-// what is sent. A Range pins its file: closing the file waits for the last Release, for a
-// reused descriptor would send another file's bytes.
+// Range is a part of a file that will be sent later. Its bytes are read piece by piece during the send, so
+// overwriting them changes what is sent. A Range pins its file: the descriptor stays open until the last
+// Release, because a reused descriptor would send another file's bytes.
 //
-// Truncation below the end of a Range cuts it: pieces in progress are waited for, later
-// ones are refused (Begin returns false), and the sender has to end its connection, for
-// the frame's length was already promised.
+// Truncating the file below the end of a Range cuts the Range. The truncation waits for reads in progress, and
+// Begin returns false from then on. The sender must then close its connection, because it has already sent the
+// frame's length.
 type Range struct {
 	Off, Len int64
 
@@ -24,16 +23,15 @@ type Range struct {
 	freed  bool
 }
 
-// Pinned is a File as its ranges see it.
+// Pinned is the File behind a Range.
 type Pinned interface {
 	File
 	// ReadPinned is ReadAt, and works after Close for as long as a Range is pinned.
 	ReadPinned(t *task.T, p []byte, off int64) (int, error)
 }
 
-// Descriptor is implemented by files of the operating system, for senders that hand the
-// descriptor to the kernel (sendfile). Such a call may wait for the device, so it is made
-// between Admit and Release, which count it among the file's own calls.
+// Descriptor is implemented by operating system files, for senders that use sendfile. That call may block on
+// the device, so it must be made between Admit and Release, which apply the file's limit on concurrent calls.
 type Descriptor interface {
 	FD() int
 	Admit(t *task.T)
@@ -67,7 +65,7 @@ func (r *Range) Begin() bool {
 	return true
 }
 
-// End ends the piece.
+// End finishes the read that Begin started.
 func (r *Range) End() {
 	r.pins.mu.Lock()
 	r.active--
@@ -85,8 +83,8 @@ func (r *Range) End() {
 	}
 }
 
-// ReadAt copies a piece of the range, for those who cannot send from the file: TLS, and
-// the simulated network. off counts from the beginning of the range.
+// ReadAt copies a piece of the range, for senders that cannot use sendfile: TLS and the simulated network. off
+// is relative to the start of the range.
 func (r *Range) ReadAt(t *task.T, p []byte, off int64) (int, error) {
 	if !r.Begin() {
 		return 0, ErrClosed
@@ -102,8 +100,7 @@ func (r *Range) Cut() bool {
 	return r.cut
 }
 
-// Release gives the pin back, once the pieces in progress have ended. The second release
-// is nothing.
+// Release unpins the file once the reads in progress have ended. Further calls do nothing.
 func (r *Range) Release() {
 	r.pins.mu.Lock()
 	var last func()
@@ -123,8 +120,8 @@ func (r *Range) Release() {
 	}
 }
 
-// Pins counts the ranges of one open file for its implementation. Its lock is a plain one,
-// for it is also taken by the adapters' goroutines, and never held across anything.
+// Pins tracks the ranges of one open file, for implementations of File. It uses a sync.Mutex, because
+// goroutines that are not tasks also call it. The mutex is never held across a wait.
 type Pins struct {
 	mu      sync.Mutex
 	ranges  []*Range
@@ -133,7 +130,7 @@ type Pins struct {
 	onLast  func()
 }
 
-// New pins a range of f. After Close there is nothing left to pin: the range is born cut.
+// New pins a range of f. After Close, it returns a range that is already cut.
 func (p *Pins) New(f Pinned, off, n int64) *Range {
 	r := &Range{Off: off, Len: n, file: f, pins: p}
 	p.mu.Lock()
@@ -177,8 +174,8 @@ func (p *Pins) Closed() bool {
 	return p.closed
 }
 
-// CutAbove cuts every range that reaches above size and waits for its pieces in progress.
-// New ranges above size are the caller's to prevent.
+// CutAbove cuts every range that extends beyond size, and waits for their reads in progress. The caller must
+// prevent new ranges beyond size.
 func (p *Pins) CutAbove(t *task.T, size int64) {
 	for {
 		p.mu.Lock()
@@ -199,7 +196,7 @@ func (p *Pins) CutAbove(t *task.T, size int64) {
 	}
 }
 
-// CutAll cuts every range, and does not wait for pieces in progress: a sync failed.
+// CutAll cuts every range after a failed sync. It does not wait for reads in progress.
 func (p *Pins) CutAll() {
 	p.mu.Lock()
 	defer p.mu.Unlock()

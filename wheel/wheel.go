@@ -1,23 +1,21 @@
-// Package wheel is a hierarchical timing wheel: many delayed operations, most of which are
-// cancelled long before their time, with insertion and cancellation in constant time.
+// Package wheel is a hierarchical timing wheel: many delayed operations, most of which are cancelled long
+// before their time, with insertion and cancellation in constant time.
 //
-// A wheel has twenty slots of one tick, which is a millisecond. What lies further ahead goes
-// to the wheel above, whose tick is one whole turn of the one below, made when it is first
-// needed; when time gets to a slot of an upper wheel its entries move down:
+// The lowest level has twenty slots of one tick, which is a millisecond. Later deadlines are stored in higher
+// levels, which are created on demand. A slot of a level spans the whole level below. When time reaches such a
+// slot, its entries move down:
 //
 //	level 0   20 slots of 1 ms        reaches 20 ms ahead
 //	level 1   20 slots of 20 ms       reaches 400 ms
 //	level 2   20 slots of 400 ms      reaches 8 s
 //	level 3   20 slots of 8 s         reaches 160 s, and so on
 //
-// Deadlines are rounded up to a tick and time down, so an entry never expires early, and at
-// the latest by the first [Wheel.Advance] that is one tick past its deadline.
+// Deadlines are rounded up to a tick and time down, so an entry never expires early, and at the latest by the
+// first [Wheel.Advance] that is one tick past its deadline.
 //
-// The package never reads a clock, starts anything or calls back. Its caller asks
-// [Wheel.NextExpiry] when to come again, advances the wheel then, and takes what has expired
-// with [Wheel.Pop]; while nothing is due nothing runs. A Wheel has no lock: its owner
-// guards it. Instants are nanoseconds of a monotonic clock
-// that began at zero or above.
+// The package reads no clock, starts no goroutine and has no callbacks. The caller sleeps until
+// [Wheel.NextExpiry], advances the wheel, and collects expired entries with [Wheel.Pop]. A Wheel is not safe
+// for concurrent use. Instants are non-negative nanoseconds of a monotonic clock.
 //
 // The mechanism is Varghese and Lauck's (1987, scheme 6 and 7); Kafka's purgatory uses it.
 package wheel
@@ -30,15 +28,15 @@ const (
 	// Slots is the number of slots of each wheel.
 	Slots = 20
 
-	// farthest is how many ticks ahead an entry is filed at most; fourteen levels reach
-	// further. One that lies beyond is filed there, and again when its slot comes.
+	// farthest is the largest distance in ticks at which an entry is inserted, and fits in fourteen levels. A
+	// later entry is inserted at that distance, and reinserted when time reaches its slot.
 	farthest = 1 << 60
 )
 
-// Entry is one delayed operation, embedded in what it delays or pointed to by it. The zero
-// Entry is not pending. It must not be copied while it is pending.
+// Entry is one delayed operation. It can be embedded in the caller's own struct. The zero Entry is not
+// pending. It must not be copied while it is pending.
 type Entry[V any] struct {
-	// Value is the owner's.
+	// Value is for the caller's use.
 	Value V
 
 	tick       int64
@@ -49,10 +47,10 @@ type Entry[V any] struct {
 // Pending reports whether the entry is in a wheel, or expired and not popped yet.
 func (e *Entry[V]) Pending() bool { return e.in != nil }
 
-// slot is a list of entries in the order of their filing.
+// slot is a list of entries in insertion order.
 type slot[V any] struct {
 	head, tail *Entry[V]
-	earliest   int64 // tick; a lower bound once an entry was cancelled
+	earliest   int64 // earliest tick of the entries; only a lower bound after a Cancel
 	level      *level[V]
 	index      int
 }
@@ -63,7 +61,7 @@ type level[V any] struct {
 	slots    [Slots]slot[V]
 }
 
-// Wheel holds the pending entries. Make it with [New].
+// Wheel holds the pending entries. Create one with [New].
 type Wheel[V any] struct {
 	cur     int64 // the tick that the wheel was advanced to
 	n       int
@@ -71,7 +69,7 @@ type Wheel[V any] struct {
 	expired slot[V]
 }
 
-// New returns an empty wheel that stands at now.
+// New returns an empty wheel whose current time is now.
 func New[V any](now int64) *Wheel[V] {
 	return &Wheel[V]{cur: max(now/TickNs, 0)}
 }
@@ -87,16 +85,16 @@ func ceil(ns int64) int64 {
 // Len is the number of pending entries, expired ones that were not popped included.
 func (w *Wheel[V]) Len() int { return w.n }
 
-// Add files e under its deadline, or moves it there if it is pending in this wheel.
+// Add schedules e for deadline. If e is already pending in this wheel, it is rescheduled.
 func (w *Wheel[V]) Add(e *Entry[V], deadline int64) {
 	w.Cancel(e)
 	e.tick = ceil(deadline)
 	w.n++
-	w.file(e)
+	w.insert(e)
 }
 
-// Cancel takes e out. It reports false if e was not pending: it never was, or was popped or
-// cancelled before, which is how an operation is completed exactly once.
+// Cancel removes e and reports whether it was pending. Callers can use the result to complete an operation
+// exactly once.
 func (w *Wheel[V]) Cancel(e *Entry[V]) bool {
 	if e.in == nil {
 		return false
@@ -115,13 +113,13 @@ func (w *Wheel[V]) Advance(now int64) {
 			break
 		}
 		w.cur = max(w.cur, start)
-		w.empty(s)
+		w.cascade(s)
 	}
 	w.cur = max(w.cur, target)
 }
 
-// Pop returns an expired entry, no longer pending, or nil. Entries come in the order of
-// their ticks, as far as one Advance saw them; those of one tick in no promised order.
+// Pop removes and returns an expired entry, or returns nil. The entries that one Advance expired are returned
+// in tick order, with ties in any order.
 func (w *Wheel[V]) Pop() *Entry[V] {
 	e := w.expired.head
 	if e != nil {
@@ -130,9 +128,9 @@ func (w *Wheel[V]) Pop() *Entry[V] {
 	return e
 }
 
-// NextExpiry is the instant at which Advance will next make an entry expire, or false if
-// none is pending. If the entry that it was computed from has been cancelled, nothing may
-// expire then; the answer after that Advance is a later one.
+// NextExpiry returns the instant at which the next entry expires, or false if none is pending. After a Cancel
+// the instant may be too early. Advancing to it then expires nothing, and the next call returns a later
+// instant.
 func (w *Wheel[V]) NextExpiry() (at int64, ok bool) {
 	if w.expired.head != nil {
 		return w.cur * TickNs, true
@@ -149,8 +147,8 @@ func (w *Wheel[V]) NextExpiry() (at int64, ok bool) {
 	return earliest * TickNs, ok
 }
 
-// file puts e where it belongs as seen from the current tick.
-func (w *Wheel[V]) file(e *Entry[V]) {
+// insert adds e to the slot for its deadline, or to the expired list.
+func (w *Wheel[V]) insert(e *Entry[V]) {
 	if e.tick <= w.cur {
 		w.expired.add(e)
 		return
@@ -172,7 +170,7 @@ func (w *Wheel[V]) file(e *Entry[V]) {
 	}
 }
 
-// level is the i-th wheel, made now if there is none.
+// level returns level i, creating it if necessary.
 func (w *Wheel[V]) level(i int) *level[V] {
 	if i == len(w.levels) {
 		tick := int64(1)
@@ -184,7 +182,7 @@ func (w *Wheel[V]) level(i int) *level[V] {
 	return w.levels[i]
 }
 
-// first is the occupied slot that begins first, and the tick at which it does.
+// first returns the earliest occupied slot and its first tick.
 func (w *Wheel[V]) first() (s *slot[V], start int64) {
 	for _, l := range w.levels {
 		if o, at := l.first(w.cur); o != nil && (s == nil || at < start) {
@@ -194,7 +192,7 @@ func (w *Wheel[V]) first() (s *slot[V], start int64) {
 	return s, start
 }
 
-// first is the level's occupied slot that begins first as seen from the tick cur.
+// first returns the level's earliest occupied slot from tick cur on, and that slot's first tick.
 func (l *level[V]) first(cur int64) (*slot[V], int64) {
 	if l.occupied == 0 {
 		return nil, 0
@@ -205,12 +203,12 @@ func (l *level[V]) first(cur int64) (*slot[V], int64) {
 	return &l.slots[(from+ahead)%Slots], (turn + int64(ahead)) * l.tick
 }
 
-// empty files every entry of s anew.
-func (w *Wheel[V]) empty(s *slot[V]) {
+// cascade moves the entries of s to lower levels or to the expired list.
+func (w *Wheel[V]) cascade(s *slot[V]) {
 	for s.head != nil {
 		e := s.head
 		s.remove(e)
-		w.file(e)
+		w.insert(e)
 	}
 }
 

@@ -14,7 +14,7 @@ import (
 
 type entry = wheel.Entry[int]
 
-// model is what a wheel means: a list of deadlines.
+// model is the reference implementation of a wheel, a plain set of deadlines.
 type model struct {
 	now     int64
 	pending map[int]int64
@@ -45,7 +45,7 @@ func (m *model) earliest() int64 {
 	return first
 }
 
-// distance draws how far ahead something lies, of any magnitude.
+// distance draws a delay of any magnitude.
 func distance(t *rapid.T) int64 {
 	return rapid.Int64Range(0, 1<<rapid.IntRange(0, 50).Draw(t, "magnitude")).Draw(t, "distance")
 }
@@ -114,7 +114,7 @@ func TestItBehavesLikeASortedList(t *testing.T) {
 				if ok != (len(m.pending) > 0) {
 					t.Fatalf("NextExpiry: %d, %v with %d pending", at, ok, len(m.pending))
 				}
-				// It comes in time: at most rounded up by a tick.
+				// The next expiry is less than a tick after the earliest deadline.
 				if d := m.earliest(); ok && at > m.now && at-wheel.TickNs >= d {
 					t.Fatalf("the next expiry is at %d, a deadline at %d", at, d)
 				}
@@ -128,7 +128,7 @@ func TestItBehavesLikeASortedList(t *testing.T) {
 	})
 }
 
-// drive advances the wheel only when it asks to be.
+// drive advances the wheel to each NextExpiry until it is empty.
 func drive(t *testing.T, w *wheel.Wheel[int], deadline func(id int) int64) (advances int, order []int) {
 	for {
 		at, ok := w.NextExpiry()
@@ -216,8 +216,8 @@ func TestAddAndCancelAllocateNothing(t *testing.T) {
 
 const benchPending = 100_000
 
-// The load of a broker: of a hundred thousand pending requests, one after the other is
-// completed before its time and replaced by one with a deadline within half a minute.
+// BenchmarkWheelReplace models a broker with 100,000 pending requests. Each iteration completes one early and
+// adds one with a deadline within 30 seconds.
 func BenchmarkWheelReplace(b *testing.B) {
 	w := wheel.New[int](0)
 	r := rand.New(rand.NewPCG(1, 2))
@@ -235,7 +235,7 @@ func BenchmarkWheelReplace(b *testing.B) {
 	}
 }
 
-// The same with the standard library's heap, and a back reference for cancelling.
+// BenchmarkHeapReplace runs the load of BenchmarkWheelReplace on container/heap, for comparison.
 func BenchmarkHeapReplace(b *testing.B) {
 	var h timers
 	r := rand.New(rand.NewPCG(1, 2))

@@ -1,9 +1,8 @@
-// Package disktest is the conformance suite of package disk: what every disk does while
-// power lasts. It runs on the files of the operating system and on the simulated disk; what
-// a power loss leaves is tested where it can be caused, in sim/simdisk.
+// Package disktest is the conformance suite of package disk. It runs on real files and on the simulated disk.
+// It does not cover power loss, which sim/simdisk tests.
 //
-// Checks run inside tasks, where a test must not end the goroutine; a failed check unwinds
-// to the case and is reported by the test's own goroutine.
+// Checks run inside tasks, where a test must not end the goroutine; a failed check unwinds to the case and is
+// reported by the test's own goroutine.
 package disktest
 
 import (
@@ -25,7 +24,7 @@ type Host struct {
 	Run func(main func(t *task.T))
 }
 
-// Run runs the suite; factory makes a fresh machine per case.
+// Run runs the suite. factory creates a new Host for each case.
 func Run(t *testing.T, factory func(tb testing.TB) Host) {
 	for _, c := range cases {
 		t.Run(c.name, func(t *testing.T) {
@@ -81,7 +80,7 @@ type C struct {
 	Host Host
 }
 
-// stop is what a failed check panics with.
+// stop is the panic value of a failed check.
 type stop struct{ err error }
 
 func guard(fn func()) (err error) {

@@ -63,7 +63,7 @@ func readEOF(c *C) {
 	if n != 5 || err != io.EOF {
 		failf("read past the end: n=%d err=%v", n, err)
 	}
-	n, err = f.ReadAt(c.T, b[:2], 3) // exactly to the end is no EOF
+	n, err = f.ReadAt(c.T, b[:2], 3) // reading exactly to the end does not return EOF
 	if n != 2 || err != nil {
 		failf("read to the end: n=%d err=%v", n, err)
 	}

@@ -15,15 +15,15 @@ func renameReplaces(c *C) {
 	f := c.open("b", disk.Read)
 	c.size(f, 3)
 	c.want(c.read(f, 0, 3), "new")
-	c.want(c.read(b, 0, 9), "old bytes") // the replaced file lives while it is open
-	c.write(a, "N", 0)                   // and a handle follows its file
+	c.want(c.read(b, 0, 9), "old bytes") // the replaced file stays readable while it is open
+	c.write(a, "N", 0)                   // an open file survives its rename
 	c.want(c.read(f, 0, 3), "New")
 	for _, x := range []disk.File{a, b, f} {
 		c.close(x)
 	}
 	c.is(d.Rename(c.T, c.path("a"), c.path("c")), disk.ErrNotExist)
 	c.is(d.Rename(c.T, c.path("b"), c.path("no/c")), disk.ErrNotExist)
-	c.ok(d.Rename(c.T, c.path("b"), c.path("b"))) // onto itself: nothing
+	c.ok(d.Rename(c.T, c.path("b"), c.path("b"))) // renaming a file to itself does nothing
 	f = c.open("b", disk.Read)
 	c.want(c.read(f, 0, 3), "New")
 	c.close(f)

@@ -27,12 +27,12 @@ func rangeOutlivesClose(c *C) {
 	}
 	c.close(f)
 	c.ok(c.Host.Disk.Remove(c.T, c.path("f")))
-	// Whoever opens files now would get the descriptor if it were free.
+	// These files would reuse the descriptor if it had been closed.
 	for _, n := range []string{"g", "h", "i"} {
 		c.create(n, "other things")
 	}
 	_, err := f.ReadAt(c.T, make([]byte, 1), 0)
-	c.is(err, disk.ErrClosed) // for all but the ranges
+	c.is(err, disk.ErrClosed) // only the ranges can still read
 	c.want(c.readRange(r1, 0, 12), "pinned bytes")
 	r1.Release()
 	r1.Release()
@@ -123,7 +123,7 @@ func truncateWaits(c *C) {
 	if r.Begin() {
 		failf("a cut range starts another piece")
 	}
-	c.Park(c.Now().Add(2e6)) // the truncation has every chance to run ahead, and must not
+	c.Park(c.Now().Add(2e6)) // give the truncation time to finish too early
 	if done.IsSet() {
 		failf("truncated under a piece in progress")
 	}

@@ -59,7 +59,7 @@ func Rejected(err error) bool {
 }
 
 const (
-	// MaxObjectBytes is the most that one Put takes.
+	// MaxObjectBytes is the size limit of one Put.
 	MaxObjectBytes = 5 << 30
 	// MaxKeyBytes is the length of the longest key, including any prefix.
 	MaxKeyBytes = 1024
@@ -131,15 +131,15 @@ type Store interface {
 	// Put writes a whole object if cond holds. If reading body fails, Put returns that error and
 	// writes nothing.
 	Put(t *task.T, key string, body Source, cond Condition, until clock.Instant) (Version, error)
-	// Get reads from one version of an object at off. Without an error, n is len(p) or what the object
-	// has from off on, which may be nothing, and info describes the whole object. An empty p reads only
-	// info. The bytes may be damaged, so the caller verifies a checksum.
+	// Get reads from one version of an object at off. On success, n is less than len(p) only at the end of the
+	// object, and info describes the whole object. An empty p reads only info. The bytes may be damaged, so the
+	// caller must verify a checksum.
 	Get(t *task.T, key string, off int64, p []byte, until clock.Instant) (n int, info Info, err error)
 	// Delete removes an object. It succeeds if there is none.
 	Delete(t *task.T, key string, until clock.Instant) error
-	// List returns a page of the objects whose keys begin with prefix. token is empty for the first page,
-	// and next is empty after the last. Any page may be short or empty, and keys are in no particular order.
-	// A listing is not a snapshot: it has each object that exists throughout once, and may have others.
+	// List returns a page of the objects whose keys begin with prefix. token is empty for the first page, and next
+	// is empty after the last. Any page may be short or empty, and keys are unordered. A listing is not a
+	// snapshot. Objects that exist throughout appear exactly once, and others may or may not appear.
 	List(t *task.T, prefix, token string, until clock.Instant) (page []Info, next string, err error)
 }
 

@@ -9,14 +9,14 @@ import (
 	"seedlog/clock/task"
 )
 
-// admission bounds the calls that are in the kernel for one directory tree. Waiters are served in
-// order. Below the bound it takes no lock; only a waiter costs memory.
+// admission is a FIFO semaphore that limits the concurrent system calls of one directory tree. Below the limit
+// it neither locks nor allocates.
 type admission struct {
-	free atomic.Int64 // places, less the callers that wait for one
+	free atomic.Int64 // free slots minus waiting callers
 
 	mu     sync.Mutex
 	queue  []*waiter
-	handed int // places for callers that have found none and are not in the queue yet
+	handed int // slots released to waiters that have not joined the queue yet
 }
 
 type waiter struct {
@@ -30,8 +30,8 @@ func newAdmission(n int) *admission {
 	return a
 }
 
-// enter waits for a place. It is not interrupted by stopping: places come back soon, or the
-// disk is stalled and the caller could not go on either.
+// enter waits for a slot, even if the task is stopping. Either a slot is released soon, or the disk is stalled
+// and the caller would block anyway.
 func (a *admission) enter(t *task.T) {
 	if a.free.Add(-1) >= 0 {
 		return
@@ -51,7 +51,7 @@ func (a *admission) enter(t *task.T) {
 	}
 }
 
-// leave gives the place to the longest waiter, or back.
+// leave releases a slot, to the first waiter if there is one.
 func (a *admission) leave() {
 	if a.free.Add(1) > 0 {
 		return

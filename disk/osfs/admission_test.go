@@ -36,7 +36,7 @@ func TestAdmissionKeepsItsBoundAndLosesNoPlace(t *testing.T) {
 	}
 }
 
-// BenchmarkSerialDiskCall is what all calls in a log directory share.
+// BenchmarkSerialDiskCall measures the semaphore that all calls in a log directory share.
 func BenchmarkSerialDiskCall(b *testing.B) {
 	a := newAdmission(1 << 20) // nobody waits, so no task is needed
 	b.RunParallel(func(pb *testing.PB) {

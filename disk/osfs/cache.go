@@ -37,7 +37,7 @@ func (f *file) Cached(off, n int64) bool {
 	return resident(f.fd, off, n, pages)
 }
 
-// resident maps whole pages without touching them, and asks which are in memory.
+// resident reports whether all the pages are in memory. It maps them without touching them.
 func resident(fd int, off, n, pages int64) bool {
 	mapped, err := unix.Mmap(fd, off, int(n), unix.PROT_READ, unix.MAP_SHARED)
 	if err != nil {

@@ -72,11 +72,11 @@ func readNames(fd int) ([]string, error) {
 	return names, nil
 }
 
-// Lock takes the lock of a directory tree, which from now on has its own bound on calls.
+// Lock locks a directory tree, and gives it a separate limit on concurrent system calls.
 //
-// The lock belongs to the open file description: it excludes the POSIX locks
-// of other processes, a JVM's included, and, unlike those, also a second Lock in this
-// process, and is not lost when some other descriptor of the same file is closed.
+// The lock belongs to the open file description. It excludes the POSIX locks of other processes, including a
+// JVM's. Unlike a POSIX lock, it also excludes a second Lock in this process, and survives the closing of
+// other descriptors of the file.
 func (d *Disk) Lock(t *task.T, name string) (disk.Closer, error) {
 	d.addTree(path.Dir(path.Clean(name)))
 	adm := d.admission(name)

@@ -11,8 +11,8 @@ import (
 	"seedlog/disk"
 )
 
-// fail wraps an errno with what was done to which path, and with the contract's error for
-// it where there is one. The errno stays reachable through errors.Is.
+// fail wraps an errno with the operation, the path and the matching error of package disk, if any. errors.Is
+// still finds the errno.
 func fail(op, path string, err error) error {
 	if kind := kindOf(err); kind != nil {
 		return fmt.Errorf("%s %s: %w", op, path, &mapped{kind, err})
@@ -20,7 +20,7 @@ func fail(op, path string, err error) error {
 	return fmt.Errorf("%s %s: %w", op, path, err)
 }
 
-// mapped is a contract error that remembers the errno without saying it twice.
+// mapped wraps an error of package disk and its errno, and prints only one of them.
 type mapped struct{ kind, errno error }
 
 func (m *mapped) Error() string {
@@ -58,7 +58,7 @@ func kindOf(err error) error {
 	return nil
 }
 
-// retry repeats a call that a signal interrupted; the Go runtime's pre-emption is one.
+// retry repeats a call that was interrupted by a signal, such as the Go runtime's preemption signal.
 func retry(call func() error) error {
 	for {
 		if err := call(); err != unix.EINTR {

@@ -14,9 +14,8 @@ import (
 	"seedlog/disk"
 )
 
-// file is an open file. Calls in progress, pinned ranges and Close meet in users: the
-// descriptor is closed when the last of them is done, for a reused descriptor would read
-// and write another file.
+// file is an open file. Its descriptor is closed only once Close was called, all calls have returned and all
+// ranges are released. Otherwise a call could use a descriptor that now belongs to another file.
 type file struct {
 	fd    int
 	path  string
@@ -29,7 +28,7 @@ type file struct {
 
 	mu     sync.Mutex
 	users  int  // calls in progress
-	closed bool // by Close
+	closed bool // Close was called
 	unpin  bool // closed, and the last Range released
 	done   bool // the descriptor is closed
 }
@@ -45,14 +44,14 @@ func (f *file) Path() string { return f.path }
 // FD is the descriptor, for senders that hold a Range of the file.
 func (f *file) FD() int { return f.fd }
 
-// Admit counts a sender's system call among the file's own.
+// Admit waits until the directory's limit allows a sender's system call.
 func (f *file) Admit(t *task.T) { f.adm.enter(t) }
 
-// Release ends what Admit began.
+// Release frees the slot that Admit took.
 func (f *file) Release() { f.adm.leave() }
 
-// begin admits a call; it fails after Close. A pinned call needs no count of its own: its
-// Range holds the descriptor.
+// begin registers a call and waits for a slot. It returns false after Close. Reads through a Range skip it,
+// because the Range keeps the descriptor open.
 func (f *file) begin(t *task.T) bool {
 	f.mu.Lock()
 	if f.closed {
@@ -192,7 +191,7 @@ func (f *file) Sync(t *task.T) error {
 	return nil
 }
 
-// Size is the size.
+// Size returns the file's size.
 func (f *file) Size(t *task.T) (int64, error) {
 	if !f.begin(t) {
 		return 0, fail("stat", f.path, unix.EBADF)
@@ -206,7 +205,7 @@ func (f *file) Size(t *task.T) (int64, error) {
 	return st.Size, nil
 }
 
-// Advise passes a hint on.
+// Advise gives the kernel a hint about the range.
 func (f *file) Advise(t *task.T, a disk.Advice, off, n int64) {
 	if !f.begin(t) {
 		return
@@ -215,7 +214,7 @@ func (f *file) Advise(t *task.T, a disk.Advice, off, n int64) {
 	f.end()
 }
 
-// PunchHole gives the space of a range back.
+// PunchHole deallocates a range.
 func (f *file) PunchHole(t *task.T, off, n int64) error {
 	if n <= 0 {
 		return nil

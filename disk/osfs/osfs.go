@@ -1,19 +1,18 @@
 //go:build linux || darwin
 
-// Package osfs is the disk of production: Linux or macOS files, through system calls.
+// Package osfs implements package disk with the system calls of Linux and macOS.
 //
-// It owns the mapping of the contract onto the kernel (sys_darwin.go has that of macOS):
+// On Linux it uses these calls (see sys_darwin.go for macOS):
 //
 //	ReadAt, WriteAt   pread, pwrite until done     Sync       fdatasync (covers the size)
 //	WriteVec          pwritev                      SyncDir    fsync of the directory
 //	Truncate          ftruncate                    Lock       fcntl write lock of the file
 //	PunchHole         fallocate                    Advise     posix_fadvise
 //
-// A call that reaches the device may take seconds on a sick disk, and each one that blocks
-// costs a thread. So every directory tree admits a bounded number of calls at a time; the
-// rest waits as parked tasks, which cost nothing. A tree is what was locked with Lock;
-// everything outside of any tree shares one bound. A file belongs to the tree that it was
-// opened in.
+// A call may block for seconds on a failing disk, and each blocked call occupies a thread. Every directory
+// tree therefore has a limit on concurrent calls, and further callers wait as parked tasks. A tree is a
+// directory locked with Lock. All paths outside any tree share one limit. A file belongs to the tree in which
+// it was opened.
 //
 // It never caches, buffers, retries a failed sync, or moves a file's position.
 package osfs
@@ -45,7 +44,7 @@ type Options struct {
 	Syncs SyncMeter
 }
 
-// SyncMeter is told how long each sync of a file took.
+// SyncMeter receives the duration of each file sync.
 type SyncMeter interface {
 	SyncDone(took time.Duration)
 }
@@ -61,7 +60,7 @@ type Disk struct {
 }
 
 type tree struct {
-	prefix string // with its slash
+	prefix string // ends with a slash
 	adm    *admission
 }
 
@@ -77,7 +76,7 @@ func New(o Options) *Disk {
 	return d
 }
 
-// admission finds the bound of a path's tree: that of the longest prefix.
+// admission returns the semaphore of the innermost tree that contains name.
 func (d *Disk) admission(name string) *admission {
 	trees := *d.trees.Load()
 	if len(trees) == 0 {
@@ -154,7 +153,7 @@ func (d *Disk) Stat(t *task.T, name string) (disk.Info, error) {
 	return info(path.Base(name), &st), nil
 }
 
-// MkdirAll makes a directory and its parents.
+// MkdirAll creates a directory and its parents.
 func (d *Disk) MkdirAll(t *task.T, name string) error {
 	adm := d.admission(name)
 	adm.enter(t)
@@ -177,7 +176,7 @@ func mkdirAll(name string) error {
 		}
 		err = unix.Mkdir(name, 0o755)
 	}
-	if err == unix.EEXIST { // somebody else was faster, or it is a dangling link
+	if err == unix.EEXIST { // created concurrently, or a dangling link
 		if unix.Stat(name, &st) == nil && st.Mode&unix.S_IFMT == unix.S_IFDIR {
 			return nil
 		}
@@ -188,7 +187,7 @@ func mkdirAll(name string) error {
 	return nil
 }
 
-// Rename replaces to by from.
+// Rename renames from to to, replacing an existing file.
 func (d *Disk) Rename(t *task.T, from, to string) error {
 	adm := d.admission(from)
 	adm.enter(t)
@@ -235,8 +234,7 @@ func (d *Disk) SyncDir(t *task.T, name string) error {
 	return nil
 }
 
-// Usage tells the size and free space of the file system; free is what an unprivileged
-// process may use.
+// Usage returns the size of the file system and the space available to an unprivileged process.
 func (d *Disk) Usage(t *task.T, name string) (disk.Usage, error) {
 	var st unix.Statfs_t
 	if err := d.statfs(t, name, &st); err != nil {

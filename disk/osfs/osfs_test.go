@@ -24,7 +24,7 @@ func TestConformance(t *testing.T) {
 	})
 }
 
-// With one call at a time every wait for admission is taken that there is.
+// A limit of one call makes every concurrent call wait for admission.
 func TestConformanceOneCallAtATime(t *testing.T) {
 	disktest.Run(t, func(tb testing.TB) disktest.Host {
 		return host(tb, New(Options{BlockingPerDir: 1}))
@@ -78,8 +78,8 @@ func TestReadAndWriteAllocateNothing(t *testing.T) {
 	})
 }
 
-// A sick disk holds as many calls as its tree admits, the others wait as parked tasks, in
-// order; and another tree goes on.
+// A stalled tree blocks only as many calls as its limit allows. Further callers wait in order, and other trees
+// are unaffected.
 func TestAdmissionIsBoundedPerTree(t *testing.T) {
 	const k = 2
 	d := New(Options{BlockingPerDir: k})
@@ -145,7 +145,7 @@ func TestErrorsKeepTheErrno(t *testing.T) {
 	}
 }
 
-// A full device: what fitted is reported, and the error is the contract's.
+// A write to a full device returns the number of bytes written and disk.ErrNoSpace.
 func TestFullDevice(t *testing.T) {
 	if _, err := os.Stat("/dev/full"); err != nil {
 		t.Skipf("no /dev/full here: %v", err)
@@ -163,8 +163,7 @@ func TestFullDevice(t *testing.T) {
 	})
 }
 
-// A lock of another process, taken the way a JVM takes it, excludes us. The other process
-// is this test binary once more.
+// Lock conflicts with the kind of lock that a JVM takes. The test runs its own binary as the other process.
 func TestLockOfAnotherProcess(t *testing.T) {
 	path := t.TempDir() + "/.lock"
 	if target := os.Getenv("OSFS_TEST_LOCK"); target != "" {

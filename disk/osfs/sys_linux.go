@@ -51,7 +51,7 @@ func (f *file) pwritev(bufs [][]byte, off int64) (int64, error) {
 		k := fillIovec(&iov, bufs, skip)
 		pos := off + total
 		r, _, errno := unix.Syscall6(unix.SYS_PWRITEV, uintptr(f.fd), uintptr(unsafe.Pointer(&iov[0])),
-			uintptr(k), uintptr(pos), uintptr(pos>>32), 0) // the high word counts where words are short
+			uintptr(k), uintptr(pos), uintptr(pos>>32), 0) // the high word matters only on 32-bit systems
 		if errno == unix.EINTR {
 			continue
 		}

@@ -134,7 +134,7 @@ func noUpdateIsLost(c *check) {
 
 var errBody = errors.New("the body cannot be read")
 
-// failingBody fails at its end, after that was read a number of times.
+// failingBody is a Source whose last bytes can be read only passes times.
 type failingBody struct {
 	objstore.Bytes
 	passes int
