@@ -11,12 +11,13 @@ import (
 	"seedlog/storage/record"
 )
 
-// Append writes validated batches as the leader of leaderEpoch: it stamps offsets and the
-// epoch into them, in place, checks the producers' sequences, and writes them with one
-// positional write. A repeat of one of a producer's last five batches is answered with its
-// offsets. The error is ErrOffline after a failed write, ErrFull, ErrEpoch, ErrBatchTooLarge, or
-// one of package producer's; in the last four cases nothing was written. With producer.ErrDuplicate, the
-// AppendInfo is that of a later batch, which the response must wait for.
+// Append writes validated batches as the leader of leaderEpoch. It sets their offsets and epoch in place,
+// checks the producers' sequences, and writes them with one positional write. For a duplicate of one of a
+// producer's last five batches, it returns the original offsets.
+//
+// The error is ErrOffline after a failed write. With ErrFull, ErrEpoch, ErrBatchTooLarge or an error of
+// package producer, nothing was written. With producer.ErrDuplicate, the AppendInfo describes a later batch,
+// which the response must wait for.
 func (l *Log) Append(t *task.T, leaderEpoch int32, batches []byte, origin Origin) (AppendInfo, error) {
 	return l.append(t, leaderEpoch, batches, origin, false)
 }
@@ -25,11 +26,11 @@ func (l *Log) append(t *task.T, leaderEpoch int32, batches []byte, origin Origin
 	w := l.enterStaged(t)
 	info, err := w.appendLeader(t, leaderEpoch, batches, origin, stage)
 	postconditions{l}.appended(leaderEpoch, &info, &err)
-	generation := l.checkedGeneration()
+	generation := postconditions{l}.generation()
 	l.gate.Leave(t)
 	if err == nil && !info.Duplicate {
 		if err = l.flushIfDue(t, &info); err == nil {
-			l.assertFlushed(info.LastOffset+1, generation)
+			postconditions{l}.flushed(info.LastOffset+1, generation)
 		}
 	}
 	return info, err
@@ -96,8 +97,8 @@ func (w *writer) appendLeader(t *task.T, leaderEpoch int32, batches []byte, orig
 	return info, w.writeLeader(t, leaderEpoch, batches, &info, firstMaxTs, &cfg)
 }
 
-// writeLeader writes stamped batches behind those that are staged, in a new segment or epoch if
-// one is due.
+// writeLeader writes any staged batches and then the given ones. It first rolls the segment or starts the
+// epoch if necessary.
 func (w *writer) writeLeader(t *task.T, leaderEpoch int32, batches []byte, info *AppendInfo, firstMaxTs int64, cfg *Config) error {
 	if err := w.writeStaged(t); err != nil {
 		return err
@@ -113,7 +114,7 @@ func (w *writer) writeLeader(t *task.T, leaderEpoch int32, batches []byte, info 
 	return w.write(t, batches, cfg)
 }
 
-// duplicate answers a repeated append with what the first one got.
+// duplicate returns the result of a duplicate append, with the offsets of the original batch.
 func (w *writer) duplicate(first *producer.Batch, info AppendInfo) AppendInfo {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -130,7 +131,7 @@ func (w *writer) duplicate(first *producer.Batch, info AppendInfo) AppendInfo {
 	return info
 }
 
-// finish fills in what does not depend on the batches.
+// finish sets the fields of info that do not depend on the batches.
 func (w *writer) finish(info *AppendInfo, cfg *Config) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -138,8 +139,8 @@ func (w *writer) finish(info *AppendInfo, cfg *Config) {
 	info.MustSync = cfg.FlushMessages == 1
 }
 
-// Fence refuses leaders' appends of epochs below e from now on, having waited for those that
-// are under way: who gives a leadership up does so before it follows the next leader.
+// Fence waits for appends in progress, and then rejects leader appends with an epoch below e. A leader calls
+// it before it becomes a follower.
 func (l *Log) Fence(t *task.T, e int32) {
 	l.enter(t)
 	defer l.gate.Leave(t)
@@ -155,9 +156,9 @@ func (l *Log) AppendFollower(t *task.T, batches []byte) (AppendInfo, error) {
 	return l.AppendFetched(t, 1<<31-1, batches)
 }
 
-// AppendFetched is AppendFollower for what was fetched in a leader epoch. It stops before the
-// first batch of a later epoch: the leader lost its leadership while it read, and where that
-// batch lies in the next leader's log nobody has asked (KAFKA-18723).
+// AppendFetched is AppendFollower for batches fetched in leaderEpoch. It stops before the first batch of a
+// later epoch. Such a batch means that leadership changed during the leader's read, so the follower has not
+// yet checked for divergence from the new leader (KAFKA-18723).
 func (l *Log) AppendFetched(t *task.T, leaderEpoch int32, batches []byte) (AppendInfo, error) {
 	w := l.enter(t)
 	info, err := w.appendFetched(t, leaderEpoch, batches)
@@ -211,8 +212,8 @@ func (w *writer) appendFetched(t *task.T, leaderEpoch int32, batches []byte) (Ap
 	return info, nil
 }
 
-// checkFetched returns how many bytes of whole batches there are up to the epoch, all of them
-// right.
+// checkFetched validates the leading whole batches with an epoch of at most upTo, and returns their total
+// size.
 func (w *writer) checkFetched(batches []byte, next int64, latest, upTo int32) (int, error) {
 	n := 0
 	for n < len(batches) {
@@ -241,8 +242,8 @@ func (w *writer) checkFetched(batches []byte, next int64, latest, upTo int32) (i
 	return n, nil
 }
 
-// takeRun splits off as many checked batches as one segment takes, and its indexes, at least
-// one: where they would be appended one by one another segment would begin there, too.
+// takeRun returns the leading batches that fit into one segment and its indexes, and always at least one.
+// Segments therefore roll where they would if the batches were appended one by one.
 func (w *writer) takeRun(rest []byte, cfg *Config) (run []byte, first, last int64, count int, maxTs int64) {
 	s := w.active()
 	room, fill := int64(cfg.SegmentBytes)-s.Size(), s.Fill()
@@ -296,11 +297,11 @@ func (w *writer) write(t *task.T, batches []byte, cfg *Config) (err error) {
 	defer postconditions{w.Log}.written(batches, &err)
 	s := w.active()
 	at := s.Size()
-	w.reportProducers(batches)
+	reporter{w.Log}.writing(batches)
 	if err := w.writeBatches(t, s, batches, at); err != nil {
 		return err
 	}
-	// Whatever failed in this directory while the write was under way: nothing is added.
+	// The directory may have gone offline during the write. The batches must then stay invisible.
 	if err := w.Err(); err != nil {
 		return err
 	}
@@ -312,7 +313,7 @@ func (w *writer) write(t *task.T, batches []byte, cfg *Config) (err error) {
 		}
 		b.Pos = pos
 		s.Note(&b, cfg.IndexIntervalBytes)
-		if w.staged == nil { // else these are the staged ones, which the producers know
+		if w.staged == nil { // staged batches are already in the producer state
 			if err := w.applyProducer(t, s, &b.Header, one); err != nil {
 				return err
 			}
@@ -324,11 +325,11 @@ func (w *writer) write(t *task.T, batches []byte, cfg *Config) (err error) {
 	if err := s.WriteIndexes(t, false); err != nil {
 		return w.failed(t, err)
 	}
-	w.oweIndexWrite(t, s)
-	w.grew(t, pos-at)
+	w.deferred.scheduleIndexWrite(t, s)
+	w.background.grew(t, pos-at)
 	w.gaps.expire(t, w)
 	if cfg.FlushMessages != 1 {
-		w.writeBack(s, at, pos)
+		w.background.writeBack(s, at, pos)
 	}
 	return nil
 }

@@ -45,34 +45,6 @@ type ProducersExpired struct {
 	IDs []int64
 }
 
-func (w *writer) reportProducer(h *record.Header) {
-	if task.Checked(w.env.RT) && h.HasProducerID() {
-		task.Report(w.env.RT, ProducerWrote{w.folder.HeldPath(), h.LastOffset()})
-	}
-}
-
-// reportProducers comes before a write, whose batches a start may find although it failed or never returned.
-func (w *writer) reportProducers(batches []byte) {
-	for task.Checked(w.env.RT) && len(batches) > 0 {
-		b, one, err := segment.CutBatch(batches)
-		if err != nil {
-			return
-		}
-		w.reportProducer(&b.Header)
-		batches = batches[len(one):]
-	}
-}
-
-// expireAndReport is producer.State.Expire for the simulator. Under mu.
-func (l *Log) expireAndReport(nowMs int64) int {
-	ids := l.producers.Expiring(nowMs, l.cfg.ProducerExpirationMs)
-	n := l.producers.Expire(nowMs, l.cfg.ProducerExpirationMs)
-	if n > 0 {
-		task.Report(l.env.RT, ProducersExpired{l.folder.HeldPath(), max(l.leo.offset, l.producers.End()), ids})
-	}
-	return n
-}
-
 // ProducersDropped is reported to the simulator before a log is emptied to start again at Offset.
 type ProducersDropped struct {
 	Path   string
@@ -87,50 +59,60 @@ type RetentionDecided struct {
 	Offset int64
 }
 
-func (w *writer) reportRetention(offset int64) {
-	if task.Checked(w.env.RT) {
-		task.Report(w.env.RT, RetentionDecided{w.folder.HeldPath(), offset})
+// reporter passes the facts above to the simulator. It reports nothing in production.
+type reporter struct{ l *Log }
+
+func (r reporter) producerWrote(h *record.Header) {
+	if task.Checked(r.l.env.RT) && h.HasProducerID() {
+		task.Report(r.l.env.RT, ProducerWrote{r.l.folder.HeldPath(), h.LastOffset()})
 	}
 }
 
-// reportDropped is called before the log is emptied.
-func (w *writer) reportDropped(offset int64) {
-	if !task.Checked(w.env.RT) || w.future {
+// writing is called before a write, because recovery may find the batches even if the write fails or
+// never returns.
+func (r reporter) writing(batches []byte) {
+	for task.Checked(r.l.env.RT) && len(batches) > 0 {
+		b, one, err := segment.CutBatch(batches)
+		if err != nil {
+			return
+		}
+		r.producerWrote(&b.Header)
+		batches = batches[len(one):]
+	}
+}
+
+// expireProducers is producer.State.Expire for the simulator. The caller holds mu.
+func (r reporter) expireProducers(nowMs int64) int {
+	ids := r.l.producers.Expiring(nowMs, r.l.cfg.ProducerExpirationMs)
+	n := r.l.producers.Expire(nowMs, r.l.cfg.ProducerExpirationMs)
+	if n > 0 {
+		task.Report(r.l.env.RT, ProducersExpired{r.l.folder.HeldPath(), max(r.l.leo.offset, r.l.producers.End()), ids})
+	}
+	return n
+}
+
+func (r reporter) retentionDecided(offset int64) {
+	if task.Checked(r.l.env.RT) {
+		task.Report(r.l.env.RT, RetentionDecided{r.l.folder.HeldPath(), offset})
+	}
+}
+
+// droppingProducers is called before the log is emptied.
+func (r reporter) droppingProducers(offset int64) {
+	if !task.Checked(r.l.env.RT) || r.l.future {
 		return
 	}
-	fact := ProducersDropped{w.folder.HeldPath(), offset, epoch.None}
-	if o := w.Offsets(); o.LogStart < offset && offset <= o.LogEnd {
-		fact.Epoch = w.EpochAt(offset - 1)
+	fact := ProducersDropped{r.l.folder.HeldPath(), offset, epoch.None}
+	if o := r.l.Offsets(); o.LogStart < offset && offset <= o.LogEnd {
+		fact.Epoch = r.l.EpochAt(offset - 1)
 	}
-	task.Report(w.env.RT, fact)
+	task.Report(r.l.env.RT, fact)
 }
 
-// reportHighWatermark is called before the high watermark is set to hw. Under mu.
-func (l *Log) reportHighWatermark(hw int64) {
-	if hw = min(hw, l.leo.offset); task.Checked(l.env.RT) && hw > l.hw.offset && !l.future {
-		task.Report(l.env.RT, HighWatermarkRaised{l.topic, l.id, l.partition, l.epochs.Latest(), hw})
-	}
-}
-
-// checkedGeneration is the number of truncations, for assertFlushed.
-func (l *Log) checkedGeneration() int64 {
-	if !task.Checked(l.env.RT) {
-		return 0
-	}
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	return l.truncations
-}
-
-// assertFlushed asserts that an append up to end leaves fewer than flush.messages records unsynced.
-func (l *Log) assertFlushed(end, generation int64) {
-	if !task.Checked(l.env.RT) {
-		return
-	}
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	if n := l.cfg.FlushMessages; n > 1 && generation == l.truncations && min(end, l.leo.offset)-l.synced >= n {
-		task.Violated(l.env.RT, "S5", "%s: an append up to %d returns with the log synced up to %d, and flush.messages is %d", l.Name(), end, l.synced, n)
+// raisingHighWatermark is called before the high watermark is set to hw. The caller holds mu.
+func (r reporter) raisingHighWatermark(hw int64) {
+	if hw = min(hw, r.l.leo.offset); task.Checked(r.l.env.RT) && hw > r.l.hw.offset && !r.l.future {
+		task.Report(r.l.env.RT, HighWatermarkRaised{r.l.topic, r.l.id, r.l.partition, r.l.epochs.Latest(), hw})
 	}
 }
 

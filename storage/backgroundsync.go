@@ -2,268 +2,162 @@ package storage
 
 import (
 	"cmp"
-	"math"
-	"time"
 
-	"seedlog/clock"
 	"seedlog/clock/task"
 	"seedlog/storage/internal/folder"
 	"seedlog/storage/internal/segment"
 )
 
-// A directory syncs the logs that were written, after DirConfig.SyncMs or DirConfig.SyncBytes. That bounds
-// what a power loss can take. It then stores a segment point in each, which bounds what a recovery reads.
-// Appends do not wait for any of it, and logs that were not written cost nothing.
+// A directory syncs its written logs after DirConfig.SyncMs or DirConfig.SyncBytes, which limits the data lost in a
+// power failure. It then stores a segment point in each: a recovery point inside the active segment, which limits
+// the data that recovery reads. Appends wait for none of this.
 //
 //	 segment point     synced       written back       log end
 //	───────┼─────────────┼───────────────┼────────────────┤
 //	       └─────────── uncovered: a recovery reads this ─┘
-const (
-	// syncSteps is how many steps SyncBytes has. A log reports its growth in steps, so that appends
-	// seldom take the directory's lock, and many slow logs cause no storm of small syncs.
-	syncSteps = 128
-	// A segment point takes four more syncs, so it is stored only to cover 1/pointShare of a step, and
-	// that again for every producersPerShare producers that it holds.
-	pointShare, producersPerShare = 16, 64
-	// syncersMax tasks share a round, if each gets logsPerSyncer.
-	syncersMax, logsPerSyncer = 4, 16
-)
 
-// growth is what was appended to a log since its background syncs. Under its Gate.
+// A segment point costs four more syncs. It is stored only if it covers 1/pointShare of a scheduler step, plus the
+// same amount for every producersPerShare producers in it.
+const pointShare, producersPerShare = 16, 64
+
+// backgroundSync tracks one log's appends, queues the log with its directory's syncScheduler, and stores its segment
+// points. The log's Gate guards growth. All methods but run and storePoint require the Gate.
+//
+//   - An append queues the log only if it is not queued already.
+//   - A segment point is stored only after the batches and index entries that it covers are durable.
+type backgroundSync struct {
+	owner  backgroundOwner
+	syncer *syncer
+	folder *folder.Folder
+	// disabled is set for the metadata log, which syncs every append and is read in full at each startup.
+	disabled bool
+
+	growth growth
+}
+
+// backgroundOwner is the part of a log that backgroundSync uses.
+type backgroundOwner interface {
+	// scheduler returns the scheduler of the log's current directory.
+	scheduler() *syncScheduler
+	// enter and leave acquire and release the log's Gate.
+	enter(t *task.T)
+	leave(t *task.T)
+	takePoint(t *task.T) *pendingPoint
+	producerCount() int
+	flush(t *task.T) error
+	err() error
+	failed(t *task.T, err error) error
+}
+
+// growth counts the appends since a log's last background sync.
 type growth struct {
-	uncovered  int64 // bytes behind the segment point
-	unreported int64 // bytes that the directory has not counted
-	byAge      bool  // it is in syncBacklog.aged, or in that round
-	bySize     bool  // the same for syncBacklog.grown
+	uncovered  int64 // bytes after the segment point
+	unreported int64 // bytes that the scheduler has not counted
+	byAge      bool  // the log is queued for a sync by age
+	bySize     bool  // the log is queued for a sync by size
 }
 
-// syncBacklog is the logs that wait for a background sync. Guarded by the directory's mu.
-type syncBacklog struct {
-	aged    []*Log
-	agedDue clock.Instant
-	aging   bool // a task waits for agedDue
+// loaded records how many bytes of a recovered log follow its segment point.
+func (b *backgroundSync) loaded(uncovered int64) { b.growth.uncovered = uncovered }
 
-	grown      []*Log
-	grownBytes int64
-	draining   bool // a task syncs the grown logs
+// begin queues a loaded log if it needs a segment point. Loading cannot do that, because it does not hold the Gate,
+// and closes the log again if another one fails.
+func (b *backgroundSync) begin(t *task.T) { b.uncover(t, b.growth.uncovered) }
 
-	writeback []writtenRange
-	pacing    bool // a task starts the writeback
-}
+// reset forgets the queues of the old directory after the log has moved.
+func (b *backgroundSync) reset() { b.growth = growth{} }
 
-// syncStep is 0 if the directory does not sync by size.
-func (d *Dir) syncStep() int64 { return (d.cfg.SyncBytes + syncSteps - 1) / syncSteps }
-
-// grew notes n bytes that a recovery would have to read. The metadata log syncs every append, and is read
-// in full at each start.
-func (w *writer) grew(t *task.T, n int64) {
-	if w.topic == MetadataTopic {
+// grew records n more bytes that recovery would have to read.
+func (b *backgroundSync) grew(t *task.T, n int64) {
+	if b.disabled {
 		return
 	}
-	d, g := w.Dir(), &w.growth
+	s, g := b.owner.scheduler(), &b.growth
 	g.uncovered += n
 	g.unreported += n
-	w.syncByAge(t)
-	if step := d.syncStep(); step > 0 && g.unreported >= step {
-		d.noteGrown(w.Log, g.unreported, !g.bySize)
+	b.queueByAge(t)
+	if step := s.step(); step > 0 && g.unreported >= step {
+		s.addGrown(b, g.unreported, !g.bySize)
 		g.unreported, g.bySize = 0, true
 	}
 }
 
-// syncByAge lists the log for the next round by age.
-func (w *writer) syncByAge(t *task.T) {
-	if d := w.Dir(); !w.growth.byAge && d.cfg.SyncMs > 0 {
-		w.growth.byAge = true
-		d.noteAged(w.Log, t.Now())
+func (b *backgroundSync) queueByAge(t *task.T) {
+	if s := b.owner.scheduler(); !b.growth.byAge && s.afterMs > 0 {
+		b.growth.byAge = true
+		s.addAged(b, t.Now())
 	}
 }
 
-// uncover notes that only the last n bytes of the log, which are durable, lack a segment point.
-func (w *writer) uncover(t *task.T, n int64) {
-	if w.growth.uncovered, w.growth.unreported = 0, 0; n >= w.pointBytes() {
-		w.grew(t, n)
+// uncover records that the log's last n bytes are durable, but not covered by a segment point.
+func (b *backgroundSync) uncover(t *task.T, n int64) {
+	if b.growth.uncovered, b.growth.unreported = 0, 0; n >= b.pointBytes() {
+		b.grew(t, n)
 	} else {
-		w.growth.uncovered = n
+		b.growth.uncovered = n
 	}
 }
 
-// beginSyncs lists a loaded log for a background sync if it needs a segment point. Loading cannot do that:
-// it does not hold the Gate, and it closes the log if another one fails.
-func (w *writer) beginSyncs(t *task.T) { w.uncover(t, w.growth.uncovered) }
-
-// pointBytes is the least that a new segment point must cover.
-func (w *writer) pointBytes() int64 {
-	step := cmp.Or(w.Dir().syncStep(), DefaultSyncBytes/syncSteps)
-	return max(step/pointShare, 1) * int64(1+w.ProducerCount()/producersPerShare)
+// pointBytes returns the minimum number of bytes that a new segment point must cover.
+func (b *backgroundSync) pointBytes() int64 {
+	step := cmp.Or(b.owner.scheduler().step(), DefaultSyncBytes/syncSteps)
+	return max(step/pointShare, 1) * int64(1+b.owner.producerCount()/producersPerShare)
 }
 
-func (d *Dir) noteAged(l *Log, now clock.Instant) {
-	b := &d.backlog
-	d.mu.Lock()
-	if len(b.aged) == 0 {
-		b.agedDue = now.Add(time.Duration(min(d.cfg.SyncMs, maxDelayMs/2)) * time.Millisecond)
-	}
-	b.aged = append(b.aged, l)
-	start := !b.aging
-	b.aging = true
-	d.mu.Unlock()
-	if start {
-		d.group.Go("sync by age "+d.path, d.syncAged)
+// writeBack queues the writeback of the steps that an append to the positions [from, to) has completed. The kernel
+// would otherwise collect gigabytes of dirty pages and write them at once, which stalls appends. Writeback makes
+// nothing durable, but leaves the next sync little to write.
+//
+// The incomplete last step is left out, because on some devices an append waits for the writeback of its page.
+func (b *backgroundSync) writeBack(seg *segment.Segment, from, to int64) {
+	s := b.owner.scheduler()
+	if step := s.step(); step != 0 && from/step != to/step && !b.disabled {
+		s.addWriteback(writtenRange{b.syncer, seg, from / step * step, to / step * step})
 	}
 }
 
-func (d *Dir) noteGrown(l *Log, n int64, list bool) {
-	b := &d.backlog
-	d.mu.Lock()
-	if b.grownBytes += n; list {
-		b.grown = append(b.grown, l)
-	}
-	start := !b.draining && b.grownBytes >= d.cfg.SyncBytes
-	b.draining = b.draining || start
-	d.mu.Unlock()
-	if start {
-		d.group.Go("sync by size "+d.path, d.syncGrown)
-	}
-}
-
-// syncAged runs rounds by age while logs are written.
-func (d *Dir) syncAged(t *task.T) {
-	for b := &d.backlog; ; {
-		d.mu.Lock()
-		due, more := b.agedDue, len(b.aged) > 0
-		b.aging = more
-		d.mu.Unlock()
-		if !more || !t.Sleep(due) {
-			return
-		}
-		d.mu.Lock()
-		logs := b.aged
-		b.aged = nil
-		d.mu.Unlock()
-		d.syncRound(t, logs, func(g *growth) { g.byAge = false })
-	}
-}
-
-// syncGrown runs rounds by size until the backlog is below SyncBytes.
-func (d *Dir) syncGrown(t *task.T) {
-	for b := &d.backlog; !t.Stopping(); {
-		d.mu.Lock()
-		logs, more := b.grown, b.grownBytes >= d.cfg.SyncBytes
-		if b.draining = more; more {
-			b.grown, b.grownBytes = nil, 0
-		}
-		d.mu.Unlock()
-		if !more {
-			return
-		}
-		d.syncRound(t, logs, func(g *growth) { g.bySize = false })
-	}
-}
-
-// syncRound syncs the logs. unlist notes that a log must be listed again when it is written.
-func (d *Dir) syncRound(t *task.T, logs []*Log, unlist func(*growth)) {
-	n := min(1+len(logs)/logsPerSyncer, syncersMax)
-	share := func(t *task.T, first int) {
-		for i := first; i < len(logs) && !t.Stopping(); i += n {
-			logs[i].syncInBackground(t, d, unlist)
-		}
-	}
-	others := d.group.Sub("sync " + d.path)
-	for first := 1; first < n; first++ {
-		others.Go("sync "+d.path, func(t *task.T) { share(t, first) })
-	}
-	share(t, 0)
-	others.Wait(t)
-	others.Stop()
-}
-
-// pendingPoint is a segment point that is not durable yet.
-type pendingPoint struct {
-	folder.SegmentPoint
-	seg         *segment.Segment
-	covers      int64 // bytes behind the previous one
-	indexSync   int64 // the value of indexSyncs.asked that includes it
-	withdrawals int64
-}
-
-// syncInBackground syncs a log of d, and stores a segment point if that is worth it. A failure takes the
-// log offline.
-func (l *Log) syncInBackground(t *task.T, d *Dir, unlist func(*growth)) {
+// run syncs the log for a round of s, and stores a segment point if one is due. A failure takes the log offline.
+func (b *backgroundSync) run(t *task.T, s *syncScheduler, unlist func(*growth)) {
 	var p *pendingPoint
-	w := l.enter(t)
-	if l.Dir() == d { // otherwise its new directory has listed it
-		unlist(&w.growth)
-		p = w.takePoint(t)
+	b.owner.enter(t)
+	if b.owner.scheduler() == s { // otherwise the log has moved, and growth refers to its new directory
+		unlist(&b.growth)
+		p = b.takePointIfDue(t)
 	}
-	l.gate.Leave(t)
+	b.owner.leave(t)
 	if p == nil {
-		_ = l.Flush(t)
+		_ = b.owner.flush(t)
 		return
 	}
-	if l.syncUntil(t, func() bool { return l.indexSyncs.done >= p.indexSync }) != nil || l.storePoint(t, p) {
+	if b.syncer.awaitIndexSync(t, p.indexSync) != nil || b.storePoint(t, p) {
 		return
 	}
-	l.enter(t)
-	defer l.gate.Leave(t)
-	w.growth.uncovered += p.covers
-	w.syncByAge(t)
+	b.owner.enter(t)
+	defer b.owner.leave(t)
+	b.growth.uncovered += p.covers
+	b.queueByAge(t)
 }
 
-// takePoint describes the log's end and asks for the sync of the active indexes. It returns nil if no
-// segment point is due.
-func (w *writer) takePoint(t *task.T) *pendingPoint {
-	if w.growth.unreported = 0; w.Err() != nil || w.growth.uncovered < w.pointBytes() || w.active().Size() == 0 {
+func (b *backgroundSync) takePointIfDue(t *task.T) *pendingPoint {
+	if b.growth.unreported = 0; b.owner.err() != nil || b.growth.uncovered < b.pointBytes() {
 		return nil
 	}
-	s := w.active()
-	if w.folder.Load(t, s) != nil {
-		return nil // a repair will follow
+	p := b.owner.takePoint(t)
+	if p != nil {
+		p.covers, b.growth.uncovered = b.growth.uncovered, 0
 	}
-	if err := s.WriteIndexes(t, true); err != nil {
-		_ = w.failed(t, err)
-		return nil
-	}
-	p := &pendingPoint{seg: s, covers: w.growth.uncovered, withdrawals: w.folder.Withdrawals()}
-	w.growth.uncovered = 0
-	w.mu.Lock()
-	end := w.leo.offset
-	epoch := w.epochs.EpochFor(end - 1)
-	p.HighWatermark, p.Producers = w.hw.offset, w.producers.Encode(end)
-	w.mu.Unlock()
-	p.Prefix = s.Prefix(end, epoch)
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	w.namesDirty = w.namesDirty || p.Txns.Bytes > 0 // that file may be newer than the last sync of the folder
-	w.indexSyncs.asked++
-	p.indexSync = w.indexSyncs.asked
 	return p
 }
 
 // storePoint stores a segment point whose batches are durable, and reports whether it did.
-func (l *Log) storePoint(t *task.T, p *pendingPoint) bool {
+func (b *backgroundSync) storePoint(t *task.T, p *pendingPoint) bool {
 	var err error
 	if p.TailCRC, err = p.seg.TailCRC(t, p.Bytes); err != nil {
 		return false // the segment was removed, or the scrubber will find its damage
 	}
-	stored, err := l.folder.StoreSegmentPoint(t, &p.SegmentPoint, p.withdrawals)
+	stored, err := b.folder.StoreSegmentPoint(t, &p.SegmentPoint, p.withdrawals)
 	if err != nil {
-		_ = l.failed(t, err)
+		_ = b.owner.failed(t, err)
 	}
 	return stored
-}
-
-// anyPoint makes withdrawPoint remove the point of any segment.
-const anyPoint = math.MaxInt64
-
-// refusePendingPoints waits for a segment point that is being written, and refuses those that would follow.
-func (w *writer) refusePendingPoints(t *task.T) {
-	_ = w.folder.WithdrawSegmentPoint(t, -1) // it removes nothing, so it cannot fail
-}
-
-// withdrawPoint is Folder.WithdrawSegmentPoint. An error takes the log offline.
-func (w *writer) withdrawPoint(t *task.T, upTo int64) error {
-	if err := w.folder.WithdrawSegmentPoint(t, upTo); err != nil {
-		return w.failed(t, err)
-	}
-	return nil
 }

@@ -55,7 +55,7 @@ func appendTxns(t *task.T, l *Log, n int) {
 	}
 }
 
-// derivedState is what a recovery restores.
+// derivedState is the state that recovery must restore.
 type derivedState struct {
 	Offsets   Offsets
 	Producers []producer.Entry
@@ -159,7 +159,7 @@ func TestDamageBelowTheSegmentPointIsNeverCut(t *testing.T) {
 	}
 }
 
-func TestSegmentPointGoesWithTheBatchesThatItCovers(t *testing.T) {
+func TestSegmentPointIsRemovedWithItsBatches(t *testing.T) {
 	for name, shorten := range map[string]func(m *machine){
 		"truncation": func(m *machine) {
 			withSyncedLog(m, DirConfig{}, func(t *task.T, l *Log) { check(l.TruncateTo(t, 20)) })

@@ -12,14 +12,14 @@ import (
 	"seedlog/storage/internal/layout"
 )
 
-// readOffsets is readCheckpoint for a caller that treats each log without a line as one whose offset is unknown.
+// readOffsets is readCheckpoint for callers that treat a lost file like an empty one.
 func (d *Dir) readOffsets(t *task.T, file string) (map[string]int64, error) {
 	offsets, _, err := d.readCheckpoint(t, file)
 	return offsets, err
 }
 
-// readCheckpoint reads a checkpoint file into a map by log name. lost says that it is missing or damaged.
-// Package recovery then infers the offsets from each log's files.
+// readCheckpoint reads a checkpoint file into a map by log name. lost means that it is missing or damaged. Package
+// recovery then infers the offsets from each log's files.
 func (d *Dir) readCheckpoint(t *task.T, file string) (offsets map[string]int64, lost bool, err error) {
 	list, err := checkpoint.ReadOffsets(t, d.env.Disk, d.path+"/"+file)
 	if lost = errors.Is(err, disk.ErrNotExist) || errors.Is(err, checkpoint.ErrDamaged); err != nil && !lost {
@@ -36,33 +36,18 @@ func (d *Dir) readCheckpoint(t *task.T, file string) (offsets map[string]int64, 
 
 // CheckpointRecoveryPoints writes the recovery points of all logs.
 func (d *Dir) CheckpointRecoveryPoints(t *task.T) error {
-	if d.startsOwed.Load() != 0 { // recovery expects all offsets from the stored start to the recovery point
-		d.startsOwed.Store(0)
+	if d.startsDirty.Load() != 0 { // recovery expects all offsets from the stored start to the recovery point
+		d.startsDirty.Store(0)
 		if err := d.CheckpointLogStarts(t); err != nil {
 			return err
 		}
 	}
 	marked := d.markedLogs()
-	if err := d.writeOffsets(t, checkpoint.RecoveryPointFile, d.points, (*Log).recoveryPoint); err != nil {
+	if err := d.writeOffsets(t, checkpoint.RecoveryPointFile, d.points, func(l *Log) int64 { return l.syncer.recoveryPoint() }); err != nil {
 		return err
 	}
 	d.unmark(t, marked)
 	return nil
-}
-
-// recoveryPoint is where a check would have to begin: below it, logs are durable, and so are
-// the derived files of segments that end at or below it. The log end of a segment that is
-// being appended to is not such a point, for the next segment may begin there before the
-// indexes of this one are synced: the point stays one below. Under mu.
-func (l *Log) recoveryPoint() int64 {
-	at := min(l.synced, l.pointMax)
-	if !l.closed && at == l.leo.offset && at > l.leo.base && l.leo.base >= 0 {
-		at--
-	}
-	for _, s := range l.unsealed {
-		at = min(at, s.Base)
-	}
-	return max(at, 0)
 }
 
 // CheckpointLogStarts writes the log start offsets of all logs.
@@ -72,13 +57,13 @@ func (d *Dir) CheckpointLogStarts(t *task.T) error {
 
 // CheckpointHighWatermarks writes the high watermarks of all logs.
 func (d *Dir) CheckpointHighWatermarks(t *task.T) error {
-	return d.writeOffsets(t, checkpoint.HighWatermarkFile, d.marks, (*Log).mark)
+	return d.writeOffsets(t, checkpoint.HighWatermarkFile, d.marks, highWatermarkToStore)
 }
 
-// mark is the high watermark to store. Under mu.
-func (l *Log) mark() int64 { return max(l.hw.offset, 0) }
+// highWatermarkToStore returns the log's entry for the high watermark checkpoint. The caller holds l.mu.
+func highWatermarkToStore(l *Log) int64 { return max(l.hw.offset, 0) }
 
-// writtenOffsets is the last lines that were written to a checkpoint file for loaded logs.
+// writtenOffsets holds the offsets of loaded logs that were last written to a checkpoint file.
 type writtenOffsets struct {
 	logs    []*Log
 	offsets []int64
@@ -95,7 +80,7 @@ func (d *Dir) RefreshHighWatermarks(t *task.T) error {
 	for i := 0; current && i < len(stored.logs); i++ {
 		l := stored.logs[i]
 		l.mu.Lock()
-		current = l.mark() == stored.offsets[i]
+		current = highWatermarkToStore(l) == stored.offsets[i]
 		l.mu.Unlock()
 	}
 	if current && len(stored.logs) > 0 {
@@ -104,8 +89,8 @@ func (d *Dir) RefreshHighWatermarks(t *task.T) error {
 	return d.CheckpointHighWatermarks(t)
 }
 
-// CheckpointCleanerOffsets writes up to where each log is compacted. It writes nothing in a
-// directory that never had a compacted log.
+// CheckpointCleanerOffsets writes the cleaner offsets of all logs. It writes nothing in a directory that never
+// had a compacted log.
 func (d *Dir) CheckpointCleanerOffsets(t *task.T) error {
 	d.mu.Lock()
 	needed := d.compacted
@@ -116,9 +101,9 @@ func (d *Dir) CheckpointCleanerOffsets(t *task.T) error {
 	return d.writeOffsets(t, checkpoint.CleanerOffsetFile, d.cleaned, func(l *Log) int64 { return l.progress.CleanerOffset })
 }
 
-// writeOffsets replaces a checkpoint file. Logs that are not loaded yet keep their line.
-// A log start of 0 and a high watermark of 0 need none, as in Kafka, except that a
-// recovery point tells a known log from an unknown one.
+// writeOffsets replaces a checkpoint file. Logs that are not loaded yet keep their entries. A log start offset
+// or cleaner offset of 0 is omitted. A recovery point of 0 is not, because its entry distinguishes a known log
+// from an unknown one.
 func (d *Dir) writeOffsets(t *task.T, file string, stored map[string]int64, of func(l *Log) int64) error {
 	d.checkpoints.Enter(t)
 	defer d.checkpoints.Leave(t)
@@ -172,20 +157,20 @@ func (w *writer) pointStoredBelow(offset int64) bool {
 	return w.storedPoint.dir == w.Dir() && w.storedPoint.offset < offset
 }
 
-// markStale notes that the checkpoint files may have lines for a name. Under mu.
+// markStale notes that the checkpoint files may have lines for a name. The caller holds mu.
 func (d *Dir) markStale(name string) {
 	d.staleMarks++
 	d.stale[name] = d.staleMarks
 }
 
-// forget removes what the checkpoint files say of a log that is no more. The new files lack the other
-// deleted logs too, so creating those again does not rewrite them.
+// forget removes a deleted log's entries from the checkpoint files. The new files omit all other deleted logs
+// too, so recreating those logs needs no further rewrite.
 func (d *Dir) forget(t *task.T, name string) error {
 	d.mu.Lock()
-	d.dropNumbers(name)
+	d.dropStoredOffsets(name)
 	gone := maps.Clone(d.stale)
 	for name := range gone { //order: each by itself
-		if d.logs[name] != nil || d.hasNumbers(name) {
+		if d.logs[name] != nil || d.hasStoredOffsets(name) {
 			delete(gone, name)
 		}
 	}
@@ -203,8 +188,8 @@ func (d *Dir) forget(t *task.T, name string) error {
 	return err
 }
 
-// hasNumbers reports whether a log that is not loaded keeps a line in a checkpoint file. Under mu.
-func (d *Dir) hasNumbers(name string) bool {
+// hasStoredOffsets reports whether a log that is not loaded has an entry in a checkpoint file. The caller holds mu.
+func (d *Dir) hasStoredOffsets(name string) bool {
 	for _, stored := range []map[string]int64{d.points, d.starts, d.marks, d.cleaned} {
 		if _, ok := stored[name]; ok {
 			return true
@@ -213,40 +198,41 @@ func (d *Dir) hasNumbers(name string) bool {
 	return false
 }
 
-// dropNumbers removes what was read of a log. Under mu.
-func (d *Dir) dropNumbers(name string) {
+// dropStoredOffsets forgets the checkpoint entries that were read for a log. The caller holds mu.
+func (d *Dir) dropStoredOffsets(name string) {
 	delete(d.points, name)
 	delete(d.starts, name)
 	delete(d.marks, name)
 	delete(d.cleaned, name)
 }
 
-// dropLoaded forgets what was read of the logs that serve. An unloaded log needs it for Reload.
+// dropLoaded forgets the checkpoint entries that were read for the logs. An unloaded log keeps them for
+// Reload.
 func (d *Dir) dropLoaded(logs []*Log) {
 	for _, l := range logs {
 		if !l.Unloaded() {
 			d.mu.Lock()
-			d.dropNumbers(l.Name())
+			d.dropStoredOffsets(l.Name())
 			d.mu.Unlock()
 		}
 	}
 }
 
-// prune forgets the numbers of logs that have no directory any more. The metadata log is
-// opened by its host, whenever that is.
+// prune forgets the checkpoint entries of logs whose folders no longer exist. It skips the metadata log, which
+// the quorum may open later.
 func (d *Dir) prune() {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	for name := range d.stale { //order: each is judged by itself
 		if d.logs[name] == nil && !strings.HasPrefix(name, MetadataTopic+"-") {
-			d.dropNumbers(name)
+			d.dropStoredOffsets(name)
 		}
 	}
 }
 
-// takeCleanMarker reads the clean-shutdown marker and removes it, durably. That there is none
-// is made durable, too: a start before this one may have been killed between removing it and
-// syncing the directory, and a power loss would bring it back over whatever is written now.
+// takeCleanMarker reads the clean-shutdown marker and durably removes it. It syncs the directory even if there
+// is no marker: an earlier process may have been killed between the removal and the sync, and a power loss
+// would then bring the marker back.
 func takeCleanMarker(t *task.T, dk disk.Disk, dir string) (clean bool, brokerEpoch int64, err error) {
 	path := dir + "/" + checkpoint.CleanShutdownFile
 	brokerEpoch, err = checkpoint.ReadCleanShutdown(t, dk, path)

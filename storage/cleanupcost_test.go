@@ -24,8 +24,8 @@ func (d listingDisk) ReadDir(t *task.T, path string) ([]disk.Info, error) {
 	return list, err
 }
 
-// cleanupCalls is the number of disk calls of work, with its unlinking, in a log of n segments.
-// Two segments fit into one.
+// cleanupCalls counts the disk calls that work causes in a log of n segments, including later unlinks. The
+// segments are small enough to merge in pairs.
 func cleanupCalls(t *testing.T, n int, work func(t *task.T, l *Log)) (calls int) {
 	m := newMachine(t, 1)
 	m.d.OnCall(func(simdisk.Op, string) { calls++ })
@@ -36,7 +36,7 @@ func cleanupCalls(t *testing.T, n int, work func(t *task.T, l *Log)) (calls int)
 		for i := range n {
 			sealKeyed(tk, l, fmt.Sprintf("%04d=v", i))
 		}
-		check(l.syncUntil(tk, func() bool { return len(l.unsealed) == 0 }))
+		check(l.syncer.until(tk, func() bool { return len(l.sealedDirty) == 0 }))
 		calls = 0
 		work(tk, l)
 		d.trash.UnlinkDue(tk, clock.Never)

@@ -11,7 +11,7 @@ import (
 	"seedlog/storage/internal/files"
 )
 
-// errStep tells which step of a life failed.
+// errStep names the step of useAndClose that failed.
 type errStep struct {
 	name string
 	err  error
@@ -19,9 +19,9 @@ type errStep struct {
 
 func (e errStep) Error() string { return e.name + ": " + e.err.Error() }
 
-// wholeLife opens a directory twice and does in it what makes and unmakes files, up to the
-// first failure; then it closes the directory, and returns what is open after that.
-func wholeLife(tk *task.T, env Env, life int, clean bool) (open []string, failed error) {
+// useAndClose opens a directory and runs operations that create and delete files, until one fails. It then
+// closes the directory and returns the files that are still open.
+func useAndClose(tk *task.T, env Env, run int, clean bool) (open []string, failed error) {
 	cfg := Config{SegmentBytes: 400}
 	d, err := OpenDir(tk, env, "/data/logs", DirConfig{RecoveryThreads: 2, MaxOpenFiles: 4, BallastBytes: 1 << 12})
 	if err != nil {
@@ -40,8 +40,8 @@ func wholeLife(tk *task.T, env Env, life int, clean bool) (open []string, failed
 		_, err := d.Load(tk, func(string, [16]byte) Config { return cfg }, nil)
 		return err
 	})
-	step("create", func() (err error) { a, err = d.Create(tk, "a", [16]byte{byte(life)}, 0, cfg); return err })
-	if life == 0 { // the second life finds these, and recovers them
+	step("create", func() (err error) { a, err = d.Create(tk, "a", [16]byte{byte(run)}, 0, cfg); return err })
+	if run == 0 { // the second run recovers these logs
 		step("create more", func() error {
 			for i := range int32(3) {
 				b, err := d.Create(tk, "b", [16]byte{2}, i, cfg)
@@ -60,7 +60,7 @@ func wholeLife(tk *task.T, env Env, life int, clean bool) (open []string, failed
 	step("append", func() error {
 		for i := range 10 {
 			for _, l := range []*Log{m, a} {
-				if _, err := l.Append(tk, int32(life), plainBatch(), Client); err != nil {
+				if _, err := l.Append(tk, int32(run), plainBatch(), Client); err != nil {
 					return err
 				}
 				l.SetHighWatermark(l.LogEndOffset())
@@ -79,7 +79,7 @@ func wholeLife(tk *task.T, env Env, life int, clean bool) (open []string, failed
 	})
 	step("trim", func() error { _, err := m.DeleteRecords(tk, m.LogEndOffset()-2); return err })
 	step("cut", func() error { return a.TruncateTo(tk, 4) })
-	step("append after the cut", func() error { _, err := a.Append(tk, int32(life), plainBatch(), Client); return err })
+	step("append after the cut", func() error { _, err := a.Append(tk, int32(run), plainBatch(), Client); return err })
 	step("empty", func() error { return m.TruncateFullyAt(tk, m.LogEndOffset()) })
 	step("delete", func() error { return d.Delete(tk, a) })
 	if clean && failed == nil {
@@ -90,19 +90,19 @@ func wholeLife(tk *task.T, env Env, life int, clean bool) (open []string, failed
 	return env.Disk.(*simdisk.Mount).OpenFiles(), failed
 }
 
-// A stop closes every file: of logs that serve, of segments that were trimmed or cut away
-// and wait for being unlinked, of deleted logs; and so it does after a failure at any call.
+// Closing a directory closes every file, including those of removed segments and deleted logs, whichever disk
+// call has failed.
 func TestStopClosesEveryFile(t *testing.T) {
 	for _, fault := range []simdisk.Fault{simdisk.ReadError, simdisk.WriteError, simdisk.SyncError, simdisk.CloseError} {
 		fired := true
-		for skip := int(fault); fired; skip += 7 { // every seventh call, for time
+		for skip := int(fault); fired; skip += 7 { // only every seventh call, to save time
 			m := newMachine(t, uint64(skip))
 			in := m.d.Arm(&simdisk.Injection{Fault: fault, Skip: skip})
-			for life := range 2 {
+			for run := range 2 {
 				m.boot(func(tk *task.T, env Env) {
-					open, err := wholeLife(tk, env, life, skip%2 == 0)
+					open, err := useAndClose(tk, env, run, skip%2 == 0)
 					if len(open) > 0 {
-						t.Errorf("fault %v at call %d, life %d, %v: %d files stay open: %v", fault, skip, life, err, len(open), open)
+						t.Errorf("fault %v at call %d, run %d, %v: %d files stay open: %v", fault, skip, run, err, len(open), open)
 					}
 					if err != nil && !in.Fired {
 						t.Errorf("nothing failed, and yet: %v", err)

@@ -18,7 +18,7 @@ func TestColdConsumersYieldOnlyWhileTheTailIsRead(t *testing.T) {
 			must(old.Append(tk, 0, batchOf(1, 50_000, 0, nil), Client))
 		}
 		old.SetHighWatermark(200)
-		m.d.AddFlaw(layout.SegmentName(old.Path(), 0, layout.LogSuffix), 0, nil) // evicts it
+		m.d.AddFlaw(layout.SegmentName(old.Path(), 0, layout.LogSuffix), 0, nil) // evicts the segment from the page cache
 		m.d.HoldFor(simdisk.OpRead, 5*time.Millisecond, func(string) bool { return true })
 		replay := func(bound Bound, tail bool) (waitedPercent time.Duration) {
 			var f Fetched

@@ -10,7 +10,7 @@ import (
 	"seedlog/storage/internal/logview"
 )
 
-// CompactionNeed says how much a log needs to be compacted.
+// CompactionNeed describes how much a log needs to be compacted.
 type CompactionNeed struct {
 	// Due is set if the log is above min.cleanable.dirty.ratio or past max.compaction.lag.ms.
 	Due bool
@@ -36,25 +36,25 @@ func (l *Log) CleanerOffset() int64 { return logView{l}.Snapshot().CleanerOffset
 type Compactor struct {
 	// MapBytes bounds the offset map, and MapLoadPPM is how full it may get, in parts per million.
 	MapBytes, MapLoadPPM int64
-	// Throttle, if set, is told of the bytes that were read and written, and may wait.
+	// Throttle, if set, is called with the number of bytes read and written. It may block.
 	Throttle func(t *task.T, bytes int64)
 
 	latest policy.OffsetMap
 }
 
-// Compacted is what one compaction pass did.
+// Compacted is the result of one compaction pass.
 type Compacted struct {
 	From, To int64 // the dirty offsets [From, To) are clean now
-	// MapFull says that the offset map did not hold all dirty keys, so another pass has work.
+	// MapFull means that the offset map did not hold all dirty keys, so another pass has work.
 	MapFull                     bool
-	Keys                        int64 // in the offset map
+	Keys                        int64 // number of keys in the offset map
 	RecordsRead, RecordsRemoved int64
 	BytesRead, BytesWritten     int64
 }
 
-// Compact runs one pass over the log. With keepExpired it removes no tombstones and markers for
-// their age, because a replica may not have them yet. Errors include ErrInterrupted, also when t is
-// stopping, ErrFull and ErrCorrupt. [Dir.CheckpointCleanerOffsets] makes the progress known to the next start.
+// Compact runs one pass over the log. With keepExpired it removes no tombstones and markers for their age, because a
+// replica may not have them yet. Errors include ErrInterrupted, also when t is stopping, ErrFull and ErrCorrupt.
+// [Dir.CheckpointCleanerOffsets] makes the progress known to the next startup.
 func (c *Compactor) Compact(t *task.T, l *Log, keepExpired bool) (Compacted, error) {
 	v, err := withManifest(t, l)
 	if err != nil {
@@ -85,8 +85,9 @@ func (c *Compactor) Compact(t *task.T, l *Log, keepExpired bool) (Compacted, err
 	return Compacted(done), err
 }
 
-// withManifest describes the log while no truncation is half done. It gives the log a manifest if it has none, because
-// recovery would take a gap below the cleaner offset for Kafka's without one, even if the pass changes nothing.
+// withManifest returns a snapshot of the log, taken while no truncation is in progress. It also stores a
+// manifest if the log has none, even if the pass changes nothing. Without one, recovery would assume that
+// Kafka's cleaner left any gap below the cleaner offset.
 func withManifest(t *task.T, l *Log) (logview.Snapshot, error) {
 	l.enter(t)
 	defer l.gate.Leave(t)

@@ -8,11 +8,11 @@ import (
 	"seedlog/storage/internal/folder"
 )
 
-// Env is the world a Dir and its logs live in.
+// Env holds the injected dependencies of a Dir and its logs.
 type Env struct {
 	RT     task.Runtime
 	Disk   disk.Disk
-	Events Observer   // nil: nobody listens
+	Events Observer   // may be nil
 	Rand   *rand.Rand // roll jitter and the names of deleted directories
 }
 
@@ -26,8 +26,7 @@ const (
 	LogAppendTime
 )
 
-// Config is what a log takes from its topic's settings. Zero values of limits mean
-// Kafka's default, except where noted.
+// Config holds the topic settings that a log uses. A zero limit means Kafka's default, except where noted.
 type Config struct {
 	SegmentBytes       int32 // segment.bytes; unchecked here
 	IndexIntervalBytes int32 // index.interval.bytes
@@ -40,12 +39,12 @@ type Config struct {
 	MaxMessageBytes    int32 // max.message.bytes: bounds decompression in scans
 
 	TimestampType        TimestampType
-	TimestampBeforeMaxMs int64 // for node's validation; the log does not look
+	TimestampBeforeMaxMs int64 // used by the node's validation, not by the log
 	TimestampAfterMaxMs  int64
 
 	ProducerExpirationMs int64 // producer.id.expiration.ms
 
-	RetentionMs    int64 // retention.ms; negative is for ever
+	RetentionMs    int64 // retention.ms; negative is forever
 	RetentionBytes int64 // retention.bytes; negative is no limit
 	Compact        bool  // cleanup.policy has compact
 	Delete         bool  // cleanup.policy has delete
@@ -96,11 +95,11 @@ func (c Config) withDefaults() Config {
 	return c
 }
 
-// DirConfig is what one log directory takes from the broker's settings.
+// DirConfig holds the broker settings that a log directory uses.
 type DirConfig struct {
 	RecoveryThreads int   // num.recovery.threads.per.data.dir; at least 1
-	MaxOpenFiles    int   // descriptors kept open though nobody uses them; 0: 1024
-	BallastBytes    int64 // room that a full disk's deletions may use; 0: no ballast file
+	MaxOpenFiles    int   // how many idle files stay open; 0 means 1024
+	BallastBytes    int64 // space held back for deletions on a full disk; 0 means no ballast file
 	// ReserveBytes is the free space below which appends fail with ErrFull. A small disk reserves
 	// less. With 0, a full disk takes the directory offline.
 	ReserveBytes int64
@@ -116,7 +115,7 @@ type DirConfig struct {
 // DefaultSyncBytes is the default of log.background.sync.bytes.
 const DefaultSyncBytes = 128 << 20
 
-// settings is the part that the internal packages need.
+// settings returns the settings that the internal packages need.
 func (c *Config) settings() folder.Settings {
 	return folder.Settings{
 		SegmentBytes: c.SegmentBytes, IndexIntervalBytes: c.IndexIntervalBytes, SegmentIndexBytes: c.SegmentIndexBytes,

@@ -13,17 +13,17 @@ import (
 	"seedlog/storage/record"
 )
 
-// crashLog is what is known of one log when the power goes.
+// crashLog records the operations on one log before a crash.
 type crashLog struct {
-	tried []byte  // every byte that an append was asked for, in order
+	tried []byte  // all bytes passed to Append, in order
 	ends  []int64 // offsets after each batch tried
 	acked int64   // SyncTo returned for everything below
-	start int64   // DeleteRecords returned with this
-	cuts  int32   // truncations: what comes after one is of another epoch
+	start int64   // the last result of DeleteRecords
+	cuts  int32   // number of truncations; each starts a new epoch
 }
 
-// crashRun writes to several logs until the power fails, or the process ends, at a drawn
-// moment; and again during recovery; then it recovers for good and compares.
+// crashRun writes to several logs until a power loss or kill at a random time, and crashes again during
+// recovery. It then recovers the logs and checks them.
 func crashRun(t *testing.T, seed uint64) (effective bool) {
 	m := newMachine(t, seed)
 	r := rand.New(rand.NewPCG(seed, 7))
@@ -93,8 +93,7 @@ func crashRun(t *testing.T, seed uint64) (effective bool) {
 	return effective
 }
 
-// write appends for ever: idempotent batches, transactions that abort, deletions, syncs,
-// truncations.
+// write appends forever: idempotent batches, transactions that abort, deletions, syncs, truncations.
 func (c *crashLog) write(t *task.T, l *Log, r *rand.Rand) {
 	for n := 0; ; n++ {
 		id, epoch := int64(1), int32(n/20)+c.cuts
@@ -136,7 +135,7 @@ func (c *crashLog) nextSeq(id int64) (next int32) {
 	return next
 }
 
-// cut follows a truncation that returned.
+// cut records a completed truncation.
 func (c *crashLog) cut(end int64) {
 	it := record.NewBatches(c.tried)
 	n, size := 0, 0
@@ -159,7 +158,7 @@ func (c *crashLog) append(t *task.T, l *Log, b []byte, epoch int32, origin Origi
 	return must(l.Append(t, epoch, b, origin))
 }
 
-// compare judges what was recovered.
+// compare checks the recovered log.
 func (c *crashLog) compare(t *task.T, l *Log, effective *bool) {
 	check(l.Err())
 	end, start := l.LogEndOffset(), l.LogStartOffset()

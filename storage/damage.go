@@ -11,7 +11,7 @@ import (
 // Damage is the offsets [From, To), which a replica cannot read.
 type Damage struct{ From, To int64 }
 
-// OnSuspect sets what is called when a log may need repair. It must not wait.
+// OnSuspect sets the function that is called when a log may need repair. fn must not block.
 func (d *Dir) OnSuspect(fn func()) { d.onSuspect.Store(&fn) }
 
 // NeedsRepair reports whether the log has or may have damage that Survey and Repair can work on.
@@ -41,8 +41,8 @@ func (l *Log) Damage() (list []Damage) {
 	return list
 }
 
-// Scrub verifies about maxBytes from the offset on, and returns where to continue and how much it
-// read. What it finds is for Survey.
+// Scrub verifies about maxBytes, starting at offset. It returns the offset at which to continue and the number
+// of bytes read. It marks damaged segments as suspect, for Survey to examine.
 func (l *Log) Scrub(t *task.T, offset, maxBytes int64, buf *[]byte) (next, bytes int64) {
 	return repair.Scrub(t, logView{l}, offset, maxBytes, buf)
 }

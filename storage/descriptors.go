@@ -8,7 +8,7 @@ import (
 	"seedlog/storage/internal/files"
 )
 
-// idleFileDelay is how often the active segments that were not written meanwhile are unpinned.
+// idleFileDelay is the interval between the sweeps that unpin the files of idle active segments.
 const idleFileDelay = 10 * time.Second
 
 // keepOpen pins the active segment for a write.
@@ -28,10 +28,10 @@ func (d *Dir) sweepLater(t *task.T, logs ...*Log) {
 	d.pinning = append(d.pinning, logs...)
 	at := d.sweepAt
 	d.mu.Unlock()
-	d.owe(nil, false, at)
+	d.schedule(nil, false, at)
 }
 
-// sweepDue is the time of the next sweep. Under mu.
+// sweepDue is the time of the next sweep. The caller holds mu.
 func (d *Dir) sweepDue() clock.Instant {
 	if len(d.pinning) == 0 {
 		return clock.Never
@@ -48,7 +48,7 @@ func (d *Dir) sweep(t *task.T, now clock.Instant) {
 	}
 	d.mu.Unlock()
 	for _, l := range logs {
-		if l.unpinIfIdle(t, d) {
+		if d.unpinIfIdle(t, l) {
 			busy = append(busy, l)
 		}
 	}
@@ -57,12 +57,13 @@ func (d *Dir) sweep(t *task.T, now clock.Instant) {
 	}
 }
 
-// unpinIfIdle reports whether d must sweep the log again.
-func (l *Log) unpinIfIdle(t *task.T, d *Dir) (busy bool) {
+// unpinIfIdle unpins the active segment's file unless it was written since the last sweep. It reports whether
+// d must sweep the log again.
+func (d *Dir) unpinIfIdle(t *task.T, l *Log) (busy bool) {
 	w := l.enterStaged(t)
 	defer l.gate.Leave(t)
 	if w.sweptBy != d {
-		return false // it has moved
+		return false // the log has moved to another directory
 	}
 	if l.Err() == nil && l.active().Appender() != nil && l.active().Appender().UnpinIfIdle(t) {
 		return true

@@ -20,13 +20,11 @@ import (
 	"seedlog/storage/internal/space"
 )
 
-// MetadataTopic is the topic of the metadata quorum. Load leaves it to whoever hosts the
-// quorum, who calls Open.
+// MetadataTopic is the topic of the metadata quorum. Load skips it, and the quorum opens it with Open.
 const MetadataTopic = "__cluster_metadata"
 
-// Dir is one log.dir: its lock, its checkpoints, its clean-shutdown marker, its logs, and
-// whether it is online. Once it is offline it stays so until the process opens it anew;
-// reads and deletions go on.
+// Dir is one log directory, with its lock, checkpoints, clean-shutdown marker and logs. Once it is offline, it
+// stays offline until it is reopened. Reads and deletions still work then.
 type Dir struct {
 	env   Env
 	path  string
@@ -38,6 +36,7 @@ type Dir struct {
 	catalog   Catalog // may be nil
 	space     space.Guard
 	reader    read.Reader
+	syncs     syncScheduler
 	onSuspect task.Published[func()]
 	offline   task.Int64 // 1 once err is set; every request reads it
 
@@ -52,42 +51,39 @@ type Dir struct {
 
 	// checkpoints orders the writing of checkpoint files.
 	checkpoints task.Gate
-	storedMarks writtenOffsets // under checkpoints
-	startsOwed  task.Int64     // 1 if a log has restarted at a higher offset than the checkpoint has
+	storedMarks writtenOffsets // guarded by checkpoints
+	startsDirty task.Int64     // 1 if a log has restarted at a higher offset than the checkpoint has
 
-	mu         task.Mutex // guards what follows
+	mu         task.Mutex // guards the fields below
 	err        error
 	onOffline  []func(error)
 	logs       map[string]*Log  // changed by setLog
-	sorted     []*Log           // nil after a change of logs; never changed itself
-	points     map[string]int64 // what the checkpoint files said, by log name
+	sorted     []*Log           // cache of sortedLogs, or nil; never modified in place
+	points     map[string]int64 // this and the next three: checkpoint entries read at startup, by log name
 	starts     map[string]int64
 	marks      map[string]int64
 	cleaned    map[string]int64
 	compacted  bool             // the directory has a cleaner checkpoint, or needs one
-	stale      map[string]int64 // names in checkpoint files that may be of deleted logs, and staleMarks at the time
+	stale      map[string]int64 // checkpointed names that may belong to deleted logs, each with the staleMarks of its marking
 	staleMarks int64
 	rand       *rand.Rand
-	owing      []*Log
-	pinning    []*Log // whose active segments may be pinned open
+	pending    []*deferredWork
+	pinning    []*Log // logs whose active segments may be pinned open
 	sweepAt    clock.Instant
 	trash      folder.Trash
 	runner     *task.T
 	wakeAt     clock.Instant
 
-	backlog syncBacklog
-
-	stages      int // made so far
+	stages      int // number of stages allocated
 	spareStages []*stage
 }
 
-// SetRecoveryThreads says how many logs Load recovers at once, where that is known only after
-// the directory was opened: the metadata may say so.
+// SetRecoveryThreads sets how many logs Load recovers at once. The setting may come from the metadata log,
+// which can be read only after the directory is open.
 func (d *Dir) SetRecoveryThreads(n int) { d.cfg.RecoveryThreads = max(n, 1) }
 
-// OpenDir takes the lock of the directory, which is made if it is missing, reads its
-// checkpoints and its clean-shutdown marker, and removes the marker, durably: from here on
-// only CloseClean makes the stop a clean one.
+// OpenDir locks the directory, creating it if necessary, and reads its checkpoints. It reads and durably
+// removes the clean-shutdown marker, so the next shutdown is clean only if it calls CloseClean.
 func OpenDir(t *task.T, env Env, path string, cfg DirConfig) (*Dir, error) {
 	d := newDir(env, path, cfg)
 	env = d.env
@@ -108,7 +104,7 @@ func OpenDir(t *task.T, env Env, path string, cfg DirConfig) (*Dir, error) {
 	return d, nil
 }
 
-// LostDir stands for a directory that could not be opened because of err: it is offline, holds
+// LostDir returns a placeholder for a directory that could not be opened because of err. It is offline, holds
 // no lock and has no logs.
 func LostDir(env Env, path string, err error) *Dir {
 	d := newDir(env, path, DirConfig{})
@@ -132,6 +128,7 @@ func newDir(env Env, path string, cfg DirConfig) *Dir {
 	d.files.Init(env.RT, d.env.Disk, d.cfg.MaxOpenFiles, cfg.DescriptorLimit)
 	d.trash.Init(d.env.Disk, &d.files, &d.mu, d.wakeFor, d.warnForeign)
 	d.group = task.NewGroup(env.RT, "dir "+path)
+	d.syncs.init(env.RT, d.group, path, cfg)
 	d.wakeAt = clock.Never
 	return d
 }
@@ -174,7 +171,7 @@ func parent(path string) string {
 // Path is the directory's path.
 func (d *Dir) Path() string { return d.path }
 
-// WasClean tells that the stop before this start was clean.
+// WasClean reports whether the previous shutdown was clean.
 func (d *Dir) WasClean() bool { return d.clean }
 
 // PreviousBrokerEpoch is the epoch in the clean-shutdown marker, -1 if there was none. It is also -1 if the
@@ -196,8 +193,8 @@ func (d *Dir) Err() error {
 	return d.err
 }
 
-// OnOffline adds what is called once when the directory goes offline, with no lock held. It
-// must not wait.
+// OnOffline registers fn to be called once, with no lock held, when the directory goes offline. fn must not
+// block.
 func (d *Dir) OnOffline(fn func(err error)) {
 	d.mu.Lock()
 	d.onOffline = append(d.onOffline, fn)
@@ -213,34 +210,24 @@ func (d *Dir) Fail(err error) {
 	}
 	d.err = fmt.Errorf("%w: directory %s: %w", ErrOffline, d.path, err)
 	d.offline.Store(1)
-	out, told := d.err, slices.Clone(d.onOffline)
+	out, callbacks := d.err, slices.Clone(d.onOffline)
 	logs := d.sortedLogs()
 	d.mu.Unlock()
 	for _, l := range logs {
-		l.wakeSyncWaiters()
+		l.syncer.wakeWaiters()
 	}
 	d.env.observe(Event{Kind: DirOffline, Dir: d.path, Err: err})
-	for _, fn := range told {
+	for _, fn := range callbacks {
 		fn(out)
 	}
 }
 
-// failed is Fail by a task, which gives the ballast back if the disk is full.
+// failed is like Fail, but also releases the ballast if the disk is full.
 func (d *Dir) failed(t *task.T, err error) {
 	d.Fail(err)
 	if errors.Is(err, disk.ErrNoSpace) {
-		// The deletions that would make room must not fail for want of it.
+		// Deleting data needs some free space itself.
 		_ = d.ReleaseBallast(t)
-	}
-}
-
-func (l *Log) wakeSyncWaiters() {
-	l.mu.Lock()
-	wake := l.syncWaiters
-	l.syncWaiters = nil
-	l.mu.Unlock()
-	for _, w := range wake {
-		w.Wake()
 	}
 }
 
@@ -251,7 +238,7 @@ func (d *Dir) Logs() []*Log {
 	return slices.Clone(d.sortedLogs())
 }
 
-// setLog lists a log under a name, or none if it is nil. Under mu.
+// setLog registers l under name, or removes the entry if l is nil. The caller holds mu.
 func (d *Dir) setLog(name string, l *Log) {
 	if d.sorted = nil; l == nil {
 		delete(d.logs, name)
@@ -292,13 +279,13 @@ func (d *Dir) random(n int64) int64 {
 	return d.rand.Int64N(n)
 }
 
-// newLog describes a log; nothing is read.
+// newLog returns a log that is not loaded yet. It does no I/O.
 func (d *Dir) newLog(topic string, id [16]byte, partition int32, cfg Config) *Log {
 	l := &Log{env: &d.env, topic: topic, id: id, partition: partition}
 	l.cfg = cfg.withDefaults()
 	l.dir.Store(d)
 	l.folder.Init(d.env.RT, d.env.Disk, d.path+"/"+layout.LogName(topic, partition), &l.mu, folderLog{l})
-	l.writer.Log = l
+	connectParts(l)
 	l.gate.Init(d.env.RT, "storage.Log.gate")
 	l.replacing.Init(d.env.RT, "storage.Log.replacing")
 	l.mu.Init(d.env.RT, "storage.Log")
@@ -307,7 +294,7 @@ func (d *Dir) newLog(topic string, id [16]byte, partition int32, cfg Config) *Lo
 	return l
 }
 
-// Create makes the log's directory, durably, with an empty segment.
+// Create durably creates a log with one empty segment.
 func (d *Dir) Create(t *task.T, topic string, id [16]byte, partition int32, cfg Config) (*Log, error) {
 	if err := d.Err(); err != nil {
 		return nil, err
@@ -332,7 +319,7 @@ func (d *Dir) create(t *task.T, l *Log) (*Log, error) {
 		return nil, err
 	}
 	if stale {
-		// What the checkpoints say of the name is of an earlier topic's log.
+		// The checkpoint entries for this name belong to a deleted topic.
 		if err := d.forget(t, name); err != nil {
 			return nil, d.fault(t, err)
 		}
@@ -348,7 +335,7 @@ func (d *Dir) create(t *task.T, l *Log) (*Log, error) {
 	return l, d.add(t, l)
 }
 
-// makeLog makes the directory of a new log and its first segment.
+// makeLog creates the folder and the first segment of a new log.
 func (d *Dir) makeLog(t *task.T, l *Log) error {
 	if err := d.env.Disk.MkdirAll(t, l.folder.HeldPath()); err != nil {
 		return err
@@ -356,7 +343,7 @@ func (d *Dir) makeLog(t *task.T, l *Log) error {
 	if err := folder.WriteFirstMetadata(t, d.env.Disk, l.folder.HeldPath(), l.id); err != nil {
 		return err
 	}
-	created, err := l.load(t, recovery.Stored{}, []disk.Info{}, nil) // not clean: it syncs the names in the folder
+	created, err := l.load(t, recovery.Stored{}, []disk.Info{}, nil) // loading as unclean syncs the folder
 	if err != nil {
 		return err
 	}
@@ -379,7 +366,7 @@ func (d *Dir) fault(t *task.T, err error) error {
 	return d.Err()
 }
 
-// add lists the log, or closes it if there is one of its name.
+// add registers the log. If its name is taken, add closes it and returns ErrExists.
 func (d *Dir) add(t *task.T, l *Log) error {
 	d.mu.Lock()
 	_, exists := d.logs[l.Name()]
@@ -391,13 +378,13 @@ func (d *Dir) add(t *task.T, l *Log) error {
 	if exists {
 		return errors.Join(fmt.Errorf("%w: %s in %s", ErrExists, l.Name(), d.path), l.closeSegments(t))
 	}
-	l.enter(t).beginSyncs(t)
+	l.enter(t).background.begin(t)
 	l.gate.Leave(t)
 	return nil
 }
 
-// Open loads one log, or makes it if there is none. Load does not touch it any more. A
-// corrupt log is returned together with its error, offline.
+// Open loads one log, or creates it if it does not exist. A later Load skips it. A corrupt log is returned
+// offline, together with its error.
 func (d *Dir) Open(t *task.T, topic string, id [16]byte, partition int32, cfg Config) (*Log, error) {
 	if err := d.Err(); err != nil {
 		return nil, err

@@ -11,7 +11,7 @@ import (
 	"seedlog/storage/producer"
 )
 
-// reset makes the log an empty one that nobody has loaded.
+// reset initializes the state of a log that is not loaded yet.
 func (l *Log) reset() {
 	l.segs.Store(new([]*segment.Segment))
 	l.producers = producer.NewState(0)
@@ -21,9 +21,9 @@ func (l *Log) reset() {
 	l.pointMax = noPointMax
 }
 
-// Delete takes a log out of service: its directory is renamed to -delete, durably, and
-// unlinked after file.delete.delay.ms. It works on a directory that is offline, too, for it
-// may be what makes room.
+// Delete takes a log out of service. Its folder is durably renamed to -delete, and removed after
+// file.delete.delay.ms. Delete also works in an offline directory, because it may be the only way to free
+// space.
 func (d *Dir) Delete(t *task.T, l *Log) error {
 	to, err := d.remove(t, l, layout.DeleteDirSuffix)
 	if err != nil {
@@ -45,7 +45,7 @@ func (d *Dir) remove(t *task.T, l *Log, suffix string) (to string, err error) {
 	l.markClosed()
 	l.enter(t).refusePendingPoints(t) // the path may come to belong to a new log
 	defer l.gate.Leave(t)
-	d = l.Dir() // it may just have moved
+	d = l.Dir() // the log may have just moved to another directory
 	to = d.retiredPath(l, suffix)
 	if err := d.env.Disk.Rename(t, l.Path(), to); err != nil {
 		return "", d.fault(t, err)
@@ -55,7 +55,7 @@ func (d *Dir) remove(t *task.T, l *Log, suffix string) (to string, err error) {
 	l.mu.Unlock()
 	d.mu.Lock()
 	d.setLog(l.Name(), nil)
-	d.dropNumbers(l.Name())
+	d.dropStoredOffsets(l.Name())
 	d.mu.Unlock()
 	err = errors.Join(l.closeSegments(t), d.env.Disk.SyncDir(t, d.path))
 	if err != nil && d.Err() == nil {
@@ -69,12 +69,12 @@ func (d *Dir) retiredPath(l *Log, suffix string) string {
 	return fmt.Sprintf("%s/%s.%016x%016x%s", d.path, layout.Trimmed(l.Name()), d.random(1<<62), d.random(1<<62), suffix)
 }
 
-// markClosed refuses what begins from here on, and lets go who waits.
+// markClosed rejects new operations and wakes all tasks that wait for a sync.
 func (l *Log) markClosed() {
 	l.mu.Lock()
 	l.closed = true
 	l.mu.Unlock()
-	l.wakeSyncWaiters()
+	l.syncer.wakeWaiters()
 }
 
 func (l *Log) closeSegments(t *task.T) error {
@@ -87,16 +87,16 @@ func (l *Log) closeSegments(t *task.T) error {
 	return first
 }
 
-// closeTasks is how many logs a clean stop syncs at once.
+// closeTasks is how many logs a clean shutdown syncs at once.
 const closeTasks = 8
 
-// CloseClean flushes and closes every log, writes the checkpoints and, if nothing of that
-// failed, the clean-shutdown marker with the broker's epoch; then it gives the lock back.
+// CloseClean flushes and closes every log and writes the checkpoints. If all that succeeds, it writes the
+// clean-shutdown marker with the broker's epoch. It then releases the directory's lock.
 func (d *Dir) CloseClean(t *task.T, brokerEpoch int64) error {
 	d.stop(t)
 	err := d.Err()
 	all := d.Logs()
-	logs := slices.DeleteFunc(all, func(l *Log) bool { return l.errAlone() != nil })
+	logs := slices.DeleteFunc(all, func(l *Log) bool { return l.ownErr() != nil })
 	corrupt := len(logs) < len(all)
 	if err == nil {
 		err = d.each(t, "close", closeTasks, len(logs), func(t *task.T, i int) error { return logs[i].closeClean(t) })
@@ -104,14 +104,15 @@ func (d *Dir) CloseClean(t *task.T, brokerEpoch int64) error {
 	if err == nil {
 		err = errors.Join(d.CheckpointRecoveryPoints(t), d.CheckpointLogStarts(t), d.CheckpointHighWatermarks(t))
 	}
-	// A log that is offline keeps its damage: the next start has to look at it again.
+	// An offline log is still damaged, so the next startup must verify it again.
 	if err == nil && !corrupt {
 		err = writeCleanMarker(t, d.env.Disk, d.path, brokerEpoch)
 	}
 	return errors.Join(err, d.release(t))
 }
 
-// Close closes without marker and flush: the next start recovers.
+// Close closes the directory without flushing or writing the clean-shutdown marker. The next startup runs
+// recovery.
 func (d *Dir) Close(t *task.T) error {
 	d.stop(t)
 	return d.release(t)
@@ -141,19 +142,20 @@ func (d *Dir) release(t *task.T) error {
 	return errors.Join(first, d.lock.Close(t))
 }
 
-// errAlone is what is wrong with the log, its directory aside.
-func (l *Log) errAlone() error {
+// ownErr is like Err, but ignores the state of the directory. Reads use it, so that the intact logs of an
+// offline directory stay readable.
+func (l *Log) ownErr() error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return l.errLocked()
 }
 
-// closeClean makes everything of the log durable and ends its service.
+// closeClean makes all of the log's files durable and closes the log.
 func (l *Log) closeClean(t *task.T) error {
 	w := l.enter(t)
 	defer l.gate.Leave(t)
 	if err := l.Err(); err != nil {
-		return err // the producers may know of staged batches that were not written
+		return err // the producer state may include staged batches that were not written
 	}
 	if w.untouched() {
 		l.markClosed()
@@ -163,25 +165,25 @@ func (l *Log) closeClean(t *task.T) error {
 	if err := s.Seal(t); err != nil {
 		return l.failed(t, err)
 	}
-	// The snapshot only shortens the next start, which needs the ballast more.
+	// Skip the snapshot on a full disk. It only speeds up the next startup, which needs the ballast's space.
 	if end := l.LogEndOffset(); end > 0 && !l.Dir().space.Exhausted() {
 		if err := l.folder.ReplaceSnapshotIfRoom(t, end, w.encodeProducers()); err != nil {
 			return l.failed(t, err)
 		}
 	}
 	l.mu.Lock()
-	l.unsealed = append(l.unsealed, s)
+	l.sealedDirty = append(l.sealedDirty, s)
 	l.namesDirty = true
 	l.mu.Unlock()
-	err := l.syncUntil(t, func() bool { return l.synced >= l.leo.offset && len(l.unsealed) == 0 })
+	err := l.syncer.until(t, func() bool { return l.synced >= l.leo.offset && len(l.sealedDirty) == 0 })
 	l.markClosed()
 	return err
 }
 
-// untouched reports whether the log's files are already as a clean stop leaves them.
+// untouched reports whether the log's files are already as a clean shutdown leaves them.
 func (w *writer) untouched() bool {
 	w.mu.Lock()
-	end, settled := w.leo.offset, w.truncations == 0 && !w.namesDirty && len(w.unsealed) == 0
+	end, settled := w.leo.offset, w.truncations == 0 && !w.namesDirty && len(w.sealedDirty) == 0
 	w.mu.Unlock()
 	return settled && w.active().Untouched() && (end == 0 || w.folder.HasSnapshot(end))
 }

@@ -11,10 +11,10 @@ import (
 	"seedlog/storage/internal/recovery"
 )
 
-// Load recovers the logs in the directory, num.recovery.threads.per.data.dir at a time, and
-// returns them in the order of their names. progress, if not nil, is called after every
-// segment. A log with damage below its recovery point is returned as well: its Err says
-// what is damaged, and nothing of it was changed. The error is the directory's own.
+// Load recovers the logs in the directory, num.recovery.threads.per.data.dir at a time, and returns them
+// sorted by name. progress, if not nil, is called after every segment. A log with damage below its recovery
+// point is returned too, unchanged, and its Err describes the damage. Load's own error concerns the whole
+// directory.
 func (d *Dir) Load(t *task.T, cfgOf func(topic string, id [16]byte) Config, progress func(Progress)) ([]*Log, error) {
 	if err := d.Err(); err != nil {
 		return nil, err
@@ -57,9 +57,8 @@ func (d *Dir) Load(t *task.T, cfgOf func(topic string, id [16]byte) Config, prog
 	return d.Logs(), d.Err()
 }
 
-// markAbove reports whether the stored high watermark lies above the log's end: some of what was
-// committed is lost. It must not stay stored, for the next start would take what is appended from
-// now on for committed.
+// markAbove reports whether the stored high watermark is above the log end, which means that committed records
+// were lost. The checkpoint must then be rewritten, or the next startup would treat new appends as committed.
 func (d *Dir) markAbove(l *Log) bool {
 	d.mu.Lock()
 	mark := d.marks[l.Name()]
@@ -67,8 +66,8 @@ func (d *Dir) markAbove(l *Log) bool {
 	return l.Err() == nil && mark > l.LogEndOffset()
 }
 
-// startNotStored reports whether the checkpoint lacks the log's start offset. Once the topic is
-// tiered, a start would take the offsets below that segment for remote ones.
+// startNotStored reports whether the checkpoint lacks the log's start offset. If the topic became tiered, the
+// next startup would then treat the offsets below the first segment as remote.
 func (d *Dir) startNotStored(l *Log) bool {
 	d.mu.Lock()
 	stored := d.starts[l.Name()]
@@ -76,7 +75,7 @@ func (d *Dir) startNotStored(l *Log) bool {
 	return l.Err() == nil && stored != l.LogStartOffset()
 }
 
-// discover reads the folders that have the name of a partition, and clears what deletions left.
+// discover reads the folders that are named like partitions, and schedules the removal of deleted ones.
 func (d *Dir) discover(t *task.T) (found []logFolder, err error) {
 	infos, err := d.env.Disk.ReadDir(t, d.path)
 	if err != nil {
@@ -106,7 +105,7 @@ func (d *Dir) discover(t *task.T) (found []logFolder, err error) {
 		}
 		name := layout.LogName(topic, partition)
 		if future {
-			if seen[name] { // what a copy would be made into is there, or another copy
+			if seen[name] { // the directory already has this log, or another future log for it
 				d.trash.AddFolder(d.path+"/"+in.Name, t.Now())
 				continue
 			}
@@ -126,14 +125,14 @@ func (d *Dir) discover(t *task.T) (found []logFolder, err error) {
 // dirLoad is the work of Load, shared by its tasks.
 type dirLoad struct {
 	logs   []*Log
-	files  [][]disk.Info // of each log, until it is loaded
+	files  [][]disk.Info // the folder listing of each log, until it is loaded
 	report func(Progress)
 
 	mu       task.Mutex
 	progress Progress
 }
 
-// newLoad describes the logs among the folders.
+// newLoad prepares to load the folders that are logs, and warns about the others.
 func (d *Dir) newLoad(found []logFolder, cfgOf func(topic string, id [16]byte) Config, report func(Progress)) *dirLoad {
 	r := &dirLoad{report: report}
 	r.mu.Init(d.env.RT, "storage.recovery")
@@ -182,8 +181,8 @@ func (r *dirLoad) done(logs, segments int) {
 	}
 }
 
-// loadLog loads one log. A corrupt one is offline by itself; the directory is not. files is the
-// listing of its folder, or nil.
+// loadLog loads one log. Corruption takes only that log offline, not the directory. files is the listing of
+// its folder, or nil.
 func (d *Dir) loadLog(t *task.T, l *Log, files []disk.Info, onSegment func()) error {
 	name := l.Name()
 	d.mu.Lock()
@@ -195,7 +194,7 @@ func (d *Dir) loadLog(t *task.T, l *Log, files []disk.Info, onSegment func()) er
 	d.mu.Unlock()
 	s.Clean = s.Clean && !l.Unloaded()
 	got, err := l.load(t, s, files, onSegment)
-	if err == nil && s.Clean && got.End > s.RecoveryPoint { // a clean stop leaves them equal
+	if err == nil && s.Clean && got.End > s.RecoveryPoint { // a clean shutdown leaves them equal
 		d.pointsOld.Store(1)
 	}
 	if l.pointInferred = got.StorePoint; !errors.Is(err, ErrCorrupt) {
@@ -216,7 +215,8 @@ func (d *Dir) loadLog(t *task.T, l *Log, files []disk.Info, onSegment func()) er
 	return l.Err()
 }
 
-// load fills the log in from its folder. Nobody else uses the log yet, or the caller holds its Gate.
+// load recovers the log's state from its folder. Either the log is not shared yet, or the caller holds its
+// Gate.
 func (l *Log) load(t *task.T, s recovery.Stored, files []disk.Info, onSegment func()) (recovery.Loaded, error) {
 	log := recovery.Log{
 		Name: l.Name(), Folder: &l.folder, Settings: l.cfg.settings(), Files: files, EpochsFrom: l.epochsFrom, OnSegment: onSegment,
@@ -236,14 +236,14 @@ func (l *Log) load(t *task.T, s recovery.Stored, files []disk.Info, onSegment fu
 		l.progress.CleanerOffset, l.progress.Unconfirmed = s.Cleaned, s.Cleaned > 0
 		l.start, l.leo, l.synced = got.Start, position{got.End, last.Base, last.Size()}, got.End
 		l.epochs, l.producers = got.Epochs, got.Producers
-		l.unclean, l.marked, l.evicted = !s.Clean, got.Marked, got.Eviction
+		l.unclean, l.marked, l.tier.evicted = !s.Clean, got.Marked, got.Eviction
 		l.hw = unresolved(-1)
 		l.setHW(max(s.HighWatermark, got.Committed, segs[0].Base))
 	})
 	postconditions{l}.loaded(&err)
 	if err == nil {
 		l.drawJitter()
-		l.writer.growth.uncovered = got.Uncovered // see beginSyncs
+		l.writer.background.loaded(got.Uncovered)
 		l.observe(Event{Kind: LogRecovered, From: got.Point, Offset: got.End, Bytes: got.Checked, Clean: s.Clean})
 	}
 	return got, err
@@ -257,8 +257,8 @@ func (l *Log) LostTail() bool {
 	return l.lostTail
 }
 
-// AcceptLostTail stores the lowered recovery point. A start after a crash would otherwise take the log for damaged,
-// and look for records that no other replica need have.
+// AcceptLostTail stores the lowered recovery point. Otherwise a startup after a crash would consider the log
+// damaged, and try to repair records that may exist on no other replica.
 func (l *Log) AcceptLostTail(t *task.T) error {
 	l.mu.Lock()
 	stored := l.storedPoint.dir != nil

@@ -12,10 +12,10 @@ import (
 	"seedlog/storage/internal/segment"
 )
 
-// Divergence says where a follower's log stops agreeing with its leader's.
+// Divergence describes where a follower's log stops agreeing with its leader's.
 type Divergence struct {
 	Offset int64
-	// Restart says that the leader's log starts at Offset, so the follower keeps nothing.
+	// Restart means that the leader's log starts at Offset, so the follower keeps nothing.
 	Restart bool
 	// UncleanEpoch is the latest leader epoch that began with an election from outside the ISR and the ELR, or 0.
 	UncleanEpoch int32
@@ -32,7 +32,7 @@ func (l *Log) CutDiverged(t *task.T, d Divergence) error {
 	if d.Restart {
 		return w.giveUpTail(t, d, func() error { return w.truncateFully(t, d.Offset) })
 	}
-	// A refusal after the records were set aside would set them aside again at each attempt.
+	// Check first. Otherwise each retry of a rejected truncation would set the same records aside again.
 	if err := w.checkBeforeCut(t, *l.segs.Load(), d.Offset); err != nil {
 		return err
 	}
@@ -68,7 +68,7 @@ func (w *writer) giveUpTail(t *task.T, d Divergence, cut func() error) error {
 	return cut()
 }
 
-// agreesUpTo returns the first local offset that has another leader epoch in a log that ends at end, or else end.
+// agreesUpTo returns the first local offset whose leader epoch differs in other, or end if that is lower.
 func (w *writer) agreesUpTo(other *epoch.Cache, end int64) int64 {
 	local, own := w.LocalStartOffset(), w.LogEndOffset()
 	for _, e := range slices.Concat(other.Entries(), w.Epochs()) {

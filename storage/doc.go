@@ -1,4 +1,4 @@
-// Package storage is the log: append, read, truncate, roll, recover, retain, compact.
+// Package storage implements partition logs: appends, reads, truncation, recovery, retention and compaction.
 //
 //	Dir    one log.dir: its lock, checkpoints, clean marker, logs, and whether it is online
 //	Log    one partition: ordered batches in segments, offsets, producers, epochs
@@ -11,8 +11,8 @@
 //	                              leader-epoch-checkpoint partition.metadata
 //	                              segment-summaries segment-recovery-point recovery-point-pending
 //
-// This package owns a log's state and its locks, and decides the order of the steps that change it.
-// The packages under internal do the rest, and none of them can reach that state:
+// This package owns a log's state and its locks, and decides the order of the steps that change it. The
+// packages under internal do the rest, and none of them can reach that state:
 //
 //	cleanup, repair   retention and compaction; surveys and patches. Both see a log as a logview.Log.
 //	recovery, read    from files to a log; finding batches by offset and time
@@ -21,17 +21,25 @@
 //	files, space      the descriptors and the free space of one log directory
 //	layout            names
 //
-// Writers of one log are ordered by its Gate, which is held across their disk calls: see type writer.
-// Offsets, the high watermark and the segment list are guarded by its Mutex, held for a few
-// statements; readers never take the Gate, so a write that stalls does not stop them. The
-// segment list is copied on write and published. With flush.messages=1 small appends share
-// their write as well as their sync: see stage.go. Other logs are synced in the background: see
-// backgroundsync.go.
+// These terms are not Kafka's:
 //
-// A failed write or sync takes the log and its Dir offline before anything else can be
-// appended or acknowledged; no sync is ever retried.
+//	synced end      the offset below which a log is durable
+//	generation      a counter that changes when segments are truncated, removed or replaced; a remote log has its own
+//	segment point   a recovery point inside the active segment
+//	summary         the stored sizes of a durable segment and its indexes
+//	hole, survey    a damaged range of a segment; the scan that finds such ranges
+//	unloaded        a log that is offline because recovery found damage
+//	ballast         files that hold back disk space for deletions and restarts
 //
-// The package never decides what is replicated or acknowledged: it keeps the
-// numbers (log start, last stable offset, high watermark, synced end, log end) that those
-// who decide work with. It parses no message and knows no network.
+// A log's Gate serializes its writers and is held across their disk calls (see type writer). Its Mutex guards
+// the offsets and the copy-on-write segment list, and is held only briefly. Readers never take the Gate, so a
+// stalled write does not block them. With flush.messages=1, small appends share a write as well as a sync (see
+// stage.go). Other logs are synced in the background (see backgroundsync.go).
+//
+// A failed write or sync takes the log and its Dir offline before anything else can be appended or
+// acknowledged; no sync is ever retried.
+//
+// The package does not decide what is replicated or acknowledged. It keeps the offsets on which those
+// decisions rest: log start, last stable offset, high watermark, synced end and log end. It parses no requests
+// and does not use the network.
 package storage

@@ -61,7 +61,7 @@ func TestConsumersSkipTheEmptyBatchAtASegmentEnd(t *testing.T) {
 	})
 }
 
-// A consumer that waits for its position to reach the end offset, as kcat -e does, needs that batch.
+// A consumer that waits to reach the end offset, as kcat -e does, needs the last empty batch.
 func TestReadCommittedReachesTheLastStableOffsetThroughEmptyBatches(t *testing.T) {
 	inLog(t, Config{}, func(tk *task.T, _ *machine, _ *Dir, l *Log) {
 		for _, size := range []int{10, 0, 0} {
@@ -138,8 +138,8 @@ func TestConsumersSeeAnEmptyBatchOnlyAtTheHighWatermark(t *testing.T) {
 	})
 }
 
-// BenchmarkConsumerRead reads 1 MiB of 1 KiB batches that were appended, that were found at the
-// start, and that have an empty batch among every 64.
+// BenchmarkConsumerRead reads 1 MiB of 1 KiB batches in three cases: just appended, loaded at startup, and
+// with one empty batch in every 64.
 func BenchmarkConsumerRead(b *testing.B) {
 	for _, name := range []string{"appended", "loaded", "with-empty-batches"} {
 		b.Run(name, func(b *testing.B) {

@@ -13,18 +13,18 @@ func (l *Log) epochsFrom(start int64) int64 {
 	return max(start-1, 0)
 }
 
-// knowsEpochBelowStart reports whether the log has the epoch that epochsFrom asks for. A crash may
+// knowsEpochBelowStart reports whether the log has the epoch of the record just below its start. A crash may
 // have lost it.
-func (l *Log) knowsEpochBelowStart() bool {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	first, _ := l.epochs.Earliest()
-	return first.Start <= l.epochsFrom(l.start)
+func (w *writer) knowsEpochBelowStart() bool {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	first, _ := w.epochs.Earliest()
+	return first.Start <= w.epochsFrom(w.start)
 }
 
-// EndOffsetForEpoch is the largest known epoch at or below e, and where it ended: what
-// OffsetForLeaderEpoch answers. An epoch whose records are all deleted ends at the log start.
-// Unknown is (-1, -1).
+// EndOffsetForEpoch returns the largest known epoch at or below e and its end offset, as in an
+// OffsetForLeaderEpoch response. An epoch whose records are all deleted ends at the log start. An unknown
+// epoch yields (-1, -1).
 func (l *Log) EndOffsetForEpoch(e int32) (int32, int64) {
 	l.mu.Lock()
 	defer l.mu.Unlock()

@@ -1,8 +1,8 @@
 package storage
 
-// Comparing replicas that hold records from before leader epochs: messages of magic 0 and 1, and the batches
-// that compaction has made of them. No leader writes those any more, so replicas differ only in how many
-// they have. The leader epoch cache cannot tell that, since it may list an epoch for them.
+// This file compares replicas whose records predate leader epochs: messages of magic 0 and 1, and batches that
+// compaction converted from them. No leader writes such records any more, so replicas differ only in how many
+// they have. The leader epoch cache cannot show this, because it may list an epoch for them.
 
 import (
 	"errors"

@@ -8,15 +8,14 @@ import (
 	"seedlog/storage/internal/space"
 )
 
-// What a Log or a Dir refuses with. The text of the returned error adds the partition and
-// the offsets.
+// Errors of Log and Dir. They are returned wrapped, with the partition and the offsets.
 var (
 	// ErrOffsetOutOfRange: the offset is below the log start or above the bound.
 	ErrOffsetOutOfRange = errors.New("offset out of range")
 	// ErrNotLocal means that an offset of a tiered log is below its local start.
 	ErrNotLocal = errors.New("offset is in tiered storage")
-	// ErrOffline: the log, or its whole directory, stopped serving after a failed write,
-	// a failed sync or damage found; it wraps the cause.
+	// ErrOffline means that the log or its directory stopped serving after a failed write, a failed sync or
+	// damage. The returned error also wraps the cause.
 	ErrOffline = errors.New("log is offline")
 	// ErrFull means that a write was refused for lack of space. The log stays online.
 	ErrFull = space.ErrFull

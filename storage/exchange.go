@@ -12,25 +12,24 @@ import (
 	"seedlog/storage/internal/segment"
 )
 
-// errNotEqual: a copy that its maker says is complete is not.
+// errNotEqual means that a future log differs from the log, although the caller reported it as complete.
 var errNotEqual = errors.New("future replica has not caught up")
 
-// Exchange moves the log into the directory of its copy: the copy's files become the log's, and
-// those it had are deleted. The Log stays the same one to all who use it; who reads starts over,
-// who appends waits, and goes on in the new directory.
+// Exchange moves the log into the directory of its future log. It adopts the future log's files and deletes
+// its own. Callers keep using the same Log: reads in progress are retried, and appends wait and then continue
+// in the new directory.
 //
-// complete is called while nothing is appended or truncated, and copies what is missing. It
-// reports whether the copy has the same records as the log then, no more and no less; if not
-// nothing is done, and Exchange is false.
+// complete is called while appends and truncations are blocked. It copies the remaining records, and reports
+// whether both logs now have exactly the same ones. If not, Exchange does nothing and returns false.
 //
-//	copy: all synced, epochs written        a crash leaves the log
-//	<to>/…-future  -> <to>/<name>, synced   … either; both have the same, see replica.
-//	the Log takes the copy's segments
-//	<from>/<name>  -> …-delete, synced      … the new one
+//	step                                        a crash after it leaves
+//	sync the future log, with the epochs        the old log
+//	rename <to>/…-future to <to>/<name>, sync   two equal logs, of which package replica picks one
+//	adopt the future log's segments             the same
+//	rename <from>/<name> to …-delete, sync      the new log
 //
-// An error is the copy's or its directory's, unless the log's own Err tells otherwise, and the
-// log stays where it was. That the old files cannot be removed takes the old directory offline,
-// which concerns the log no more.
+// After an error the log stays where it was. The error concerns the future log or its directory, unless l.Err
+// is set too. A failure to remove the old files takes the old directory offline, but does not affect the log.
 func (l *Log) Exchange(t *task.T, future *Log, complete func(t *task.T) (bool, error)) (moved bool, err error) {
 	w := l.enter(t)
 	defer l.gate.Leave(t)
@@ -43,13 +42,13 @@ func (l *Log) Exchange(t *task.T, future *Log, complete func(t *task.T) (bool, e
 		return false, err
 	}
 	w.refusePendingPoints(t)
-	// Nothing is in doubt in the old files, and nobody syncs them while they change.
-	if err := l.syncUntil(t, l.syncIdle); err != nil {
+	// Make the old files durable, so that no sync is in progress while they are replaced.
+	if err := l.syncer.until(t, l.syncer.idle); err != nil {
 		return false, err
 	}
 	copied := future.enterStaged(t)
 	defer future.gate.Leave(t)
-	if err := copied.settleCopy(t, w); err != nil {
+	if err := copied.syncFuture(t, w); err != nil {
 		return false, err
 	}
 	if err := destroy.Check(l.LogStartOffset(), l.LogEndOffset(), destroy.Replaced{End: future.SyncedEnd()}); err != nil {
@@ -62,18 +61,19 @@ func (l *Log) Exchange(t *task.T, future *Log, complete func(t *task.T) (bool, e
 	from, old := l.Dir(), l.Path()
 	end := l.LogEndOffset()
 	gone := w.takeSegments(copied, to)
-	l.wakeSyncWaiters()
-	future.Dir().rehome(t, l)
-	w.growth, w.gaps = growth{}, gapMarker{copied.gaps.present, end}
-	w.uncover(t, l.active().Size())
+	l.syncer.wakeWaiters()
+	future.Dir().adopt(t, l)
+	w.gaps = gapMarker{copied.gaps.present, end}
+	w.background.reset()
+	w.background.uncover(t, l.active().Size())
 	from.retire(t, l, old, gone)
 	l.observe(Event{Kind: LogMoved, Offset: end})
 	return true, nil
 }
 
-// settleCopy makes all of the copy durable, its derived files and the log's own epochs and
-// producers with it: those that have no record are nowhere else. Under both gates.
-func (w *writer) settleCopy(t *task.T, l *writer) error {
+// syncFuture makes the future log w durable, including its derived files. It also stores the epochs and
+// producers of l, because those without records cannot be rebuilt from batches. The caller holds both Gates.
+func (w *writer) syncFuture(t *task.T, l *writer) error {
 	if err := w.Err(); err != nil {
 		return err
 	}
@@ -81,7 +81,7 @@ func (w *writer) settleCopy(t *task.T, l *writer) error {
 	if mine.LogStart != its.LogStart || mine.LogEnd != its.LogEnd {
 		return fmt.Errorf("%w: %s has offsets [%d, %d), and its future replica [%d, %d)", errNotEqual, l.Name(), its.LogStart, its.LogEnd, mine.LogStart, mine.LogEnd)
 	}
-	if err := w.withdrawPoint(t, anyPoint); err != nil { // it has the copy's producers
+	if err := w.withdrawPoint(t, anyPoint); err != nil { // the point holds the future log's producer state
 		return err
 	}
 	l.mu.Lock()
@@ -101,11 +101,11 @@ func (w *writer) settleCopy(t *task.T, l *writer) error {
 			return w.failed(t, err)
 		}
 	}
-	return w.syncUntil(t, func() bool { return w.syncIdle() && !w.namesDirty })
+	return w.syncer.until(t, func() bool { return w.syncer.idle() && !w.namesDirty })
 }
 
-// takeName renames the copy's directory to the log's name, durably. It undoes that if the log has gone
-// offline meanwhile, because its users do not expect it back. Under both gates.
+// takeName durably renames the future log's folder to the log's name. It undoes the rename if l has gone
+// offline meanwhile, because an offline log must not come back. The caller holds both Gates.
 func (w *writer) takeName(t *task.T, l *Log) (to string, err error) {
 	d := w.Dir()
 	from := w.Path()
@@ -137,21 +137,21 @@ func (d *Dir) renameFolder(t *task.T, from, to string) error {
 	return d.env.Disk.SyncDir(t, d.path)
 }
 
-// takeSegments lets the log be the copy, and returns the segments that it had. What is known of
-// producers, epochs and the high watermark is the same in both, and stays. Under both gates.
+// takeSegments replaces the log's segments with those of the future log f, and returns the old ones. The log
+// keeps its producers, epochs and high watermark. The caller holds both Gates.
 func (w *writer) takeSegments(f *writer, path string) (gone []*segment.Segment) {
 	f.mu.Lock()
 	segs, leo, synced, marked := *f.segs.Load(), f.leo, f.synced, f.marked
 	f.segs.Store(new([]*segment.Segment))
 	f.closed = true
-	f.pointMax = leo.offset - 1 // a checkpoint that has f on its list speaks of the log, which goes on
+	f.pointMax = leo.offset - 1 // a concurrent checkpoint may still store f's point for the log, which stays open
 	f.mu.Unlock()
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	gone = *w.segs.Load()
 	w.dir.Store(f.Dir())
 	w.folder.Replaced(path)
-	w.marked, w.evicted = marked, f.evicted
+	w.marked, w.tier.evicted = marked, f.tier.evicted
 	w.cleanupState = cleanupState{cuts: w.cuts + 1} // the copy may be less compacted
 	w.segs.Store(&segs)
 	w.truncations++
@@ -162,35 +162,28 @@ func (w *writer) takeSegments(f *writer, path string) (gone []*segment.Segment) 
 		w.hw = leo
 	}
 	w.synced, w.loadedPoint, w.namesDirty = synced, f.loadedPoint, false
-	w.dueAt.index, w.dueAt.listed = 0, false
+	w.deferred.leaveDir()
 	return gone
 }
 
-// rehome lists the log in place of its copy.
-func (d *Dir) rehome(t *task.T, l *Log) {
+// adopt registers a moved log in place of its future log.
+func (d *Dir) adopt(t *task.T, l *Log) {
 	l.writer.sweptBy = d // the copy has pinned its active segment
 	d.sweepLater(t, l)
 	d.mu.Lock()
 	d.setLog(l.Name(), l)
 	d.mu.Unlock()
-	l.mu.Lock()
-	at := l.dueAt.flush
-	list := at != 0 && !l.dueAt.listed
-	l.dueAt.listed = l.dueAt.listed || list
-	l.mu.Unlock()
-	if list {
-		d.owe(l, true, at)
-	}
+	l.deferred.joinDir(d)
 }
 
-// retire deletes the files that the log had in this directory. It is where it is: what fails
-// here is this directory alone.
+// retire deletes the files that a moved log has left in this directory. A failure takes this directory
+// offline, but not the log.
 func (d *Dir) retire(t *task.T, l *Log, path string, gone []*segment.Segment) {
 	to := d.retiredPath(l, layout.DeleteDirSuffix)
 	err := d.renameFolder(t, path, to)
 	d.mu.Lock()
 	d.setLog(l.Name(), nil)
-	d.dropNumbers(l.Name())
+	d.dropStoredOffsets(l.Name())
 	d.mu.Unlock()
 	for _, s := range slices.Backward(gone) {
 		err = errors.Join(err, s.Close(t))

@@ -18,12 +18,11 @@ import (
 	"seedlog/storage/internal/segment"
 )
 
-// copyStep makes the copy a little more like the log, as a mover does, and reports whether it
-// is it.
+// copyStep does one step of copying l to the future log f, and reports whether f has caught up.
 func copyStep(t *task.T, l, f *Log) (bool, error) {
 	o := f.Offsets()
-	look := l.Standing(o.LatestEpoch)
-	d := partition.Reconcile(partition.Original{LogStart: look.LogStart, LogEnd: look.LogEnd, Epoch: look.Epoch, EpochEnd: look.EpochEnd},
+	before := l.Standing(o.LatestEpoch)
+	d := partition.Reconcile(partition.Original{LogStart: before.LogStart, LogEnd: before.LogEnd, Epoch: before.Epoch, EpochEnd: before.EpochEnd},
 		partition.Copied{LogStart: o.LogStart, LogEnd: o.LogEnd, LatestEpoch: o.LatestEpoch}, f)
 	switch d.Step {
 	case partition.MoveSwap:
@@ -31,12 +30,12 @@ func copyStep(t *task.T, l, f *Log) (bool, error) {
 	case partition.MoveTruncate:
 		return false, f.TruncateTo(t, d.Offset)
 	case partition.MoveRestart:
-		return false, l.RestartCopy(t, f, d.Offset, look)
+		return false, l.RestartCopy(t, f, d.Offset, before)
 	case partition.MoveRaise:
 		return false, f.MoveLogStart(t, d.Offset)
 	}
 	b, err := l.ReadInto(t, o.LogEnd, 3000, ToLogEnd, true, nil)
-	if !l.Stands(look) || errors.Is(err, ErrOffsetOutOfRange) {
+	if !l.Stands(before) || errors.Is(err, ErrOffsetOutOfRange) {
 		return false, nil
 	}
 	if err != nil {
@@ -45,7 +44,7 @@ func copyStep(t *task.T, l, f *Log) (bool, error) {
 	_, err = f.AppendFollower(t, b)
 	if errors.Is(err, ErrUnexpectedOffset) { // the log begins within the batch
 		h := must(cutFirst(b))
-		check(l.RestartCopy(t, f, h, look))
+		check(l.RestartCopy(t, f, h, before))
 		if f.LogEndOffset() != h {
 			return false, nil // the log was cut meanwhile, and nothing was done
 		}
@@ -59,7 +58,7 @@ func cutFirst(b []byte) (int64, error) {
 	return h.BaseOffset, err
 }
 
-// moveTo moves the log to the directory, or goes on with a copy that is there.
+// moveTo moves the log to another directory. It continues with the future log f unless that is nil.
 func moveTo(t *task.T, l *Log, to *Dir, f *Log) error {
 	if f == nil {
 		var err error
@@ -87,9 +86,9 @@ func moveTo(t *task.T, l *Log, to *Dir, f *Log) error {
 	}
 }
 
-// A log that is read, cut, deleted from and written to moves between two directories; whoever
-// uses it does not notice, and the old files go.
-func TestALogMovesUnderItsUsers(t *testing.T) {
+// A log moves between two directories during reads, appends, truncations and deletions. None of them fails,
+// and the old files are removed.
+func TestALogMovesWhileInUse(t *testing.T) {
 	rt := live.New(live.Options{Chaos: 1})
 	root := t.TempDir()
 	live.Main(rt, func(tk *task.T) {
@@ -176,9 +175,9 @@ func TestAFailedLogDoesNotComeBackByAMove(t *testing.T) {
 	})
 }
 
-// moveCrashRun moves a log to and fro while it is written to, until the power fails or the
-// process ends at a drawn moment; and again during recovery. There is always a log that has all
-// that was synced, and a copy that was being made can be made on.
+// moveCrashRun moves a log back and forth during appends, until a power loss or kill at a random time. It
+// crashes again during recovery. One log must then have all synced records, and an interrupted move must be
+// able to resume.
 func moveCrashRun(t *testing.T, seed uint64, seen map[string]int) {
 	m := newMachine(t, seed)
 	r := rand.New(rand.NewPCG(seed, 7))
@@ -287,7 +286,7 @@ func moveCrashRun(t *testing.T, seed uint64, seen map[string]int) {
 	})
 }
 
-// chooseLog is what a broker does with two logs of one replica.
+// chooseLog picks one of a replica's logs, as a broker does if it finds two.
 func chooseLog(t *task.T, logs []*Log, seen map[string]int) *Log {
 	if len(logs) == 0 {
 		panic("the log is in none of the directories")
@@ -326,8 +325,7 @@ func TestACrashDuringAMoveLeavesOneLogOrTheOther(t *testing.T) {
 // moveCrashSeeds is how many crashes a test run tries.
 const moveCrashSeeds = 150
 
-// The power fails at every one of the disk calls of a move, one run after the other, of either
-// directory; the process ends there, too. A start finds the log, whole.
+// Each run crashes at a different disk call of a move. The next startup must find the complete log.
 func TestACrashAtEachDiskCallOfAMoveLeavesTheLog(t *testing.T) {
 	seen := map[string]int{}
 	for seed, power := range []bool{true, true, false} { // one seed for all calls, whose number depends on it
@@ -369,7 +367,7 @@ func moveCallRun(t *testing.T, seed uint64, call int, power bool, seen map[strin
 		want = readAll(t, l, ToLogEnd)
 		f.left = call
 		check(moveTo(t, l, to, nil))
-		// From here on the new place counts, whatever comes back of the old one.
+		// From now on the new directory's log must win, even if the old folder reappears.
 		must(l.Append(t, 3, batchOf(2, 100, 1000, nil), Client))
 		check(l.Flush(t))
 		want = readAll(t, l, ToLogEnd)
@@ -399,9 +397,9 @@ func moveCallRun(t *testing.T, seed uint64, call int, power bool, seen map[strin
 	return fired
 }
 
-// The new directory fails at every one of its disk calls, one run after the other; so does the
-// old one. The log is where it was, or where it was to be, and has everything.
-func TestADirectoryThatFailsDuringAMoveCostsNothing(t *testing.T) {
+// Each run fails a different disk call of the old or the new directory. One of them must still have the
+// complete log.
+func TestADirectoryFailureDuringAMoveLosesNoRecords(t *testing.T) {
 	for _, failing := range []int{0, 1} {
 		fired := true
 		for call := 0; fired; call++ {
@@ -448,7 +446,7 @@ func moveFaultRun(t *testing.T, failing, call int) (fired bool) {
 		for _, d := range dirs {
 			check(d.Close(t))
 		}
-		// A start with both directories finds it.
+		// A startup with both directories finds the log.
 		var logs []*Log
 		for i := range dirs {
 			d := openDir(t, env, fmt.Sprint("/data/d", i))
@@ -465,11 +463,11 @@ func moveFaultRun(t *testing.T, failing, call int) (fired bool) {
 	return fired
 }
 
-// failingDisk fails one call of those that change something below prefix.
+// failingDisk fails one modifying call on a path below prefix.
 type failingDisk struct {
 	disk.Disk
 	prefix string
-	left   int // calls until then; below zero: no more
+	left   int // calls before the failure; negative disables it
 	crash  func()
 	failed string // the file whose open failed; a write tries it twice
 }

@@ -2,7 +2,6 @@ package storage
 
 import (
 	"errors"
-	"slices"
 
 	"seedlog/clock/task"
 	"seedlog/disk"
@@ -14,11 +13,13 @@ import (
 	"seedlog/storage/record"
 )
 
-// Export is the end of a sealed segment, with what a reader needs who has no other part of the log.
+// Export holds the batches from an offset to the end of a sealed segment, and the state needed to read them
+// without the rest of the log.
 type Export struct {
 	// End is the base offset of the next segment.
 	End int64
-	// Batches must be released. They are read later, so the caller compares them with those it was shown.
+	// Batches must be released. They are read from disk later, so the caller must compare them with the batches
+	// passed to visit.
 	Batches *disk.Range
 	// Aborted has every aborted transaction that overlaps the offsets.
 	Aborted []index.Txn
@@ -28,7 +29,7 @@ type Export struct {
 	Producers []byte
 }
 
-// RollIfExpired rolls the active segment if a batch with the present time would, because of segment.ms.
+// RollIfExpired rolls the active segment if it is older than segment.ms.
 func (l *Log) RollIfExpired(t *task.T) error {
 	w := l.enter(t)
 	defer l.gate.Leave(t)
@@ -41,16 +42,17 @@ func (l *Log) RollIfExpired(t *task.T) error {
 	return w.roll(t, l.LogEndOffset())
 }
 
-// Export makes durable and verifies the batches from an offset to the end of its segment, and shows
-// each to visit. The error is ErrInterrupted unless that segment is sealed, below the last stable
-// offset, and stays in the log from that offset on: a later log start takes batches and leader epochs away.
+// Export syncs and verifies the batches from an offset to the end of its segment, and calls visit for each. It
+// returns ErrInterrupted unless the segment is sealed and below the last stable offset. It also does so if the
+// segment leaves the log or the log start passes from, which removes batches and leader epochs.
 func (l *Log) Export(t *task.T, from int64, visit func(h *record.Header, batch []byte)) (Export, error) {
 	v := logView{l}.Snapshot()
 	i := max(segment.Floor(v.Segments, from), 0)
 	if l.Err() != nil || i+1 >= len(v.Segments) || v.Segments[i+1].Base > v.LastStable {
 		return Export{}, ErrInterrupted
 	}
-	x, err := l.export(t, &v, i, from, visit)
+	e := exporter{owner: partOwner{l}, syncer: &l.syncer, view: v}
+	x, err := e.export(t, i, from, visit)
 	if _, gone := l.folder.Extent(v.Segments[i]); gone != nil || logview.Uncut(logView{l}, v.Cuts) != nil || l.LogStartOffset() > from {
 		if err == nil {
 			x.Batches.Release()
@@ -60,19 +62,35 @@ func (l *Log) Export(t *task.T, from int64, visit func(h *record.Header, batch [
 	return x, err
 }
 
-func (l *Log) export(t *task.T, v *logview.Snapshot, i int, from int64, visit func(h *record.Header, batch []byte)) (x Export, err error) {
+// exporter builds one Export from a snapshot of a log. It holds no lock while it reads, so its caller must check
+// afterwards that the snapshot is still valid.
+type exporter struct {
+	owner  exportOwner
+	syncer *syncer
+	view   logview.Snapshot
+}
+
+// exportOwner is the part of a log that an exporter uses.
+type exportOwner interface {
+	syncTo(t *task.T, offset int64) error
+	allEpochs() []epoch.Entry
+}
+
+// export exports segment i of the snapshot, starting at offset from.
+func (e *exporter) export(t *task.T, i int, from int64, visit func(h *record.Header, batch []byte)) (x Export, err error) {
+	v := &e.view
 	s := v.Segments[i]
 	x.End = v.Segments[i+1].Base
-	if err := l.syncUntil(t, func() bool { return !slices.Contains(l.unsealed, s) }); err != nil {
+	if err := e.syncer.awaitSealed(t, s); err != nil {
 		return x, err
 	}
-	producers, err := l.producersBetween(t, x.End)
+	producers, err := e.producersAt(t, x.End)
 	if err != nil {
 		return x, err
 	}
-	// The export tells how the open transactions ended, so their markers must not be lost.
+	// The export records the outcome of the open transactions, so their markers must be durable.
 	if _, open := producers.FirstUndecided(); open {
-		if err := l.SyncTo(t, v.HighWatermark); err != nil {
+		if err := e.owner.syncTo(t, v.HighWatermark); err != nil {
 			return x, err
 		}
 	}
@@ -80,11 +98,11 @@ func (l *Log) export(t *task.T, v *logview.Snapshot, i int, from int64, visit fu
 	if x.Aborted, err = abortedIn(t, v.Segments[i:], from, x.End); err != nil {
 		return x, err
 	}
-	if err := l.folder.Load(t, s); err != nil {
+	if err := v.Folder.Load(t, s); err != nil {
 		return x, err
 	}
 	var bytes int64
-	err = l.folder.WalkVerified(t, s, max(from, s.Base), new([]byte), func(sc *segment.Scanner, b *segment.Batch) (bool, error) {
+	err = v.Folder.WalkVerified(t, s, max(from, s.Base), new([]byte), func(sc *segment.Scanner, b *segment.Batch) (bool, error) {
 		whole, err := sc.Verified(t, b)
 		if bytes += b.Bytes; err == nil {
 			visit(&b.Header, whole)
@@ -97,20 +115,18 @@ func (l *Log) export(t *task.T, v *logview.Snapshot, i int, from int64, visit fu
 	if err != nil {
 		return x, err
 	}
-	l.mu.Lock()
-	x.Epochs = l.epochs.Entries()
-	l.mu.Unlock()
+	x.Epochs = e.owner.allEpochs()
 	err = s.WithLog(t, func(f disk.File) error { x.Batches = f.Range(s.Size()-bytes, bytes); return nil })
 	return x, err
 }
 
-// producersBetween returns the producers at the base offset of a segment.
-func (l *Log) producersBetween(t *task.T, base int64) (*producer.State, error) {
-	state, err := l.folder.ReadProducers(t, base)
+// producersAt returns the producers at the base offset of a segment.
+func (e *exporter) producersAt(t *task.T, base int64) (*producer.State, error) {
+	state, err := e.view.Folder.ReadProducers(t, base)
 	if !errors.Is(err, disk.ErrNotExist) && !errors.Is(err, producer.ErrSnapshot) {
 		return state, err
 	}
-	return l.folder.ProducersAt(t, base)
+	return e.view.Folder.ProducersAt(t, base)
 }
 
 // abortedIn lists the aborted transactions that overlap [from, end), whose markers are in the segments.

@@ -32,8 +32,8 @@ func errText(err error) string {
 	return err.Error()
 }
 
-// I34: after a failed sync nothing is appended, acknowledged or synced again, on any log
-// of the directory, and a kernel that forgot the data is not believed.
+// I34: after a failed sync, no log of the directory appends, acknowledges or syncs again. A retried sync could
+// succeed although the kernel has dropped the data.
 func TestFailedSyncTakesTheDirectoryOffline(t *testing.T) {
 	for _, fault := range []simdisk.Fault{simdisk.SyncError, simdisk.SyncForgets} {
 		m := newMachine(t, uint64(fault))
@@ -71,7 +71,7 @@ func TestFailedSyncTakesTheDirectoryOffline(t *testing.T) {
 				panic("the directory's other logs are not readable")
 			}
 			var f Fetched
-			expectOffline(a.Read(tk, 0, 100, ToLogEnd, true, &f), disk.ErrIO) // its bytes are in doubt
+			expectOffline(a.Read(tk, 0, 100, ToLogEnd, true, &f), disk.ErrIO) // the kernel may have dropped the log's data
 			if err := d.CloseClean(tk, 1); err == nil {
 				panic("an offline directory was closed as a clean one")
 			}
@@ -88,7 +88,7 @@ func TestFailedSyncTakesTheDirectoryOffline(t *testing.T) {
 	}
 }
 
-// After a failed write no append is accepted, at once.
+// A failed write makes the very next append fail too.
 func TestFailedWriteTakesTheDirectoryOffline(t *testing.T) {
 	m := newMachine(t, 1)
 	m.boot(func(tk *task.T, env Env) {
@@ -107,7 +107,7 @@ func TestFailedWriteTakesTheDirectoryOffline(t *testing.T) {
 	m.boot(func(tk *task.T, env Env) {
 		d := openDir(tk, env, "/data/logs")
 		l := must(d.Load(tk, func(string, [16]byte) Config { return Config{} }, nil))[0]
-		// The process died, the machine did not: what was written is there, a part is cut.
+		// Only the process died, so complete writes survive, and recovery removes a partial one.
 		if end := l.LogEndOffset(); end != 1 && end != 2 {
 			panic("recovered wrongly")
 		}
@@ -145,12 +145,12 @@ func TestFullDisk(t *testing.T) {
 	})
 }
 
-// Damage below the recovery point is not a torn tail. Nothing is cut; the log is
-// offline with its name and the offsets; the others go on.
+// Damage below the recovery point is not a torn tail, so nothing is truncated. Only that log goes offline, and
+// its error names the partition and the offsets.
 func TestDamageBelowTheRecoveryPoint(t *testing.T) {
 	for _, c := range []struct {
 		name string
-		at   int64 // in the batch at offset 4
+		at   int64 // position of the damage in the batch at offset 4
 		bits byte
 	}{{"a record", 80, 1}, {"the offset grows a little", 7, 2}, {"the offset leaps over the recovery point", 5, 1}, {"the size", 11, 1}} {
 		t.Run(c.name, func(t *testing.T) { damageBelowTheRecoveryPoint(t, c.at, c.bits) })
@@ -221,8 +221,7 @@ func TestDamageAboveTheRecoveryPointIsCut(t *testing.T) {
 	})
 }
 
-// The clean marker is gone once loading begins, and a crash while loading is an
-// unclean stop, however often.
+// Opening a directory removes the clean-shutdown marker, so every crash during loading counts as unclean.
 func TestMarkerDoesNotOutliveAnUncleanStart(t *testing.T) {
 	m := newMachine(t, 5)
 	cfgOf := func(string, [16]byte) Config { return Config{} }
@@ -251,9 +250,9 @@ func TestMarkerDoesNotOutliveAnUncleanStart(t *testing.T) {
 	}
 }
 
-// A start that is killed between removing the marker and syncing that leaves an absence which
-// a power loss undoes: the next start must make it last (seed 502005 of the swarm).
-func TestMarkerThatAKilledStartRemovedStaysAway(t *testing.T) {
+// If a process is killed between removing the marker and syncing the directory, a power loss can restore the
+// marker. The next startup must make the removal durable.
+func TestCleanMarkerStaysRemovedAfterAKillAndAPowerLoss(t *testing.T) {
 	cfgOf := func(string, [16]byte) Config { return Config{} }
 	killed, returned := 0, 0
 	for seed := range uint64(60) {
@@ -288,7 +287,7 @@ func TestMarkerThatAKilledStartRemovedStaysAway(t *testing.T) {
 	}
 }
 
-// Lost and damaged indexes, epochs and snapshots are rebuilt after a clean stop, too.
+// Lost and damaged indexes, epochs and snapshots are rebuilt after a clean shutdown, too.
 func TestDerivedFilesAreRebuilt(t *testing.T) {
 	m := newMachine(t, 6)
 	cfg := Config{SegmentBytes: 2000, IndexIntervalBytes: 200}
@@ -334,7 +333,7 @@ func TestDerivedFilesAreRebuilt(t *testing.T) {
 	})
 }
 
-// A topic that was deleted and made again must not meet its predecessor's recovery point.
+// A recreated topic must not inherit the recovery point of the deleted one.
 func TestRecreatedTopicForgetsItsPredecessor(t *testing.T) {
 	m := newMachine(t, 7)
 	m.boot(func(tk *task.T, env Env) {
@@ -373,7 +372,7 @@ func TestRecreatedTopicForgetsItsPredecessor(t *testing.T) {
 	})
 }
 
-// What a compaction left half done is finished or undone.
+// Recovery completes or undoes an interrupted segment swap.
 func TestInterruptedSwaps(t *testing.T) {
 	m := newMachine(t, 8)
 	dir := "/data/logs/a-0"

@@ -5,7 +5,7 @@ import (
 	"seedlog/storage/internal/segment"
 )
 
-// folderLog is a Log as its folder sees it.
+// folderLog adapts a Log to folder.Owner.
 type folderLog struct{ l *Log }
 
 func (f folderLog) Settings() folder.Settings {

@@ -8,13 +8,13 @@ import (
 	"seedlog/storage/record"
 )
 
-// inEpoch makes the options of a fetched batch.
+// inEpoch sets the leader epoch and base offset of a fetched batch.
 func inEpoch(e int32, base int64) func(o *record.Options) {
 	return func(o *record.Options) { o.LeaderEpoch, o.BaseOffset = e, base }
 }
 
-// An epoch that a leader began and never wrote in is forgotten when the replica truncates,
-// even where there is nothing to cut: otherwise it asks with that epoch for ever.
+// A truncation drops an epoch without records, even if it removes no batch. Otherwise the follower would keep
+// fetching with that epoch.
 func TestTruncationForgetsAnEpochWithoutRecords(t *testing.T) {
 	inLog(t, Config{}, func(tk *task.T, _ *machine, _ *Dir, l *Log) {
 		must(l.AppendFetched(tk, 3, batchOf(2, 10, 1000, inEpoch(3, 0))))
@@ -40,8 +40,8 @@ func TestFetchedBatchesOfALaterEpochAreLeftOut(t *testing.T) {
 	})
 }
 
-// Fence waits for the append that is under way and refuses the next: nothing of an old
-// leadership lands behind what its replica truncated.
+// Fence waits for the append in progress and rejects later ones, so a former leader cannot append after it has
+// truncated as a follower.
 func TestAFencedLeaderAppendsNoMore(t *testing.T) {
 	inLog(t, Config{}, func(tk *task.T, _ *machine, _ *Dir, l *Log) {
 		tries := tk.Group().Sub("leaders")
@@ -68,7 +68,7 @@ func TestAFencedLeaderAppendsNoMore(t *testing.T) {
 	})
 }
 
-// A leadership that is over does not begin again: it would take the epochs after it with it.
+// Starting an old epoch is rejected, because it would remove the later epochs from the cache.
 func TestAnOldEpochDoesNotBegin(t *testing.T) {
 	inLog(t, Config{}, func(tk *task.T, _ *machine, _ *Dir, l *Log) {
 		must(l.AppendFetched(tk, 6, batchOf(2, 10, 1000, inEpoch(6, 0))))
@@ -79,8 +79,8 @@ func TestAnOldEpochDoesNotBegin(t *testing.T) {
 	})
 }
 
-// A follower that takes many batches with one write begins its segments where a leader does that
-// takes them one by one: where an index is full, too. Otherwise the index would lack the rest.
+// A follower that appends many batches at once rolls at the same offsets as a leader that appends them one by
+// one. That includes rolls for a full index, which would otherwise miss entries.
 func TestFetchedBatchesFillNoIndexBeyondItsEnd(t *testing.T) {
 	for _, cfg := range []Config{
 		{IndexIntervalBytes: 90, SegmentIndexBytes: 8 * 5},
@@ -110,15 +110,15 @@ func TestFetchedBatchesFillNoIndexBeyondItsEnd(t *testing.T) {
 	}
 }
 
-// A high watermark is stored now and then. Where a crash or a truncation takes some of what it says
-// is committed, a later start must not take for committed what is appended there instead.
+// A crash or truncation may remove records below the checkpointed high watermark. A later startup must not
+// treat the records that replace them as committed.
 func TestALostHighWatermarkDoesNotComeBack(t *testing.T) {
 	grow := func(tk *task.T, l *Log) { must(l.Append(tk, 1, batchOf(9, 10, 1000, nil), Client)) }
 	load := func(tk *task.T, env Env) *Log {
 		d := openDir(tk, env, "/data/logs")
 		return must(d.Load(tk, func(string, [16]byte) Config { return Config{} }, nil))[0]
 	}
-	// written is a log whose high watermark of 11 is stored, with 2 records that are durable.
+	// written creates a log with a stored high watermark of 11, but only 2 durable records.
 	written := func(m *machine, then func(tk *task.T, l *Log)) {
 		m.boot(func(tk *task.T, env Env) {
 			d := openDir(tk, env, "/data/logs")

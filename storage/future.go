@@ -8,24 +8,24 @@ import (
 	"seedlog/storage/internal/space"
 )
 
-// A log moves to another directory by a copy there that a move task fills: the future log. It
-// is a log like any other, listed and checkpointed under the same name, for a directory has
-// either the log or a copy of it. Only its path tells, and who made it:
+// To move a log to another directory, a task fills a copy there, the future log. It is an ordinary Log,
+// registered and checkpointed under the same name, because a directory never holds both. On disk only the
+// folder's name differs:
 //
 //	<from>/<topic>-<partition>                    the log
 //	<to>/<topic>-<partition>.<32 digits>-future   its copy
 //
-// [Log.Exchange] makes the copy the log.
+// [Log.Exchange] completes the move.
 
 // FutureNameMax is the length of the longest log name that leaves room for a copy's suffix in
 // a file name of 255 bytes.
 const FutureNameMax = 255 - 1 - 32 - len(layout.FutureDirSuffix)
 
-// Future reports whether the log is a copy that is being made.
+// Future reports whether the log is a future log, the target of a move between directories.
 func (l *Log) Future() bool { return l.future }
 
-// CreateFuture makes an empty copy of a log that is in another directory, durably. The error
-// is ErrExists if the log, or another copy of it, is here.
+// CreateFuture durably creates an empty future log for a log in another directory. It returns ErrExists if
+// this directory already has the log or a future log for it.
 func (d *Dir) CreateFuture(t *task.T, topic string, id [16]byte, partition int32, cfg Config) (*Log, error) {
 	if err := d.Err(); err != nil {
 		return nil, err
@@ -39,11 +39,11 @@ func (d *Dir) CreateFuture(t *task.T, topic string, id [16]byte, partition int32
 	return d.create(t, l)
 }
 
-// Standing is a log at one instant, as a copy of it has to know it.
+// Standing is a snapshot of a log's offsets, for comparing a future log with it.
 type Standing struct {
 	Offsets
-	// Epoch is the largest known epoch at or below the one asked for, and EpochEnd where it
-	// ended; (-1, -1) for none.
+	// Epoch is the largest known epoch at or below the requested one, and EpochEnd is its end offset. Both are -1
+	// if there is none.
 	Epoch    int32
 	EpochEnd int64
 	// LocalStart is LocalStartOffset.
@@ -52,28 +52,32 @@ type Standing struct {
 	generation int64
 }
 
-// Standing reads the log's numbers, and where an epoch ends, at one instant.
+// Standing atomically reads the log's offsets and the end of epoch e.
 func (l *Log) Standing(e int32) Standing {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	s := Standing{Offsets: l.offsets(), LocalStart: l.localStart(), generation: l.truncations}
+	s := Standing{Offsets: l.offsets(), LocalStart: l.tier.localStart(), generation: l.truncations}
 	s.Epoch, s.EpochEnd = l.epochs.EndOffsetFor(e, l.leo.offset)
 	return s
 }
 
-// Stands reports that nothing was cut off the log since: what was read of it meanwhile
-// continues what it had then.
-func (l *Log) Stands(s Standing) bool { return !l.moved(s.generation) }
+// Stands reports whether the log has been neither truncated nor rewritten since s was taken. If so, batches
+// read in the meantime are consistent with s.
+func (l *Log) Stands(s Standing) bool {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.truncations == s.generation
+}
 
-// RestartCopy empties a copy of the log and lets it begin at the offset, with what the log knew
-// of producers there: they outlive their batches. look is from before; if the log was cut since,
-// nothing is done. The copy of a tiered log begins at the local start instead, and has the log's start.
-func (l *Log) RestartCopy(t *task.T, f *Log, at int64, look Standing) error {
-	if look.LogStart < look.LocalStart {
-		return l.restartTieredCopy(t, f, look)
+// RestartCopy empties the future log f and restarts it at the given offset. It copies the producer state at
+// that offset, because producers outlive their batches. It does nothing if l was truncated after before was
+// taken. For a tiered log, f restarts at the local start offset instead, and gets the log start offset of l.
+func (l *Log) RestartCopy(t *task.T, f *Log, at int64, before Standing) error {
+	if before.LogStart < before.LocalStart {
+		return restartTieredCopy(t, l, f, before)
 	}
 	state, err := l.folder.ProducersAt(t, at)
-	if !l.Stands(look) {
+	if !l.Stands(before) {
 		return nil
 	}
 	if err != nil {

@@ -10,15 +10,15 @@ import (
 	"seedlog/storage/internal/segment"
 )
 
-// gapMarker keeps layout.GapMarker in a log's folder while there may be a gap between two batches above the
-// recovery point. Only copying a compacted log leaves one. Without the marker, recovery takes a gap
-// before the last batch for a damaged offset. Under the Gate.
+// gapMarker keeps layout.GapMarker in a log's folder while there may be an offset gap above the recovery
+// point. Only copying a compacted log leaves such gaps. Without the marker, recovery treats a gap before the
+// last batch as a damaged offset. The log's Gate guards it.
 type gapMarker struct {
 	present bool
-	below   int64 // all gaps lie below this offset
+	below   int64 // all gaps are below this offset
 }
 
-// beforeCopy creates the marker if checked batches do not continue the log without a gap.
+// beforeCopy creates the marker if appending the fetched batches at offset next would leave a gap.
 func (g *gapMarker) beforeCopy(t *task.T, w *writer, next int64, batches []byte) error {
 	gap := false
 	for len(batches) > 0 {

@@ -37,7 +37,7 @@ func writeSegments(t *task.T, env Env, dir string, cfg Config) *Log {
 		}
 	}
 	l.SetHighWatermark(30)
-	check(l.syncUntil(t, func() bool { return len(l.unsealed) == 0 }))
+	check(l.syncer.until(t, func() bool { return len(l.sealedDirty) == 0 }))
 	return l
 }
 

@@ -23,8 +23,9 @@ func TestHousekeepingListsALogUntilItsFlushIsDone(t *testing.T) {
 				pause(tk, 2*time.Minute)
 				d.Housekeep(tk)
 				unsynced := slices.DeleteFunc(slices.Clone(logs), func(l *Log) bool { return l.SyncedEnd() == l.LogEndOffset() })
-				if !slices.Equal(unsynced, want) || !slices.Equal(d.owing, want) {
-					t.Errorf("%d logs are unsynced and %d are listed, want %d", len(unsynced), len(d.owing), len(want))
+				listed := slices.EqualFunc(d.pending, want, func(w *deferredWork, l *Log) bool { return w == &l.deferred })
+				if !slices.Equal(unsynced, want) || !listed {
+					t.Errorf("%d logs are unsynced and %d are listed, want %d", len(unsynced), len(d.pending), len(want))
 				}
 			}
 		}

@@ -20,8 +20,9 @@ func (c callCounts) Draw(op simdisk.Op, _ int, _ *rand.Rand) time.Duration {
 	return 0
 }
 
-// idleLife counts the calls of a start, an election and a clean stop with logs of so many batches.
-func idleLife(t *testing.T, logs, batches int, clean bool) callCounts {
+// idleRestartCalls counts the disk calls of a startup, an election and a clean shutdown, for the given numbers
+// of logs and batches.
+func idleRestartCalls(t *testing.T, logs, batches int, clean bool) callCounts {
 	m, calls := newMachine(t, 1), callCounts{}
 	m.d = simdisk.New(simdisk.Config{Rand: m.s.Stream, ID: 1, Latency: calls})
 	m.d.MakeDir("/data")
@@ -55,7 +56,7 @@ func TestARestartWritesNothingOfIdleLogs(t *testing.T) {
 		clean       bool
 		meta, reads int
 	}{{0, true, 4, 1}, {0, false, 4, 1}, {3, true, 22, 7}} {
-		one, eleven := idleLife(t, 1, c.batches, c.clean), idleLife(t, 11, c.batches, c.clean)
+		one, eleven := idleRestartCalls(t, 1, c.batches, c.clean), idleRestartCalls(t, 11, c.batches, c.clean)
 		for op, most := range map[simdisk.Op]int{simdisk.OpWrite: 0, simdisk.OpSync: 0, simdisk.OpMeta: c.meta, simdisk.OpRead: c.reads} {
 			if got := (eleven[op] - one[op] + 9) / 10; got > most {
 				t.Errorf("%+v: each log makes %d calls of kind %v, want at most %d", c, got, op, most)

@@ -25,7 +25,8 @@ const (
 // ErrNotSetAside means that the last scan did not list a path.
 var ErrNotSetAside = errors.New("not among the data that is set aside")
 
-// SetAside is a file or folder that is kept only for an operator. Files of others in it do not count.
+// SetAside is a file or folder that is kept only for an operator. Its size excludes files that the broker did
+// not create.
 type SetAside struct {
 	Path, Kind string
 	Bytes      int64
@@ -37,7 +38,7 @@ type SetAside struct {
 type Inventory struct {
 	dir      *Dir
 	items    []SetAside
-	searched bool // the folders of all logs
+	searched bool // the folders of all logs have been scanned
 }
 
 // NewInventory returns an inventory that is empty until Scan.
@@ -73,7 +74,8 @@ func (v *Inventory) Scan(t *task.T, thorough bool) error {
 	return err
 }
 
-// setAsideKind returns what an entry of a log directory is or may contain, or "". live says that it is a log.
+// setAsideKind returns the kind of set-aside data that a directory entry is or may contain, or "". live
+// reports whether the entry is the folder of a current log.
 func setAsideKind(in disk.Info) (kind string, live bool) {
 	switch _, _, _, live = layout.ParseAnyDir(in.Name); {
 	case !in.Dir:
@@ -120,7 +122,8 @@ func ignoreMissing(err error) error {
 	return err
 }
 
-// Remove durably removes one of Items. Files of others stay with their folder, and kept counts them.
+// Remove durably removes one of Items. It keeps files that the broker did not create, with their folder, and
+// returns their number.
 func (v *Inventory) Remove(t *task.T, itemPath string, why destroy.Reason) (kept int, err error) {
 	i := slices.IndexFunc(v.items, func(item SetAside) bool { return item.Path == itemPath })
 	if i < 0 {

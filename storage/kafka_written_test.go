@@ -10,10 +10,10 @@ import (
 	"seedlog/storage/record"
 )
 
-// kafkaWritten are directories as Apache Kafka left them; the README there says how to make them anew.
+// kafkaWritten holds directories written by Apache Kafka. Its README explains how to regenerate them.
 const kafkaWritten = "../testdata/kafka-written"
 
-// What Kafka wrote into them, by java/Golden.java of the interop run.
+// kafkaLogs lists the contents of those directories, as produced by testdata/interop/java/Golden.java.
 var kafkaLogs = map[string]struct {
 	end      int64
 	epoch    int32
@@ -24,14 +24,14 @@ var kafkaLogs = map[string]struct {
 	"append-time-0": {10, 0, 1, 10, 0},
 	"codecs-0":      {100, 0, 5, 100, 0},
 	"txn-0":         {24, 0, 2, 20, 2},
-	"unclean-0":     {40, 2, 1, 40, 0}, // the stop and the next start each cost an epoch
+	"unclean-0":     {40, 2, 1, 40, 0}, // the shutdown and the restart each bump the epoch
 }
 
-// copyKafkaLogs makes a log.dir of the partitions, with the marker of a clean stop if it is one.
+// copyKafkaLogs copies the partitions into a log directory. With clean, it adds a clean-shutdown marker.
 func copyKafkaLogs(root string, clean bool) {
 	for name := range kafkaLogs {
 		if clean && name == "unclean-0" {
-			continue // a killed broker's
+			continue // written by a broker that was killed
 		}
 		check(os.CopyFS(filepath.Join(root, name), os.DirFS(filepath.Join(kafkaWritten, name))))
 	}
@@ -43,8 +43,8 @@ func copyKafkaLogs(root string, clean bool) {
 	}
 }
 
-// TestLogsThatKafkaWroteAreRead: every segment, index, snapshot and checkpoint of Kafka's is
-// taken as it is after a clean stop, recovered without one, and goes on from where it ended.
+// Kafka's segments, indexes, snapshots and checkpoints are used unchanged after a clean shutdown, and
+// recovered after an unclean one. Appends then continue at the log end.
 func TestLogsThatKafkaWroteAreRead(t *testing.T) {
 	for _, clean := range []bool{true, false} {
 		t.Run(fmt.Sprintf("clean=%v", clean), func(t *testing.T) {
@@ -84,7 +84,7 @@ func verifyKafkaLog(tk *task.T, l *Log) {
 	segments := *l.segs.Load()
 	expect("segments of "+l.Name(), len(segments), want.segments)
 	for i, s := range segments {
-		if l.Name() != "append-time-0" { // it has another interval
+		if l.Name() != "append-time-0" { // that topic has another index.interval.bytes
 			verifyIndexes(tk, l, s, i)
 		}
 	}

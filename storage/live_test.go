@@ -12,8 +12,8 @@ import (
 	"seedlog/storage/record"
 )
 
-// Writers, readers, deletions and truncations at once on goroutines and a real disk: for the
-// race detector, and for what is not atomic outside of the simulator.
+// This test runs appends, reads, deletions and truncations on real goroutines and a real disk, to find races
+// that the simulator cannot show.
 func TestConcurrentUseOnARealDisk(t *testing.T) {
 	rt := live.New(live.Options{Chaos: 1})
 	root := t.TempDir()

@@ -12,40 +12,57 @@ import (
 	"seedlog/storage/internal/segment"
 )
 
-// Log is one partition's batches in order. It is made by its Dir.
+// Log is the ordered record batches of one partition. A Dir creates or loads it.
 //
-// Offsets, always: LogStartOffset ≤ LastStableOffset ≤ HighWatermark ≤ LogEndOffset, and
-// SyncedEnd ≤ LogEndOffset ≤ NextOffset.
+// At all times, LogStartOffset ≤ LastStableOffset ≤ HighWatermark ≤ LogEndOffset,
+// and SyncedEnd ≤ LogEndOffset ≤ NextOffset.
 type Log struct {
 	// These do not change once the Dir lists the log.
 	env       *Env
 	topic     string
 	id        [16]byte
 	partition int32
-	future    bool // a copy that is being made, beside the log itself in another directory
+	future    bool // see Future
 
-	dir    task.Published[Dir] // changes with an Exchange, under the gate; without an exploration point of its own
+	dir    task.Published[Dir] // changed by Exchange, under gate; not initialized, so that loads are no scheduling points
 	folder folder.Folder
-	// segs is in the order of offsets, the last is active. Copied on write, under gate and mu.
+	// segs is sorted by offset, and the last segment is active. It is copied on write, under gate and mu.
 	segs          task.Published[[]*segment.Segment]
 	everSuspected task.Int64 // 1 once there was a sign of damage
-	pointInferred bool       // loading has set its recovery point; set before the Dir lists it, or under the Gate
+	pointInferred bool       // recovery inferred the recovery point; set before the log is shared, or under gate
 
-	// replacing is held for the life of a replacement, and entered before gate.
+	// replacing is held while a replacement segment exists. It is entered before gate.
 	replacing task.Gate
 
 	// gate orders everything that changes files, and guards writer. It is held across disk calls.
 	gate   task.Gate
 	writer writer
-	// epochOwed says that the leader epoch checkpoint may lack the latest epoch, which has no batch. Under gate.
-	epochOwed bool
+	// epochDeferred means that the leader epoch checkpoint may lack the latest epoch, which has no batch. Guarded by gate.
+	epochDeferred bool
 
-	mu task.Mutex // guards what follows, for a few statements
+	mu task.Mutex // guards the state below; held only briefly
 	offsetState
 	historyState
 	syncState
 	serviceState
 	cleanupState
+
+	// These parts share mu, because they read the state above together with their own.
+	syncer   syncer
+	tier     tier
+	deferred deferredWork
+}
+
+// connectParts gives each part of a new log its dependencies.
+func connectParts(l *Log) {
+	l.syncer = syncer{
+		owner: l, folder: &l.folder, segs: &l.segs,
+		mu: &l.mu, offsets: &l.offsetState, service: &l.serviceState, state: &l.syncState,
+	}
+	l.tier = tier{owner: partOwner{l}, folder: &l.folder, segs: &l.segs, mu: &l.mu, offsets: &l.offsetState, service: &l.serviceState}
+	l.deferred = deferredWork{owner: partOwner{l}, mu: &l.mu}
+	l.writer.Log = l
+	l.writer.background = backgroundSync{owner: partOwner{l}, syncer: &l.syncer, folder: &l.folder, disabled: l.topic == MetadataTopic}
 }
 
 // Topic, Partition and TopicID name the log.
@@ -62,9 +79,9 @@ func (l *Log) Name() string { return layout.LogName(l.topic, l.partition) }
 // Path is the log's directory.
 func (l *Log) Path() string { return l.folder.Path() }
 
-// dirErr is why the log's directory is offline, or nil. A disk that is merely full does not
-// take the metadata log with it: the deletions that would make room are written there, into
-// the room that the ballast gave back, and a failed write of its own ends it all the same.
+// dirErr returns the error that took the log's directory offline, or nil. The metadata log ignores a full
+// disk: the deletions that free space are written to it, using the space of the released ballast. It still
+// goes offline if one of its own writes fails.
 func (l *Log) dirErr() error {
 	err := l.Dir().Err()
 	if err != nil && l.topic == MetadataTopic && errors.Is(err, disk.ErrNoSpace) {
@@ -105,7 +122,7 @@ func (l *Log) SetConfig(c Config) {
 	l.mu.Lock()
 	if c = c.withDefaults(); c != l.cfg {
 		if l.cfg.Tiered && (!c.Tiered || c.TierGeneration != l.cfg.TierGeneration) {
-			l.forgetRemote()
+			l.tier.forgetRemote()
 		}
 		l.cfg = c
 		l.cfgVersion++
@@ -114,7 +131,7 @@ func (l *Log) SetConfig(c Config) {
 	l.drawJitter()
 }
 
-// WasUnclean tells that the log was checked at loading, for the stop before was not clean.
+// WasUnclean reports whether the log was recovered after an unclean shutdown.
 func (l *Log) WasUnclean() bool { return l.unclean }
 
 // LogStartOffset is the first offset that may be read.
@@ -124,7 +141,7 @@ func (l *Log) LogStartOffset() int64 {
 	return l.start
 }
 
-// LogEndOffset is the offset behind the last record in the log's files.
+// LogEndOffset returns the offset after the last record in the log's files.
 func (l *Log) LogEndOffset() int64 {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -152,30 +169,29 @@ func (l *Log) SyncedEnd() int64 {
 	return l.synced
 }
 
-// Offsets are the numbers of a log at one instant.
+// Offsets is a consistent snapshot of a log's offsets.
 type Offsets struct {
 	LogStart, LastStable, HighWatermark, SyncedEnd, LogEnd, Next int64
 	LatestEpoch                                                  int32
 }
 
-// Offsets reads all numbers at one instant.
+// Offsets reads all offsets atomically.
 func (l *Log) Offsets() Offsets {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return l.offsets()
 }
 
-// offsets are the numbers. Under mu.
+// offsets is Offsets for a caller that holds mu.
 func (l *Log) offsets() Offsets {
 	return Offsets{l.start, l.lastStable(), l.hw.offset, l.synced, l.leo.offset, l.nextOffset(), l.epochs.Latest()}
 }
 
-// SetHighWatermark moves the high watermark, within [log start, log end], and returns what
-// it became.
+// SetHighWatermark sets the high watermark, clamped to [log start, log end], and returns the new value.
 func (l *Log) SetHighWatermark(hw int64) int64 {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.reportHighWatermark(hw)
+	reporter{l}.raisingHighWatermark(hw)
 	return l.setHW(hw)
 }
 
@@ -188,7 +204,7 @@ func (l *Log) setHW(hw int64) int64 {
 	return hw
 }
 
-// lastStable is the smaller of the high watermark and the first undecided offset. Under mu.
+// lastStable is the smaller of the high watermark and the first undecided offset. The caller holds mu.
 func (l *Log) lastStable() int64 {
 	if first, ok := l.producers.FirstUnstable(); ok && first < l.hw.offset {
 		return max(first, l.start)
@@ -196,11 +212,11 @@ func (l *Log) lastStable() int64 {
 	return l.hw.offset
 }
 
-// OnSynced registers what is called when the synced end moved on: without locks held, by
-// the task that synced. It must not wait.
+// OnSynced sets the function that is called when the synced end advances. The syncing task calls it with no
+// locks held. It must not block.
 func (l *Log) OnSynced(fn func(syncedEnd int64)) {
 	l.mu.Lock()
-	l.onSynced = fn
+	l.syncer.onSynced = fn
 	l.mu.Unlock()
 }
 
@@ -229,9 +245,9 @@ func (l *Log) Epochs() []epoch.Entry {
 	return visible.Entries()
 }
 
-// AssignEpochStart records that leadership epoch begins at the log's end, durably, and returns
-// that. A new leader does so before its first append; appends of an earlier epoch that are under
-// way come before it, those that come later are refused.
+// AssignEpochStart durably records that leader epoch e starts at the log end offset, and returns that offset.
+// A new leader calls it before its first append. Appends of earlier epochs that are in progress finish first,
+// and later ones are rejected.
 func (l *Log) AssignEpochStart(t *task.T, e int32) (start int64, err error) {
 	return l.beginEpoch(t, e, false)
 }
@@ -258,8 +274,9 @@ func (l *Log) beginEpoch(t *task.T, e int32, mayDefer bool) (start int64, err er
 	return start, w.assignEpoch(t, e, start)
 }
 
-// deferEpoch changes only the cache if the log is idle, and reports whether it is. A busy log stores
-// its epoch at once, so that its producers do not wait for that.
+// deferEpoch adds the epoch to the cache without storing it, if the log has no recent appends. It reports
+// whether the log has none. A busy log stores the epoch at once, so that its next append does not wait for the
+// file.
 func (w *writer) deferEpoch(e int32, offset int64) bool {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -268,14 +285,14 @@ func (w *writer) deferEpoch(e int32, offset int64) bool {
 	}
 	next := w.epochs.Clone()
 	if next.Assign(e, offset) {
-		w.epochs, w.epochOwed = next, true
+		w.epochs, w.epochDeferred = next, true
 	}
 	return true
 }
 
-// storeOwedEpoch stores what deferEpoch has not. It comes before every write of batches.
-func (w *writer) storeOwedEpoch(t *task.T) error {
-	if !w.epochOwed {
+// storeDeferredEpoch stores an epoch that deferEpoch only cached. It is called before every write of batches.
+func (w *writer) storeDeferredEpoch(t *task.T) error {
+	if !w.epochDeferred {
 		return nil
 	}
 	w.mu.Lock()
@@ -284,7 +301,7 @@ func (w *writer) storeOwedEpoch(t *task.T) error {
 	return w.storeEpochs(t, next)
 }
 
-// assignEpoch changes the cache and its file.
+// assignEpoch adds an epoch to the leader epoch cache and its checkpoint.
 func (w *writer) assignEpoch(t *task.T, e int32, offset int64) error {
 	w.mu.Lock()
 	next := w.epochs.Clone()
@@ -300,7 +317,7 @@ func (w *writer) storeEpochs(t *task.T, next epoch.Cache) error {
 	if err := folder.WriteEpochs(t, w.env.Disk, w.folder.HeldPath(), &next); err != nil {
 		return w.failed(t, err)
 	}
-	w.epochOwed = false
+	w.epochDeferred = false
 	w.mu.Lock()
 	w.epochs = next
 	w.mu.Unlock()
@@ -332,8 +349,7 @@ func (l *Log) active() *segment.Segment {
 	return segs[len(segs)-1]
 }
 
-// failed takes the log and its directory offline because of err, before anything else can
-// happen to them, and returns what callers are told.
+// failed takes the log and its directory offline because of err, and returns the error to report to callers.
 func (l *Log) failed(t *task.T, err error) error {
 	out := l.fail(err)
 	l.Dir().failed(t, err)
@@ -351,8 +367,7 @@ func (l *Log) fail(err error) error {
 		l.err = fmt.Errorf("%w: %s in %s: %w", ErrOffline, l.Name(), l.Dir().path, err)
 	}
 	out := l.err
-	wake := l.syncWaiters
-	l.syncWaiters = nil
+	wake := l.syncer.takeWaiters()
 	l.mu.Unlock()
 	for _, w := range wake {
 		w.Wake()
@@ -363,13 +378,13 @@ func (l *Log) fail(err error) error {
 	return out
 }
 
-// observe completes an event and passes it on. No lock is held.
+// observe adds the log's identity to an event and reports it. The caller must hold no mutex.
 func (l *Log) observe(e Event) {
 	e.Dir, e.Topic, e.Partition = l.Dir().path, l.topic, l.partition
 	l.env.observe(e)
 }
 
-// observe passes an event on.
+// observe reports an event to the Observer, if there is one.
 func (e *Env) observe(ev Event) {
 	if e.Events != nil {
 		e.Events.Observe(ev)

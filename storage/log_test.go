@@ -41,7 +41,7 @@ func expectErr(what string, err, want error) {
 	}
 }
 
-// Any of the last five batches that is sent again is answered with its offsets.
+// A retry of any of the last five batches returns the original offsets.
 func TestRetriesOfTheLastFiveBatches(t *testing.T) {
 	inLog(t, Config{FlushMessages: 1}, func(tk *task.T, _ *machine, _ *Dir, l *Log) {
 		for seq := int32(0); seq < 14; seq += 2 {
@@ -80,7 +80,7 @@ func TestLogAppendTimeStampsTheBatch(t *testing.T) {
 	})
 }
 
-// What does not continue the log is refused, and so are damaged bytes.
+// A follower rejects batches that are damaged or do not continue the log.
 func TestFollowerAppendsAreChecked(t *testing.T) {
 	inLog(t, Config{}, func(tk *task.T, _ *machine, _ *Dir, l *Log) {
 		b := batchOf(3, 10, 5, nil)
@@ -104,7 +104,7 @@ func TestFollowerAppendsAreChecked(t *testing.T) {
 	})
 }
 
-// A leadership without a write has its entry, and loses it to one that begins there too.
+// An epoch without records has a cache entry until a later epoch starts at the same offset.
 func TestEpochsOfLeadershipsWithoutWrites(t *testing.T) {
 	inLog(t, Config{}, func(tk *task.T, _ *machine, _ *Dir, l *Log) {
 		expect("start", must(l.AssignEpochStart(tk, 0)), int64(0))
@@ -122,8 +122,7 @@ func TestEpochsOfLeadershipsWithoutWrites(t *testing.T) {
 	})
 }
 
-// The high watermark's position belongs to a segment: after a roll at the watermark the
-// new segment shows nothing.
+// After a roll at the high watermark, consumers must not see the new segment's records.
 func TestHighWatermarkAtARoll(t *testing.T) {
 	inLog(t, Config{}, func(tk *task.T, _ *machine, _ *Dir, l *Log) {
 		must(l.Append(tk, 0, batchOf(3, 10, 1, nil), Client))
@@ -159,7 +158,7 @@ func TestFirstBatchComesWholeOrIsReported(t *testing.T) {
 	})
 }
 
-// Rolling and deleting do not disturb a reader; truncating ends it.
+// A pinned range stays readable after a roll or a deletion, but not after a truncation.
 func TestReadersAndDisappearingBytes(t *testing.T) {
 	inLog(t, Config{SegmentBytes: 1000, FileDeleteDelayMs: 60_000}, func(tk *task.T, _ *machine, d *Dir, l *Log) {
 		for range 30 {
@@ -286,7 +285,7 @@ func TestFlushMessagesSyncsInTheAppend(t *testing.T) {
 	})
 }
 
-// Group commit: those who wait while one syncs share the next sync.
+// Appends that arrive during a sync share the next sync.
 func TestGroupCommit(t *testing.T) {
 	inLog(t, Config{FlushMessages: 1}, func(tk *task.T, m *machine, d *Dir, l *Log) {
 		var told int64
@@ -318,7 +317,6 @@ func TestGroupCommit(t *testing.T) {
 	})
 }
 
-// Many segments, few descriptors.
 func TestDescriptorsAreBounded(t *testing.T) {
 	m := newMachine(t, 12)
 	m.boot(func(tk *task.T, env Env) {
@@ -338,7 +336,7 @@ func TestDescriptorsAreBounded(t *testing.T) {
 			must(l.OffsetForTime(tk, at))
 			held = append(held, f)
 		}
-		if d.files.OpenCount() > 4+1+len(held) { // and the active segment's, and those that are being sent
+		if d.files.OpenCount() > 4+1+len(held) { // the limit, the active segment, and the files being sent
 			panic(fmt.Sprintf("%d descriptors are open", d.files.OpenCount()))
 		}
 		for i := range held {
@@ -355,9 +353,9 @@ func TestDescriptorsAreBounded(t *testing.T) {
 	})
 }
 
-// What is being sent is cut with the log, whichever descriptors were needed meanwhile: what is
-// appended next is not sent in its place.
-func TestATruncationCutsWhatWasReadLongAgo(t *testing.T) {
+// A truncation cuts a pinned range even after many other files have passed through the cache. Otherwise later
+// appends would be sent in its place.
+func TestATruncationCutsRangesDespiteCacheEviction(t *testing.T) {
 	m := newMachine(t, 12)
 	m.boot(func(tk *task.T, env Env) {
 		d := must(OpenDir(tk, env, "/data/logs", DirConfig{MaxOpenFiles: 4}))
@@ -371,7 +369,7 @@ func TestATruncationCutsWhatWasReadLongAgo(t *testing.T) {
 			check(l.Read(tk, at, 1000, ToLogEnd, true, &f))
 			f.Release()
 		}
-		if d.files.OpenCount() > 4+1+1 { // the active segment's, and what is being sent
+		if d.files.OpenCount() > 4+1+1 { // the limit, the active segment, and the file being sent
 			panic(fmt.Sprintf("%d descriptors are open", d.files.OpenCount()))
 		}
 		check(l.TruncateTo(tk, 1))
@@ -384,7 +382,7 @@ func TestATruncationCutsWhatWasReadLongAgo(t *testing.T) {
 	})
 }
 
-// A directory has one process; its logs one name each.
+// A directory can be opened only once, and its logs have unique names.
 func TestNamesAreExclusive(t *testing.T) {
 	inLog(t, Config{}, func(tk *task.T, m *machine, d *Dir, l *Log) {
 		_, err := OpenDir(tk, d.env, "/data/logs", DirConfig{})

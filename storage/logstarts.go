@@ -10,8 +10,8 @@ import (
 	"seedlog/storage/destroy"
 )
 
-// PlanDeleteRecords plans what [Log.DeleteRecords] does. It returns the log start offset that will
-// result, and no move if the log starts there already.
+// PlanDeleteRecords plans the move that [Log.DeleteRecords] would make. It returns the resulting log start
+// offset, and a nil move if the log already starts there.
 func (l *Log) PlanDeleteRecords(t *task.T, before int64) (int64, *StartMove, error) {
 	w := l.enter(t)
 	defer l.gate.Leave(t)
@@ -20,7 +20,7 @@ func (l *Log) PlanDeleteRecords(t *task.T, before int64) (int64, *StartMove, err
 		return to, nil, err
 	}
 	m, err := w.planStart(t, to)
-	return to, l.startMove(m), err
+	return to, newStartMove(l, m), err
 }
 
 // startAfterDeletion is the log start that DeleteRecords leads to.
@@ -60,7 +60,7 @@ func (l *Log) PlanLeaderStart(t *task.T, to int64) *StartMove {
 		return nil
 	}
 	m, _ := w.planStart(t, to) // a failure takes the log offline
-	return l.startMove(m)
+	return newStartMove(l, m)
 }
 
 // StoredStart is a planned move after [StoreLogStarts].

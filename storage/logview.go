@@ -7,9 +7,9 @@ import (
 	"seedlog/storage/internal/logview"
 )
 
-// invalidateCleanup must be called before the log's content changes from an offset on, other than by
-// appends and cleanup. It interrupts compactions and start moves, and takes back what they
-// checkpointed.
+// invalidateCleanup must be called before the log's content changes from an offset on, other than by appends
+// and cleanup. It interrupts compactions and planned moves of the log start, and reverts their checkpoint
+// entries.
 func (w *writer) invalidateCleanup(t *task.T, from int64) error {
 	w.mu.Lock()
 	cleaned, planned := w.progress.CleanerOffset > from, w.plannedStart > w.start
@@ -40,8 +40,8 @@ func (w *writer) prepareCut(t *task.T, base int64) error {
 	return nil
 }
 
-// checkCleanerOffsets resets the cleaner offsets that reach into the active segment of a loaded
-// log, before new records there can pass for compacted.
+// checkCleanerOffsets resets each cleaner offset that points into a log's active segment. Otherwise new
+// records there would be treated as already compacted.
 func (d *Dir) checkCleanerOffsets(t *task.T, logs []*Log) error {
 	reset := false
 	for _, l := range logs {
@@ -57,7 +57,7 @@ func (d *Dir) checkCleanerOffsets(t *task.T, logs []*Log) error {
 	return d.CheckpointCleanerOffsets(t)
 }
 
-// logView is a Log as background work sees it.
+// logView adapts a Log to logview.Log.
 type logView struct{ l *Log }
 
 func (v logView) Snapshot() logview.Snapshot {

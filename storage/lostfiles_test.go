@@ -26,7 +26,7 @@ import (
 
 const lossDir, lossFolder = "/data/logs", "/data/logs/a-0"
 
-// isDerived reports whether a file of a log directory holds nothing but what follows from the batches.
+// isDerived reports whether a file of a log directory can be rebuilt from the batches.
 func isDerived(name string) bool {
 	return !isLog(name) && name != checkpoint.PartitionMetadataFile && name != layout.LockFile && !strings.HasSuffix(name, layout.DeletedSuffix)
 }

@@ -27,7 +27,7 @@ func (d *Dir) markedLogs() []*Log {
 // tries again.
 func (d *Dir) unmark(t *task.T, logs []*Log) {
 	for _, l := range logs {
-		d.checkpoints.Enter(t) // a new log of the same name waits for it: see forget
+		d.checkpoints.Enter(t) // creating a log of the same name waits for this Gate: see forget
 		d.mu.Lock()
 		here := d.logs[l.Name()] == l
 		d.mu.Unlock()
@@ -41,8 +41,8 @@ func (d *Dir) unmark(t *task.T, logs []*Log) {
 	}
 }
 
-// checkpointInferred stores the inferred recovery points of loaded logs, before anything is appended to
-// them: without one, a later crash could not be told from damage.
+// checkpointInferred stores the inferred recovery points of loaded logs before anything is appended to them.
+// Without a stored point, a later torn write could not be distinguished from damage.
 func (d *Dir) checkpointInferred(t *task.T, logs ...*Log) error {
 	if !slices.ContainsFunc(logs, func(l *Log) bool { return l.pointInferred }) {
 		return nil

@@ -1,6 +1,6 @@
 package storage
 
-// Kind says what an Event is about.
+// Kind is the type of an Event.
 type Kind uint8
 
 const (
@@ -8,10 +8,10 @@ const (
 	SegmentRolled Kind = iota
 	// LogFlushed: everything below Offset is durable.
 	LogFlushed
-	// LogRecovered: From is where the check began, Offset the recovered end, Bytes what
-	// was read; Clean says whether the check was skipped.
+	// LogRecovered: recovery verified the offsets [From, Offset) and read Bytes. Clean means that it skipped the
+	// verification.
 	LogRecovered
-	// LogCut: recovery removed the tail from Offset on (Bytes of it): a crash's damage.
+	// LogCut: recovery removed a torn tail of Bytes, starting at Offset.
 	LogCut
 	// LogTruncated: From was the end offset, Offset is the new one.
 	LogTruncated
@@ -27,12 +27,12 @@ const (
 	LogOffline
 	// DirOffline: the directory stopped serving because of Err.
 	DirOffline
-	// LogCreated, LogDeleted: a directory came or went.
+	// LogCreated, LogDeleted: a partition's folder was created or deleted.
 	LogCreated
 	LogDeleted
-	// BallastReleased: the disk was full, Bytes were given back for deletions.
+	// BallastReleased: the disk was full, and Bytes of ballast were freed so that deletions can proceed.
 	BallastReleased
-	// LogMoved: the log, up to Offset, is in another directory of the node now: Dir.
+	// LogMoved: the log, which ends at Offset, has moved to the directory Dir.
 	LogMoved
 	// DirFull: the directory refuses producers because of Err.
 	DirFull
@@ -69,7 +69,7 @@ var kindNames = [...]string{
 	LogDamaged: "log-damaged", LogRepaired: "log-repaired", RecordsSetAside: "records-set-aside",
 }
 
-// Event is one happening in a Dir. Which numbers mean something is said at the Kind.
+// Event reports a change in a Dir or one of its logs. Each Kind documents the fields that it sets.
 type Event struct {
 	Kind      Kind
 	Dir       string
@@ -82,8 +82,8 @@ type Event struct {
 	Err       error
 }
 
-// Observer is told what happens in a Dir. It must not wait, must not call back into the
-// Dir or its logs, and may be called from several tasks at once.
+// Observer receives the events of a Dir. It must not block or call back into the Dir or its logs. Several
+// tasks may call it at once.
 type Observer interface {
 	Observe(e Event)
 }

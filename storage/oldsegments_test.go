@@ -13,8 +13,8 @@ import (
 
 var unmerged = Config{Compact: true, DeleteRetentionMs: 1000, SegmentBytes: 100}
 
-// mixedFolder writes two replicas in which key a is deleted, and copies the files with a prefix from before
-// that over one of them. With expire, the tombstone is gone by then.
+// mixedFolder writes two replicas in which key a is deleted. In one of them, it restores the files with the
+// given prefix from before the deletion. With expire, the tombstone has been removed by then.
 func mixedFolder(t *testing.T, prefix string, expire, clean bool) *machine {
 	m, backup := newMachine(t, 1), map[string][]byte{}
 	m.boot(func(t *task.T, env Env) {

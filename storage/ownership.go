@@ -12,8 +12,8 @@ import (
 	"seedlog/storage/internal/space"
 )
 
-// A log directory may hold files and folders of others. The rules here decide what is ours.
-// Nothing else is loaded, changed or deleted.
+// A log directory may hold files and folders that the broker did not create. The rules here identify the
+// broker's own. Nothing else is loaded, changed or deleted.
 
 // Catalog tells Load which partitions the metadata has or had.
 type Catalog interface {
@@ -38,9 +38,9 @@ type logFolder struct {
 	partition   int32
 	future      bool
 
-	// What examine has found in it.
+	// The remaining fields are set by examine.
 	id       [16]byte
-	files    []disk.Info // those of a log
+	files    []disk.Info // only the files that belong to a log
 	segments int
 	foreign  string // why it is not ours, or empty
 }

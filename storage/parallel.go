@@ -2,7 +2,8 @@ package storage
 
 import "seedlog/clock/task"
 
-// each calls fn for 0 to n-1 in so many tasks. It begins no call after the first error, which it returns.
+// each calls fn for 0 to n-1, on at most the given number of tasks. It starts no call after the first error,
+// which it returns.
 func (d *Dir) each(t *task.T, name string, tasks, n int, fn func(t *task.T, i int) error) error {
 	var next, failed task.Int64
 	var first error

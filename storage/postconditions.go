@@ -12,12 +12,13 @@ import (
 // postconditions asserts what a call has promised, when it returns without an error. Only the simulator
 // evaluates them. They read memory alone; storage/models compares the files too.
 //
-// The methods are deferred, so they take the call's results by address. All but synced need the Gate.
+// Most methods are deferred, so they take the call's results by address. All checks but synced and flushed
+// need the Gate.
 type postconditions struct{ l *Log }
 
 func (p postconditions) apply(err *error) bool { return *err == nil && task.Checked(p.l.env.RT) }
 
-// check calls broken under mu. It returns what is wrong, or "".
+// check calls broken with mu held, and reports a violation unless the result is "".
 func (p postconditions) check(call string, offset int64, broken func(l *Log) string) {
 	l := p.l
 	l.mu.Lock()
@@ -38,7 +39,7 @@ func unless(holds bool, text string) string {
 	return text
 }
 
-// consistent is what holds after every call under the Gate.
+// consistent checks the invariants that hold after every call under the Gate.
 func (p postconditions) consistent() string {
 	l, active := p.l, p.l.active()
 	latest, _ := l.epochs.LatestEntry()
@@ -50,7 +51,7 @@ func (p postconditions) consistent() string {
 	)
 }
 
-// rebuilt is what holds after segments or the producer state were replaced.
+// rebuilt checks the invariants that hold after segments or the producer state were replaced.
 func (p postconditions) rebuilt() string {
 	l, segs := p.l, *p.l.segs.Load()
 	for i, s := range segs[1:] {
@@ -69,7 +70,7 @@ func (p postconditions) rebuilt() string {
 	return p.consistent()
 }
 
-// appended follows a leader's append, which may be staged.
+// appended checks a leader's append, which may be staged.
 func (p postconditions) appended(leaderEpoch int32, info *AppendInfo, err *error) {
 	if !p.apply(err) {
 		return
@@ -85,7 +86,7 @@ func (p postconditions) appended(leaderEpoch int32, info *AppendInfo, err *error
 	})
 }
 
-// written follows each write of a leader or follower.
+// written checks a write of a leader or follower.
 func (p postconditions) written(batches []byte, err *error) {
 	if !p.apply(err) {
 		return
@@ -99,10 +100,10 @@ func (p postconditions) written(batches []byte, err *error) {
 		h, batches = b.Header, batches[len(one):]
 	}
 	p.check("a write", h.BaseOffset, func(l *Log) string {
-		e, known := l.producers.Entry(h.ProducerID) // it may have expired already
+		e, known := l.producers.Entry(h.ProducerID) // the producer may have expired already
 		return cmp.Or(
 			unless(l.leo.offset == h.NextOffset(), "the log does not end after it"),
-			unless(h.LeaderEpoch < 0 || l.epochs.EpochFor(h.LastOffset()) == h.LeaderEpoch && !l.epochOwed, "its leader epoch is not stored"),
+			unless(h.LeaderEpoch < 0 || l.epochs.EpochFor(h.LastOffset()) == h.LeaderEpoch && !l.epochDeferred, "its leader epoch is not stored"),
 			unless(!known || h.BaseSequence < 0 || h.IsControl() || e.LastSeq() == h.LastSequence(), "its producer has another sequence"),
 			unless(!known || !h.IsTransactional() || h.Count == 0 || h.IsControl() == (e.TxnFirstOffset < 0), "its transaction is in the wrong state"),
 			p.consistent(),
@@ -125,7 +126,8 @@ func (p postconditions) truncated(offset int64, err *error) {
 	})
 }
 
-// restarted follows the removal of all segments. Only a log that continues a remote one keeps a history.
+// restarted checks a log whose segments were all removed. It keeps epochs and producers only if it continues a
+// remote log.
 func (p postconditions) restarted(offset int64, remote bool, err *error) {
 	if !p.apply(err) {
 		return
@@ -147,7 +149,7 @@ func (p postconditions) rolled(base int64, old *segment.Segment, err *error) {
 	p.check("a roll", base, func(l *Log) string {
 		return cmp.Or(
 			unless(l.leo == position{base, base, 0} && old.Base < base, "no empty segment begins there"),
-			unless(l.synced >= base || slices.Contains(l.unsealed, old), "the sealed segment is neither synced nor waiting for it"),
+			unless(l.synced >= base || slices.Contains(l.sealedDirty, old), "the sealed segment is neither synced nor waiting for it"),
 			p.consistent(),
 		)
 	})
@@ -193,7 +195,7 @@ func (p postconditions) prior() priorState {
 	return priorState{p.l.offsets(), p.l.truncations}
 }
 
-// synced promises nothing if segments were cut or replaced meanwhile.
+// synced checks a call of SyncTo, unless segments were truncated or replaced meanwhile.
 func (p postconditions) synced(offset int64, before priorState, err *error) {
 	if p.apply(err) {
 		p.check("a sync", offset, func(l *Log) string {
@@ -202,7 +204,7 @@ func (p postconditions) synced(offset int64, before priorState, err *error) {
 	}
 }
 
-// segmentsReplaced follows a call that swaps, moves or evicts files, and must leave the log's end alone.
+// segmentsReplaced checks a call that swaps, moves or evicts files, which must not change the log end.
 func (p postconditions) segmentsReplaced(call string, before priorState, err *error) {
 	if !p.apply(err) {
 		return
@@ -214,4 +216,28 @@ func (p postconditions) segmentsReplaced(call string, before priorState, err *er
 			p.rebuilt(),
 		)
 	})
+}
+
+// generation returns the log's generation for a later call of flushed. It returns 0 in production.
+func (p postconditions) generation() int64 {
+	l := p.l
+	if !task.Checked(l.env.RT) {
+		return 0
+	}
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.truncations
+}
+
+// flushed asserts that an append up to end leaves fewer than flush.messages records unsynced.
+func (p postconditions) flushed(end, generation int64) {
+	l := p.l
+	if !task.Checked(l.env.RT) {
+		return
+	}
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if n := l.cfg.FlushMessages; n > 1 && generation == l.truncations && min(end, l.leo.offset)-l.synced >= n {
+		task.Violated(l.env.RT, "S5", "%s: an append up to %d returns with the log synced up to %d, and flush.messages is %d", l.Name(), end, l.synced, n)
+	}
 }

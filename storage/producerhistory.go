@@ -9,8 +9,9 @@ import (
 	"seedlog/storage/producer"
 )
 
-// ProducerHistory is what a log knows of the producers below its first segment. Their batches are gone, so a
-// log that starts again at its leader's log start, or has lost its snapshots, gets it from another replica.
+// ProducerHistory gives access to a log's producer state below its first segment. Those batches are gone, so a
+// log that restarts at its leader's log start, or has lost its snapshots, imports the state from another
+// replica.
 type ProducerHistory struct{ Log *Log }
 
 // Missing reports whether the log may lack live producers, and where its first segment begins.
@@ -28,13 +29,13 @@ func (h ProducerHistory) Missing() (below int64, missing bool) {
 // ends earlier or is damaged there. After an error, the caller can try again.
 func (h ProducerHistory) Export(t *task.T, offset int64) (*producer.State, error) {
 	l := h.Log
-	look, segs := l.Standing(-1), *l.segs.Load()
-	if err := l.Err(); err != nil || len(segs) == 0 || offset > look.LogEnd {
+	before, segs := l.Standing(-1), *l.segs.Load()
+	if err := l.Err(); err != nil || len(segs) == 0 || offset > before.LogEnd {
 		return nil, err
 	}
 	state, err := l.folder.ProducersAt(t, max(offset, segs[0].Base))
 	switch {
-	case !l.Stands(look):
+	case !l.Stands(before):
 		return nil, ErrInterrupted
 	case errors.Is(err, segment.ErrBadBatch), errors.Is(err, ErrCorrupt):
 		return nil, nil
@@ -54,11 +55,11 @@ func (h ProducerHistory) Import(t *task.T, other *producer.State) error {
 	if !missing || other.End() < first || other.End() > w.LogEndOffset() {
 		return nil
 	}
-	if other.Len() > 0 { // otherwise a crash only costs another request
+	if other.Len() > 0 { // an empty state need not be stored: after a crash it is requested again
 		if err := w.withdrawPoint(t, anyPoint); err != nil {
 			return err
 		}
-		w.uncover(t, w.active().Size())
+		w.background.uncover(t, w.active().Size())
 		if err := h.mergeSnapshots(t, first, other); err != nil {
 			return w.failed(t, err)
 		}
@@ -69,8 +70,8 @@ func (h ProducerHistory) Import(t *task.T, other *producer.State) error {
 	return nil
 }
 
-// mergeSnapshots creates the snapshot of the first segment, and completes the later ones. Each says whether it
-// is complete, so a crash or a full disk may leave any of them out. Under the Gate.
+// mergeSnapshots creates the snapshot of the first segment, and completes the later ones. Each snapshot records whether
+// it is complete, so it is safe if a crash or a full disk skips some. The caller holds the log's Gate.
 func (h ProducerHistory) mergeSnapshots(t *task.T, first int64, other *producer.State) error {
 	f := &h.Log.folder
 	offsets, err := f.Snapshots(t)

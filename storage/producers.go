@@ -10,8 +10,8 @@ import (
 	"seedlog/storage/record"
 )
 
-// checkProducer asks whether a batch may be appended with the base offset and leader epoch in h. A repeat
-// comes back with the batch that was appended first. askRetry is that of [producer.State.CheckFirst].
+// checkProducer checks a batch, with the base offset and leader epoch in h, against the producer state. For a
+// duplicate it returns the original batch and true. askRetry is passed to [producer.State.CheckFirst].
 func (w *writer) checkProducer(t *task.T, h *record.Header, one []byte, origin Origin, askRetry bool) (producer.Batch, bool, error) {
 	if !h.HasProducerID() {
 		return producer.Batch{}, false, nil
@@ -56,12 +56,12 @@ func (w *writer) checkSequence(t *task.T, a *producer.Append, leaderEpoch int32,
 	return dup, isDup, err
 }
 
-// applyProducer notes a batch that is in the file or staged; h and one bear its offsets.
+// applyProducer updates the producer state for a written or staged batch, whose offsets are already assigned.
 func (w *writer) applyProducer(t *task.T, s *segment.Segment, h *record.Header, one []byte) error {
 	w.mu.Lock()
 	if h.HasProducerID() {
 		w.producers.SetClock(t.UnixMilli())
-		w.reportProducer(h)
+		reporter{w.Log}.producerWrote(h)
 	}
 	done, ok, err := w.producers.Replay(h, one)
 	w.mu.Unlock()
@@ -117,7 +117,7 @@ func (l *Log) ExpireProducers(nowMs int64) int {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if task.Checked(l.env.RT) {
-		return l.expireAndReport(nowMs)
+		return reporter{l}.expireProducers(nowMs)
 	}
 	return l.producers.Expire(nowMs, l.cfg.ProducerExpirationMs)
 }

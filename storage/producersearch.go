@@ -11,8 +11,9 @@ import (
 	"seedlog/storage/producer"
 )
 
-// searchBatch looks in the log for a retried batch that a snapshot of Kafka or an earlier release may have
-// left out. It reads batch headers, one segment at a time and backwards, and all producers gain from it.
+// searchBatch searches the log for a retried batch that a snapshot of Kafka or an earlier release may have
+// omitted. It reads batch headers one segment at a time, newest first, and adds the batches that it finds to
+// the state of every producer.
 func (w *writer) searchBatch(t *task.T, a *producer.Append) error {
 	w.mu.Lock()
 	from, missing := w.producers.SearchFrom(a)

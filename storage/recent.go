@@ -1,7 +1,7 @@
 package storage
 
-// recent remembers where the last batches of a log lie, so that readers at the tail and the
-// high watermark need neither index nor disk. Guarded by the log's Mutex.
+// recent caches the positions of a log's last batches, so that reads near the log end and updates of the high
+// watermark need no index lookup. The log's mu guards it.
 type recent struct {
 	ring []recentBatch // grows to recentBatches, so that an idle log holds little
 	n    int           // added since the reset
@@ -25,7 +25,8 @@ func (r *recent) add(p position, last, size int64) {
 	r.n++
 }
 
-// find is the batch that offset falls into, or the first one behind it, if that is certain.
+// find returns the position of the first batch whose last offset is at least offset, if the cache covers that
+// offset.
 func (r *recent) find(offset int64) (position, bool) {
 	i := r.index(offset)
 	if i < 0 {
@@ -34,7 +35,7 @@ func (r *recent) find(offset int64) (position, bool) {
 	return r.ring[i].position, true
 }
 
-// findSized is find, with the batch's bytes.
+// findSized is like find, but also returns the batch's size.
 func (r *recent) findSized(offset int64) (position, int64, bool) {
 	i := r.index(offset)
 	if i < 0 {
@@ -45,7 +46,7 @@ func (r *recent) findSized(offset int64) (position, int64, bool) {
 
 func (r *recent) index(offset int64) int {
 	have := min(r.n, recentBatches)
-	// The oldest batch bounds what is certain: offset must not lie before it.
+	// An offset before the oldest cached batch may belong to a batch that is not cached.
 	lo, hi := r.n-have, r.n
 	if have == 0 || r.ring[lo%recentBatches].offset > offset || r.ring[(hi-1)%recentBatches].last < offset {
 		return -1

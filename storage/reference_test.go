@@ -10,8 +10,8 @@ import (
 	"seedlog/storage/internal/layout"
 )
 
-// The reference experiment: 20,000 records of 200 bytes of one idempotent producer, in
-// batches of four, into segments of 1 MiB, as measured on a real broker.
+// The expected sizes and positions were measured on a Kafka broker. One idempotent producer wrote 20,000
+// records of 200 bytes, in batches of four, into segments of 1 MiB.
 func TestReferenceExperiment(t *testing.T) {
 	onDisk(t, func(t2 *task.T, env Env, root string) {
 		d := openDir(t2, env, root+"/data")

@@ -5,8 +5,8 @@ import (
 	"seedlog/storage/record"
 )
 
-// NoteRefused tells the log of a client's batch that the leader has refused with an error that is retried.
-// If the log does not know the producer, no later batch overtakes it.
+// NoteRefused records that the leader rejected a client's batch with a retriable error. If the producer is
+// unknown to the log, this keeps its later batches from being appended first.
 func (l *Log) NoteRefused(leaderEpoch int32, batch []byte) {
 	h, err := record.ParseHeader(batch)
 	if err != nil || !h.HasProducerID() {

@@ -9,8 +9,8 @@ import (
 // ErrNoCopy means that no replica could supply the damaged offsets.
 var ErrNoCopy = repair.ErrNoCopy
 
-// Peer reads from another replica, which answers with ReadForRepair. The result is empty if that
-// fails, and valid until the next call of any peer.
+// Peer reads from another replica, which serves the request with ReadForRepair. The result is empty after a
+// failure. It is valid until the next call of any Peer.
 type Peer func(t *task.T, offset int64) PeerData
 
 // PeerData is what a Peer returns.
@@ -29,7 +29,8 @@ func (l *Log) ReadForRepair(t *task.T, offset int64, maxBytes int32, f *Fetched)
 		return err
 	}
 	now := logView{l}.Snapshot()
-	v := snapshot{segs: now.Segments, generation: now.Generation, bound: unresolved(max(now.LogEnd, now.SyncedEnd))}
+	v := newReadView(l, now.Segments, now.Generation)
+	v.bound = unresolved(max(now.LogEnd, now.SyncedEnd))
 	f.LogStartOffset = now.LogStart
 	for i := segment.Floor(v.segs, offset); i >= 0 && i < len(v.segs) && max(offset, v.segs[i].Base) < v.bound.offset; i++ {
 		s := v.segs[i]
@@ -39,10 +40,10 @@ func (l *Log) ReadForRepair(t *task.T, offset int64, maxBytes int32, f *Fetched)
 			return err
 		}
 		if at.Size > 0 {
-			if err := l.pin(t, &v, s, at.Pos, at.Limit-at.Pos, f); err != nil {
+			if err := v.pin(t, s, at.Pos, at.Limit-at.Pos, f); err != nil {
 				return err
 			}
-			return l.collectAborted(t, &v, i, offset, at.Limit, f)
+			return v.collectAborted(t, i, offset, at.Limit, f)
 		}
 	}
 	return nil
@@ -63,9 +64,9 @@ func (l *Log) RepairCompacted(t *task.T, peers []Peer, expiredBelow int64) error
 	return l.Repair(t, peers)
 }
 
-// RepairBelow repairs the part of a hole that lies below the offset at which the log has diverged
-// from the peers. The next Survey finds the rest. It reports false without an error if the peers
-// have that part, but it cannot be written in place.
+// RepairBelow repairs the part of a hole that is below the offset at which the log has diverged from the peers. The next
+// Survey finds the rest. It reports false without an error if the peers have that part, but it cannot be written in
+// place.
 func (l *Log) RepairBelow(t *task.T, offset int64, peers []Peer) (repaired bool, err error) {
 	return l.repairer().RepairBelow(t, offset, repairPeers(peers))
 }
@@ -102,7 +103,7 @@ func (l *Log) repairer() repair.Repairer {
 	return repair.New(v, v, &l.folder)
 }
 
-// repairView is a Log as its repair sees it. It is open to that while it is unloaded.
+// repairView adapts a Log for package repair. Unlike logView, it also works on an unloaded log.
 type repairView struct{ logView }
 
 func (v repairView) Err() error                      { return v.l.repairable() }
@@ -110,7 +111,7 @@ func (v repairView) Fail(t *task.T, err error) error { return v.l.failed(t, err)
 
 func (v repairView) SyncIdle(t *task.T) error {
 	l := v.l
-	return l.syncUntil(t, l.syncIdle)
+	return l.syncer.until(t, l.syncer.idle)
 }
 
 func (v repairView) StoreRecoveryPoint(t *task.T) error { return v.l.Dir().CheckpointRecoveryPoints(t) }

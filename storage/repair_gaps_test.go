@@ -86,8 +86,8 @@ func TestSalvageBesideAGap(t *testing.T) {
 	}
 }
 
-// withForeignBatch returns two replicas with a batch 5-7 and so many large ones after it. In the first
-// replica, a misdirected write has replaced that batch by zeros and another log's batch 7.
+// withForeignBatch returns two replicas with a batch at offsets 5-7, followed by more large batches. In the
+// first replica, a misdirected write has replaced that batch with zeros and another log's batch 7.
 func (m *machine) withForeignBatch(t *task.T, env Env, more int64) (l, good *Log) {
 	first, foreign := batchOf(3, 100, 1, nil), numberedBatch(7)
 	record.Stamp(first, 5, 2)

@@ -213,7 +213,7 @@ func TestUnreadableBlockAndWrongIndexAreRepaired(t *testing.T) {
 	})
 }
 
-func TestDivergedPeerIsNoCopy(t *testing.T) {
+func TestRepairRejectsADivergedPeer(t *testing.T) {
 	m := newMachine(t, 6)
 	m.boot(func(tk *task.T, env Env) {
 		l, leader := newReplica(tk, env, 1), newReplica(tk, env, 2)
@@ -290,7 +290,7 @@ func TestSalvageLosesOnlyDamagedBatches(t *testing.T) {
 		ensure(len(must(Salvage(tk, env, l.Path(), true))) == 3, "the dry run missed damage")
 		done := must(Salvage(tk, env, l.Path(), false))
 		ensure(len(done) == 3 && done[0].Damage == Damage{3, 4} && done[1].Restored && done[2].Damage == Damage{19, 20}, "%+v", done)
-		for range 2 { // after a clean stop, and after a crash
+		for range 2 { // after a clean shutdown, and after a crash
 			l = loadReplica(tk, env, 1)
 			got := storedOffsets(tk, l)
 			ensure(len(got) == 18 && !slices.Contains(got, 3) && l.LogEndOffset() == 20 && findDamage(tk, l) == nil, "offsets %v", got)
@@ -317,7 +317,7 @@ func TestSalvageRestoresANegativeOffset(t *testing.T) {
 func TestSalvageKeepsIntactBatchesBetweenDamage(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		m, size := newMachine(t, 1), len(numberedBatch(0))
-		type harm struct{ At, Zeros int } // one flipped bit without zeros
+		type harm struct{ At, Zeros int } // if Zeros is 0, one bit is flipped
 		harms := rapid.SliceOfN(rapid.Custom(func(t *rapid.T) harm {
 			return harm{rapid.IntRange(0, 18).Draw(t, "batch")*size + rapid.IntRange(8, size-1).Draw(t, "byte"), rapid.SampledFrom([]int{0, 10, 150}).Draw(t, "zeros")}
 		}), 2, 6).Draw(t, "harms")

@@ -16,8 +16,8 @@ import (
 // closed or reconfigured meanwhile, or because they were deleted. The caller may try again.
 var ErrInterrupted = logview.ErrInterrupted
 
-// replacement is a new segment that takes the place of consecutive sealed ones. Appends and reads
-// go on while it is written. The directory is synced after each step:
+// replacement is a new segment that takes the place of consecutive sealed ones. Appends and reads continue while it is
+// written. The directory is synced after each step:
 //
 //	step                                          after a crash, recovery
 //	write and sync <base>.*.cleaned               removes them
@@ -39,7 +39,7 @@ type replacement struct {
 
 func (v logView) Replace(t *task.T, old []*segment.Segment, cuts int64) (logview.Replacement, error) {
 	l, last := v.l, old[len(old)-1]
-	if err := l.syncUntil(t, func() bool { return !slices.Contains(l.unsealed, last) }); err != nil {
+	if err := l.syncer.awaitSealed(t, last); err != nil {
 		return nil, err
 	}
 	if err := l.folder.AdmitTemporary(t, 0, 0); err != nil {
@@ -71,8 +71,7 @@ func (r *replacement) check() error {
 	return nil
 }
 
-// create makes .cleaned files. It takes the Gate, because the path of a deleted log may come to
-// belong to a new one.
+// create creates .cleaned files. It takes the Gate, because a new log may reuse the path of a deleted one.
 func (r *replacement) create(t *task.T, create func(*task.T) error) error {
 	r.l.enter(t)
 	defer r.l.gate.Leave(t)
@@ -132,7 +131,7 @@ func (r *replacement) swap(t *task.T, allowed func() bool) (err error) {
 	if err := r.check(); err != nil {
 		return err
 	}
-	// A replay from the segment point must find every marker that was behind it.
+	// A replay from the segment point needs every later marker, and the swap may remove some.
 	if err := w.withdrawPoint(t, r.old[len(r.old)-1].Base); err != nil {
 		return err
 	}
@@ -157,10 +156,11 @@ func (r *replacement) swap(t *task.T, allowed func() bool) (err error) {
 	return nil
 }
 
-// announcedMax is the most segments for which each swap rewrites the manifest. A longer log has none until its pass ends.
+// announcedMax is the largest number of segments for which each swap rewrites the manifest. A longer log has
+// no manifest until the compaction pass ends.
 const announcedMax = 16
 
-// announce stores a manifest that fits the log both before and after the swap. Under the Gate.
+// announce stores a manifest that fits the log both before and after the swap. The caller holds the log's Gate.
 func (r *replacement) announce(t *task.T) error {
 	v := logView{r.l}.Snapshot()
 	switch long := len(v.Segments) > announcedMax; {
@@ -174,8 +174,8 @@ func (r *replacement) announce(t *task.T) error {
 	return v.Folder.Manifest.Store(t, append(list, folder.Version{Base: r.old[0].Base, End: end, Bytes: r.draft.Written()}))
 }
 
-// retire shows readers the new segment and deletes the old ones. Ranges that are being sent keep
-// their files. Under the Gate.
+// retire shows readers the new segment and deletes the old ones. Ranges that are being sent keep their files. The caller
+// holds the log's Gate.
 func (r *replacement) retire(t *task.T) error {
 	l := r.l
 	first, last := r.old[0].Base, r.old[len(r.old)-1].Base
@@ -210,7 +210,7 @@ func (r *replacement) Close(t *task.T) {
 	l.enter(t)
 	defer l.gate.Leave(t)
 	if l.Path() != r.dir {
-		return // they went with the directory
+		return // the files moved with the renamed folder
 	}
 	for _, path := range paths {
 		// Recovery would take a leftover file as a reason to undo a later swap.

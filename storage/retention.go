@@ -13,7 +13,7 @@ import (
 type StartMove struct {
 	Log      *Log
 	From, To int64
-	// Done says that MoveLogStarts carried it out, and DeletedBytes how much left the log.
+	// Done is set once MoveLogStarts has applied the move. DeletedBytes is the size of the deleted segments.
 	Done         bool
 	DeletedBytes int64
 
@@ -30,7 +30,7 @@ func (l *Log) PlanLogStart(t *task.T, to int64) *StartMove {
 		return nil
 	}
 	m, _ := w.planStart(t, to) // a failure takes the log offline
-	return l.startMove(m)
+	return newStartMove(l, m)
 }
 
 // planStart lets the next checkpoint store a log start offset.
@@ -44,8 +44,8 @@ func (w *writer) planStart(t *task.T, to int64) (*logview.Move, error) {
 	return &logview.Move{From: w.start, To: to, Cuts: w.cuts}, nil
 }
 
-// startMove returns a plan with its log, or nil without a plan.
-func (l *Log) startMove(m *logview.Move) *StartMove {
+// newStartMove binds a planned move to its log. It returns nil if m is nil.
+func newStartMove(l *Log, m *logview.Move) *StartMove {
 	if m == nil {
 		return nil
 	}
@@ -94,7 +94,7 @@ func (l *Log) PlanRetention(t *task.T) (*StartMove, error) {
 	}
 	for l.Err() == nil {
 		if m, err := cleanup.PlanRetention(t, logView{l}, remember); !errors.Is(err, ErrInterrupted) {
-			return l.startMove(m), err
+			return newStartMove(l, m), err
 		}
 	}
 	return nil, nil
@@ -107,9 +107,9 @@ func (view logView) RaiseStart(t *task.T, v logview.Snapshot, to int64) (*logvie
 	if logview.ChangedSince(view, &v) || view.Snapshot().SettingsVersion != v.SettingsVersion {
 		return nil, ErrInterrupted
 	}
-	w.reportRetention(to)
-	// The active segment is rolled now, or appends would keep it alive. If one was faster, the
-	// segment is no longer the one that was judged.
+	reporter{w.Log}.retentionDecided(to)
+	// Roll the active segment now, or further appends would keep it from being deleted. If an append came first,
+	// the retention decision no longer applies to that segment.
 	if !v.RollsAt(to) {
 		return w.planStart(t, to)
 	}
@@ -126,7 +126,7 @@ func (view logView) RaiseStart(t *task.T, v logview.Snapshot, to int64) (*logvie
 		return nil, err
 	}
 	if !roomy && to > m.From {
-		// The rolls of all logs may not fit together, so each gives its files back before the next.
+		// The disk may lack space for all logs to roll, so each deletes its segments before the next one rolls.
 		before := l.Size()
 		if err := w.moveStart(t, to); err != nil {
 			return nil, err

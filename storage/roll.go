@@ -5,8 +5,7 @@ import (
 	"seedlog/storage/internal/segment"
 )
 
-// rollIfDue begins a new segment if the append of size bytes with the offsets [first, last]
-// demands one.
+// rollIfDue starts a new segment if the active one cannot take size more bytes with the offsets [first, last].
 func (w *writer) rollIfDue(t *task.T, first, last, timestamp, size int64, cfg *Config) error {
 	s := w.active()
 	have, fill := s.Size(), s.Fill()
@@ -24,14 +23,14 @@ func (w *writer) rollIfDue(t *task.T, first, last, timestamp, size int64, cfg *C
 	return nil
 }
 
-// outgrown reports that a segment takes no batch of the timestamp that would bring it to size
-// bytes, with its indexes so full before it.
+// outgrown reports whether s must roll before a batch that would grow it to size bytes: it would be too large,
+// its indexes are full according to f, or it is too old.
 func (w *writer) outgrown(s *segment.Segment, size int64, f *segment.Fill, timestamp, nowMs int64, cfg *Config) bool {
 	return size > int64(cfg.SegmentBytes) || s.FullAt(f) || w.segmentExpired(s, timestamp, nowMs, cfg)
 }
 
-// rollBase is the new segment's name: the first offset that can be in it, which is the log
-// end unless a gap is too wide for relative offsets.
+// rollBase returns the base offset of a new segment for the offsets [first, last]. That is the log end offset,
+// unless a gap makes relative offsets overflow.
 func (w *writer) rollBase(first, last int64) int64 {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -41,7 +40,7 @@ func (w *writer) rollBase(first, last int64) int64 {
 	return w.leo.offset
 }
 
-// segmentExpired reports whether a batch of the timestamp finds the segment older than segment.ms.
+// segmentExpired reports whether s is older than segment.ms, measured against a new batch's timestamp.
 func (w *writer) segmentExpired(s *segment.Segment, timestamp, nowMs int64, cfg *Config) bool {
 	w.mu.Lock()
 	limit := cfg.SegmentMs - w.jitterMs
@@ -49,7 +48,7 @@ func (w *writer) segmentExpired(s *segment.Segment, timestamp, nowMs int64, cfg 
 	return s.AgeMs(timestamp, nowMs) > limit
 }
 
-// drawJitter draws how much earlier than segment.ms the active segment ends.
+// drawJitter picks the random time by which the active segment rolls ahead of segment.ms.
 func (l *Log) drawJitter() {
 	l.mu.Lock()
 	most := min(l.cfg.SegmentJitterMs, l.cfg.SegmentMs)
@@ -76,21 +75,23 @@ func (l *Log) Roll(t *task.T) error {
 	return w.roll(t, base)
 }
 
-// roll seals the active segment and begins one at base. Syncing what was sealed is left to
-// a task, for appends must not wait for it.
+// roll seals the active segment and starts a new one at base. A background task syncs the sealed segment, so
+// that appends do not wait.
 func (w *writer) roll(t *task.T, base int64) (err error) {
 	old := w.active()
 	defer postconditions{w.Log}.rolled(base, old, &err)
 	if base <= w.loadedPoint && !w.pointStoredBelow(base) {
-		// A clean stop says that all is durable up to its end; this segment is not, once it ends there.
+		// After a clean shutdown the stored recovery point is the log end. Lower it, or the files that this roll
+		// writes would count as durable.
 		if err := w.Dir().CheckpointRecoveryPoints(t); err != nil {
 			return w.failed(t, err)
 		}
 		w.loadedPoint = -1
 	}
 	if w.folder.SummariesMissing() {
-		// Recovery would take a lost tail for a missing segment of an adopted log. Unlike the file, a sync needs no room.
-		if err := w.syncUntil(t, func() bool { return w.synced >= w.leo.offset && !w.namesDirty && !w.syncing }); err != nil {
+		// Without summaries, recovery would mistake a lost tail for a missing segment. Sync instead, which needs no
+		// free space.
+		if err := w.syncer.until(t, func() bool { return w.synced >= w.leo.offset && !w.namesDirty && !w.syncer.syncing }); err != nil {
 			return err
 		}
 	}
@@ -114,8 +115,8 @@ func (w *writer) roll(t *task.T, base int64) (err error) {
 		return w.failed(t, err)
 	}
 	w.mu.Lock()
-	// Not earlier: who syncs finds the snapshot of the old one by the name of the new one.
-	w.unsealed = append(w.unsealed, old)
+	// Publish both together: a sync finds the old segment's snapshot by the new segment's base offset.
+	w.sealedDirty = append(w.sealedDirty, old)
 	w.addSegment(s)
 	w.mu.Unlock()
 	w.drawJitter()
@@ -124,7 +125,7 @@ func (w *writer) roll(t *task.T, base int64) (err error) {
 	return nil
 }
 
-// addSegment publishes a list with s at its end. Under mu.
+// addSegment publishes a list with s at its end. The caller holds mu.
 func (w *writer) addSegment(s *segment.Segment) {
 	old := *w.segs.Load()
 	list := make([]*segment.Segment, len(old)+1)
@@ -132,14 +133,14 @@ func (w *writer) addSegment(s *segment.Segment) {
 	list[len(old)] = s
 	w.namesDirty = true
 	w.segs.Store(&list)
-	// The end moves along: a reader at it must not look into the sealed segment.
+	// The log end moves to the new segment, so that a read there does not use the sealed one.
 	w.leo = position{max(w.leo.offset, s.Base), s.Base, 0}
 }
 
-// replaceEmpty begins anew at base where the active segment has nothing and cannot name the
-// offsets to come.
+// replaceEmpty replaces an empty active segment with one at base, because the next offsets would overflow its
+// relative offsets.
 func (w *writer) replaceEmpty(t *task.T, base int64) error {
-	// The segment before may wait for being synced, with a snapshot that bears this one's name.
+	// The previous segment may be unsynced. Its sync expects a snapshot at the new base offset.
 	if err := w.writeSnapshot(t, base); err != nil {
 		return w.failed(t, err)
 	}
@@ -165,32 +166,10 @@ func (w *writer) replaceEmpty(t *task.T, base int64) error {
 	return nil
 }
 
-// flushRolled starts a task that syncs sealed segments, unless one is at it.
+// flushRolled starts a task that syncs sealed segments, unless one is running.
 func (w *writer) flushRolled() {
-	w.mu.Lock()
-	start := !w.flushing
-	w.flushing = true
-	w.mu.Unlock()
-	if start {
-		w.Dir().group.Go("flush "+w.Name(), w.flushSealed)
-	}
-}
-
-func (l *Log) flushSealed(t *task.T) {
-	for {
-		l.mu.Lock()
-		if len(l.unsealed) == 0 || l.errLocked() != nil {
-			l.flushing = false
-			l.mu.Unlock()
-			return
-		}
-		l.mu.Unlock()
-		if err := l.syncUntil(t, func() bool { return len(l.unsealed) == 0 }); err != nil {
-			l.mu.Lock()
-			l.flushing = false
-			l.mu.Unlock()
-			return
-		}
+	if w.syncer.claimFlush() {
+		w.Dir().group.Go("flush "+w.Name(), w.syncer.flushSealed)
 	}
 }
 
@@ -202,7 +181,7 @@ func (w *writer) writeSnapshot(t *task.T, offset int64) error {
 
 // syncSnapshot makes the snapshot at the offset and its name durable, ahead of its segment.
 func (w *writer) syncSnapshot(t *task.T, offset int64) error {
-	return w.syncAlone(t, func(t *task.T) error {
+	return w.syncer.exclusive(t, func(t *task.T) error {
 		if err := w.folder.SyncSnapshot(t, offset); err != nil {
 			return err
 		}

@@ -41,7 +41,7 @@ func tryCompact(t *task.T, l *Log, meanwhile func(*task.T, int64)) error {
 }
 
 func TestCompactionThatDoesNotFitRefusesNoProducer(t *testing.T) {
-	for _, size := range []int{1, 20_000} { // of the appends during the compaction
+	for _, size := range []int{1, 20_000} { // record size of the appends during the compaction
 		onSmallDisk(t, Config{}, func(tk *task.T, m *machine, d *Dir, l *Log) {
 			other := must(d.Create(tk, "b", [16]byte{2}, 0, Config{}))
 			sealRecords(tk, l, 0, 800)
@@ -336,7 +336,7 @@ func TestSummariesThatDoNotFitAreWrittenLater(t *testing.T) {
 			for i := range 2 {
 				tk.Sleep(tk.Now().Add(time.Second))
 				sealRecords(tk, l, i, i+1)
-				check(l.syncUntil(tk, func() bool { return len(l.unsealed) == 0 }))
+				check(l.syncer.until(tk, func() bool { return len(l.sealedDirty) == 0 }))
 			}
 			stored, _ := m.d.ReadDurable(l.Path() + "/" + layout.SummariesFile)
 			ensure(in.Fired && d.Err() == nil && len(segment.ParseSummaries(stored)) == 2, "%v: fired %v, %d bytes, directory: %v", fault, in.Fired, len(stored), d.Err())

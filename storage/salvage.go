@@ -20,7 +20,7 @@ type Salvaged struct {
 	Segment string // the path of the .log
 	Backup  string // the path of its copy; empty in a dry run, or if the segment is missing
 	Bytes   int64
-	// Restored says that only offsets or leader epochs were wrong, so that no record is lost.
+	// Restored means that only offsets or leader epochs were wrong, so that no record is lost.
 	Restored bool
 	Cause    error
 }
@@ -58,7 +58,7 @@ func Salvage(t *task.T, env Env, folder string, dryRun bool) (done []Salvaged, e
 	}
 	defer func() { err = errors.Join(err, d.Close(t)) }()
 	l := d.newLog(topic, [16]byte{}, partition, Config{})
-	l.folder.HasPeers = true // so that it finds each gap for which a start waits
+	l.folder.HasPeers = true // report the same gaps that keep a replicated log from loading
 	var stored [4]int64
 	for i, file := range []string{checkpoint.LogStartOffsetFile, checkpoint.RecoveryPointFile, checkpoint.HighWatermarkFile, checkpoint.CleanerOffsetFile} {
 		offsets, err := d.readOffsets(t, file)

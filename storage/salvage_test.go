@@ -37,7 +37,7 @@ func (f flakyFile) ReadAt(t *task.T, p []byte, off int64) (int, error) {
 	return f.File.ReadAt(t, p, off)
 }
 
-func TestAReadErrorThatPassesCostsSalvageNoRecord(t *testing.T) {
+func TestSalvageLosesNoRecordToATransientReadError(t *testing.T) {
 	for n, failed := 0, true; failed; n++ {
 		m := newMachine(t, 7)
 		m.boot(func(tk *task.T, env Env) {

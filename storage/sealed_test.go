@@ -13,9 +13,8 @@ import (
 	"seedlog/storage/record"
 )
 
-// A clean stop's recovery point is the log's end. If the next life's first append begins a new
-// segment there, the old one is sealed again, and nobody has synced that: the point is lowered
-// first, or its files would be taken for durable.
+// After a clean shutdown the recovery point is the log end. If the next append rolls there, the old segment's
+// files are rewritten but not yet synced. The point must be lowered first, or they would count as durable.
 func TestARollAtTheRecoveryPointLowersIt(t *testing.T) {
 	for seed := range uint64(40) {
 		m := newMachine(t, seed)
@@ -33,7 +32,7 @@ func TestARollAtTheRecoveryPointLowersIt(t *testing.T) {
 			d := openDir(tk, env, "/data/logs")
 			l := must(d.Load(tk, cfgOf, nil))[0]
 			l.mu.Lock()
-			l.syncing = true // whoever syncs waits for ever
+			l.syncer.syncing = true // blocks all syncs
 			l.mu.Unlock()
 			must(l.Append(tk, 0, plainBatch(), Client))
 			if len(*l.segs.Load()) != 2 {
@@ -64,8 +63,8 @@ func TestARollAtTheRecoveryPointLowersIt(t *testing.T) {
 	}
 }
 
-// An empty segment that cannot name the offsets to come is replaced; the segment before it may
-// not be synced yet, and then ends with a snapshot of the new one's name.
+// An empty segment is replaced if the next offsets overflow its relative offsets. The previous segment may be
+// unsynced, and its sync then needs a snapshot at the new base offset.
 func TestAnEmptySegmentIsReplacedBehindAnUnsyncedOne(t *testing.T) {
 	m := newMachine(t, 3)
 	m.boot(func(tk *task.T, env Env) {
@@ -74,9 +73,9 @@ func TestAnEmptySegmentIsReplacedBehindAnUnsyncedOne(t *testing.T) {
 		check(l.Roll(tk))
 		must(l.AppendFollower(tk, followerBatch(1<<33)))
 		l.mu.Lock()
-		l.syncing = false
+		l.syncer.syncing = false
 		l.mu.Unlock()
-		l.wakeSyncWaiters()
+		l.syncer.wakeWaiters()
 		check(l.Flush(tk))
 		l.SetHighWatermark(l.LogEndOffset())
 		m.expectDurable(layout.SegmentName(l.folder.HeldPath(), l.active().Base, layout.SnapshotSuffix))
@@ -99,8 +98,8 @@ func followerBatch(offset int64) []byte {
 	return b
 }
 
-// A recovery point that lies where a truncation ends the log is lowered with it: the next segment
-// may begin right there, and nobody has synced what the one before it is left with.
+// A truncation to the recovery point lowers that point, because the log may roll there before the truncated
+// segment's indexes are synced.
 func TestATruncationToTheRecoveryPointLowersIt(t *testing.T) {
 	m := newMachine(t, 4)
 	m.boot(func(tk *task.T, env Env) {
@@ -113,7 +112,7 @@ func TestATruncationToTheRecoveryPointLowersIt(t *testing.T) {
 		check(d.CheckpointRecoveryPoints(tk))
 		check(l.TruncateTo(tk, at))
 		l.mu.Lock()
-		l.syncing = true // whoever syncs waits for ever
+		l.syncer.syncing = true // blocks all syncs
 		l.mu.Unlock()
 		check(l.Roll(tk))
 		if points := must(d.readOffsets(tk, checkpoint.RecoveryPointFile)); points["a-0"] >= at {
@@ -122,9 +121,9 @@ func TestATruncationToTheRecoveryPointLowersIt(t *testing.T) {
 	})
 }
 
-// Who checkpoints while a log takes the place of its copy may still have the copy on the list, and
-// writes what it says under the name of both: as of a log that goes on.
-func TestACopysLastRecoveryPointIsOfALogThatGoesOn(t *testing.T) {
+// A checkpoint that races with Exchange may store the future log's recovery point under the log's name. That
+// point must be valid for a log that is still being appended to.
+func TestAFutureLogsRecoveryPointStaysValidAfterExchange(t *testing.T) {
 	m := newMachine(t, 5)
 	m.boot(func(tk *task.T, env Env) {
 		from, to := openDir(tk, env, "/data/from"), openDir(tk, env, "/data/to")
@@ -134,15 +133,15 @@ func TestACopysLastRecoveryPointIsOfALogThatGoesOn(t *testing.T) {
 		check(moveTo(tk, l, to, copied))
 		copied.mu.Lock()
 		defer copied.mu.Unlock()
-		if p := copied.recoveryPoint(); p >= l.active().Base+1 {
+		if p := copied.syncer.recoveryPoint(); p >= l.active().Base+1 {
 			panic(fmt.Sprintf("recovery point %d of a log that may begin a segment there", p))
 		}
 	})
 }
 
-// A truncation that is refused, for the directory is offline, holds up nobody: the metadata log
-// goes on where the disk is merely full.
-func TestARefusedTruncationHoldsUpNobody(t *testing.T) {
+// A truncation that fails because the directory is offline must not block later syncs, since the metadata log
+// stays online on a full disk.
+func TestAFailedTruncationDoesNotBlockSyncs(t *testing.T) {
 	m := newMachine(t, 6)
 	m.boot(func(tk *task.T, env Env) {
 		d := openDir(tk, env, "/data/logs")
@@ -159,8 +158,8 @@ func TestARefusedTruncationHoldsUpNobody(t *testing.T) {
 	})
 }
 
-// A crash in the midst of a truncation that leaves nothing finds some of the log's files gone and
-// others not. That is no damage, whatever the recovery point was before.
+// A crash during a full truncation leaves only some of the files. Recovery must not report that as damage,
+// whatever the previous recovery point was.
 func TestAnUnfinishedFullTruncationIsNoDamage(t *testing.T) {
 	const at = 200
 	midst := 0
@@ -182,7 +181,7 @@ func TestAnUnfinishedFullTruncationIsNoDamage(t *testing.T) {
 		if seed%2 == 0 {
 			m.d.PowerLoss()
 		}
-		for range 2 { // a second start finds what the first one made of it
+		for range 2 { // the second startup checks the result of the first
 			m.boot(func(tk *task.T, env Env) {
 				d := openDir(tk, env, "/data/logs")
 				l := must(d.Load(tk, func(string, [16]byte) Config { return Config{} }, nil))[0]
@@ -200,9 +199,9 @@ func TestAnUnfinishedFullTruncationIsNoDamage(t *testing.T) {
 	}
 }
 
-// A crash behind the beginning of the new log and before the old one's epochs are gone: the new
-// log has none of them.
-func TestALogThatBeginsAnewHasNoEpochs(t *testing.T) {
+// A crash after a full truncation has created the new segment, but before it has cleared the epochs, must
+// leave a log without epochs.
+func TestAFullyTruncatedLogHasNoEpochs(t *testing.T) {
 	m := newMachine(t, 7)
 	m.boot(func(tk *task.T, env Env) {
 		d := openDir(tk, env, "/data/logs")

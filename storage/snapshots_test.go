@@ -14,8 +14,8 @@ import (
 	"seedlog/storage/producer"
 )
 
-// verifySnapshots compares every producer snapshot that the log has with its batches, of which
-// m has those from the log start on.
+// verifySnapshots checks each producer snapshot of the log against the batches in m, which begin at the log
+// start.
 func (m *batchList) verifySnapshots(t *task.T, l *Log) {
 	for _, o := range must(l.folder.Snapshots(t)) {
 		if o > m.end {
@@ -35,12 +35,12 @@ func (m *batchList) verifySnapshots(t *task.T, l *Log) {
 	}
 }
 
-// snapshotted makes a log of one idempotent producer's batches, with a snapshot at 2, 4 and 6 of
-// 8 records, of which nothing is durable: no task syncs its rolled segments.
+// snapshotted creates a log with 8 records of one idempotent producer, and snapshots at offsets 2, 4 and 6.
+// Nothing is durable, because the sync of rolled segments is disabled.
 func snapshotted(t *task.T, d *Dir) *Log {
 	l := must(d.Create(t, "a", [16]byte{1}, 0, Config{}))
 	l.mu.Lock()
-	l.flushing = true
+	l.syncer.flushing = true
 	l.mu.Unlock()
 	for i := range int32(8) {
 		if i > 0 && i%2 == 0 {
@@ -67,9 +67,9 @@ func (m *machine) expectDurable(path string) {
 	must(producer.DecodeSnapshot(b))
 }
 
-// I17: what a power loss made of snapshots that were never synced is written again, because they
-// outlive the segments before them. All are made durable: nobody checks them once the recovery point has passed.
-func TestRecoverySettlesSnapshots(t *testing.T) {
+// I17: recovery rewrites snapshots that a power loss has damaged, because they outlive the segments before
+// them. It syncs all of them, because they are not checked again below the recovery point.
+func TestRecoveryRewritesAndSyncsSnapshots(t *testing.T) {
 	m := newMachine(t, 3)
 	name := func(o int64) string { return layout.SegmentName("/data/logs/a-0", o, layout.SnapshotSuffix) }
 	m.boot(func(tk *task.T, env Env) {
@@ -93,16 +93,15 @@ func TestRecoverySettlesSnapshots(t *testing.T) {
 	})
 }
 
-// A snapshot above a cut is gone for good when the cut returns. If the power loss brought it back,
-// it would lie within a log that has grown past it since, and be believed of producers whose
-// batches went.
+// A truncation durably removes the snapshots above it. If a power loss restored one after the log had grown
+// again, recovery would trust its outdated producer state.
 func TestACutLeavesNoSnapshotAbove(t *testing.T) {
 	m := newMachine(t, 3)
 	m.boot(func(tk *task.T, env Env) {
 		d := openDir(tk, env, "/data/logs")
 		l := snapshotted(tk, d)
 		l.mu.Lock()
-		l.flushing = false
+		l.syncer.flushing = false
 		l.mu.Unlock()
 		check(l.Flush(tk))
 		check(env.Disk.SyncDir(tk, l.folder.HeldPath()))
@@ -120,8 +119,8 @@ func TestACutLeavesNoSnapshotAbove(t *testing.T) {
 	})
 }
 
-// The snapshot that a trimmed segment ended with stays: it has to be durable before the recovery
-// point passes it, though the segment that it was to be synced with is gone.
+// The snapshot after a deleted segment must be durable before the recovery point passes it, although the
+// segment with which it would be synced is gone.
 func TestTrimKeepsADurableSnapshot(t *testing.T) {
 	m := newMachine(t, 3)
 	m.boot(func(tk *task.T, env Env) {
@@ -129,7 +128,7 @@ func TestTrimKeepsADurableSnapshot(t *testing.T) {
 		l := snapshotted(tk, d)
 		must(l.DeleteRecords(tk, 7))
 		l.mu.Lock()
-		l.flushing = false
+		l.syncer.flushing = false
 		l.mu.Unlock()
 		check(l.Flush(tk))
 		m.expectDurable(layout.SegmentName(l.folder.HeldPath(), 6, layout.SnapshotSuffix))
@@ -147,7 +146,7 @@ func TestDeletedRecordsKeepTheirProducerOverAPowerLoss(t *testing.T) {
 			check(l.Flush(tk))
 			l.SetHighWatermark(1)
 			l.mu.Lock()
-			l.flushing = true // the rolled segment is never synced
+			l.syncer.flushing = true // the rolled segment is never synced
 			l.mu.Unlock()
 			if seed%2 == 0 {
 				must(l.DeleteRecords(tk, 1))
@@ -186,25 +185,25 @@ func TestSyncDuringARollLeavesTheSnapshotToTheNext(t *testing.T) {
 			})
 			check(l.Roll(tk))
 			g.Wait(tk)
-			check(l.syncUntil(tk, func() bool { return len(l.unsealed) == 0 }))
+			check(l.syncer.until(tk, func() bool { return len(l.sealedDirty) == 0 }))
 			m.expectDurable(layout.SegmentName(l.folder.HeldPath(), 1, layout.SnapshotSuffix))
 			check(d.Close(tk))
 		})
 	}
 }
 
-// What the recovery point calls durable is not written to by a recovery, which may crash, and by
-// a stop only as a whole.
-func TestWhatIsDurableIsNotWrittenInPlace(t *testing.T) {
+// Recovery may crash, so it must not write to files below the recovery point. A shutdown may only replace them
+// atomically.
+func TestDurableFilesAreNotWrittenInPlace(t *testing.T) {
 	m := newMachine(t, 3)
 	m.boot(func(tk *task.T, env Env) {
 		d := openDir(tk, env, "/data/logs")
 		l := snapshotted(tk, d)
 		l.mu.Lock()
-		l.flushing = false
+		l.syncer.flushing = false
 		l.mu.Unlock()
 		check(l.Roll(tk))
-		check(l.syncUntil(tk, func() bool { return l.synced == 8 && len(l.unsealed) == 0 }))
+		check(l.syncer.until(tk, func() bool { return l.synced == 8 && len(l.sealedDirty) == 0 }))
 		check(d.CheckpointRecoveryPoints(tk))
 		if p := must(d.readOffsets(tk, checkpoint.RecoveryPointFile)); p["a-0"] != 8 {
 			panic(p)

@@ -18,12 +18,12 @@ func (d *Dir) Full() bool { return d.space.Full() }
 // as the reserve has.
 func (d *Dir) AdmitCopy(t *task.T, n int64) error { return d.space.AdmitCopy(t, n) }
 
-// AdmitTemporary returns ErrFull unless background work may write a file of n bytes that lets it
-// delete others, such as a snapshot.
+// AdmitTemporary returns ErrFull unless there is space for a file of n bytes, such as a snapshot, that will
+// allow other files to be deleted.
 func (l *Log) AdmitTemporary(t *task.T, n int64) error { return l.folder.AdmitTemporary(t, 0, n) }
 
-// ReleaseBallast removes the whole ballast. That happens when a full disk takes the directory
-// offline; a host may do it earlier. The next start creates it again if there is space.
+// ReleaseBallast removes the whole ballast. That happens when a full disk takes the directory offline; a host may do it
+// earlier. The next startup creates it again if there is space.
 func (d *Dir) ReleaseBallast(t *task.T) error { return d.space.ReleaseBallast(t) }
 
 // reclaim unlinks deleted data of a full directory without waiting for file.delete.delay.ms, and
@@ -73,7 +73,7 @@ func (w *writer) admit(t *task.T, n int, priority bool) error {
 // undoes the write and returns ErrFull. Staged batches already have their offsets, so they take
 // space from the ballast, as the metadata log does.
 func (w *writer) writeBatches(t *task.T, s *segment.Segment, batches []byte, at int64) error {
-	if err := w.storeOwedEpoch(t); err != nil {
+	if err := w.storeDeferredEpoch(t); err != nil {
 		return err
 	}
 	undoable := w.staged == nil && w.topic != MetadataTopic
@@ -98,11 +98,12 @@ func (w *writer) writeBatches(t *task.T, s *segment.Segment, batches []byte, at 
 	if err := s.Appender().Truncate(t, at); err != nil {
 		return w.failed(t, err)
 	}
-	// A power loss must not mix the refused bytes with the next append. Dirty names force a sync.
+	// Sync the truncation, or a power loss could mix the rejected bytes with the next append. Setting namesDirty
+	// forces the sync.
 	w.mu.Lock()
 	w.namesDirty = true
 	w.mu.Unlock()
-	if err := w.syncUntil(t, func() bool { return !w.namesDirty && !w.syncing }); err != nil {
+	if err := w.syncer.until(t, func() bool { return !w.namesDirty && !w.syncer.syncing }); err != nil {
 		return err
 	}
 	return w.Dir().space.FullError()
@@ -112,7 +113,7 @@ func (w *writer) writeBatches(t *task.T, s *segment.Segment, batches []byte, at 
 // and take space from the ballast when the disk is full.
 func (d *Dir) Disk() disk.Disk { return d.env.Disk }
 
-// guardedDir is a Dir as its space guard sees it.
+// guardedDir adapts a Dir to space.Owner.
 type guardedDir struct{ d *Dir }
 
 func (g guardedDir) LogCount() int64 {
@@ -127,7 +128,7 @@ func (g guardedDir) Fail(t *task.T, err error)    { g.d.failed(t, err) }
 
 func (g guardedDir) BecameFull(t *task.T, cause error) {
 	g.observe(Event{Kind: DirFull, Err: cause})
-	g.d.owe(nil, false, t.Now())
+	g.d.schedule(nil, false, t.Now())
 }
 
 func (g guardedDir) BecameWritable(free int64) { g.observe(Event{Kind: DirWritable, Bytes: free}) }

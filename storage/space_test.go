@@ -23,7 +23,7 @@ func openWithReserve(t *task.T, env Env) *Dir {
 	return must(OpenDir(t, env, "/data/logs", DirConfig{BallastBytes: 1 << 20, ReserveBytes: 1 << 20}))
 }
 
-// fillLog appends until the log is refused, and returns what it has accepted.
+// fillLog appends until ErrFull, and returns the number of bytes accepted.
 func fillLog(t *task.T, l *Log, origin Origin) (bytes int) {
 	for {
 		b := batchOf(1, 10_000, 0, nil)
@@ -84,7 +84,7 @@ func TestDiskFilledByAnotherProcess(t *testing.T) {
 		ensure(fileSize(tk, env.Disk, layout.SegmentName(l.Path(), 0, layout.LogSuffix)) == l.Size(), "a part of the refused batch is left")
 	})
 	for range 10 {
-		m.d.SetCapacity(m.d.Used()) // it takes whatever was released
+		m.d.SetCapacity(m.d.Used()) // the other process takes any freed space
 		m.boot(func(tk *task.T, env Env) {
 			d := openWithReserve(tk, env)
 			must(d.Load(tk, defaultConfig, nil))

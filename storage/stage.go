@@ -5,32 +5,31 @@ import (
 	"seedlog/storage/internal/segment"
 )
 
-// Where nothing is acknowledged or read before it is synced (flush.messages=1), a small batch
-// gains nothing by reaching the kernel earlier than the sync does. It is staged instead: it has
-// its offsets, the producer state knows it, and it waits in memory to share one write with the
-// others of its group commit.
+// With flush.messages=1, nothing is acknowledged or read before it is synced, so writing a small batch ahead
+// of the sync gains nothing. The batch is staged instead: it gets its offsets and enters the producer state,
+// but waits in memory to share one write with the rest of its group commit.
 //
 //	      synced        log end          next offset
 //	────────┼──────────────┼─────────────────┤
 //	durable    in the file       staged
 //
-// What is staged lies above the log end, so no reader, index or checkpoint knows of it. Whoever
-// does anything else to the log writes it first: see Log.enter.
+// Staged batches are above the log end offset, so readers, indexes and checkpoints do not see them. Any other
+// change of the log writes them first (see Log.enter).
 const (
-	stageBatchMax = 32 << 10  // above it a copy costs more than the system call it saves
-	stageBytes    = 256 << 10 // of one log
+	stageBatchMax = 32 << 10  // copying a larger batch costs more than the system call it saves
+	stageBytes    = 256 << 10 // limit for one log
 	stagesPerDir  = 32        // logs that stage at a time; the others write each batch
 )
 
-// stage holds the staged batches of one log. Under its Gate.
+// stage holds the staged batches of one log. The log's Gate guards it.
 type stage struct {
 	batches []byte
 	fill    segment.Fill // of the active segment's indexes, once the batches are written
 }
 
-// Stage is Append of a client's batches for a caller who sees to it that SyncTo follows wherever
-// AppendInfo.MustSync says so. Until then they may be in memory only, between LogEndOffset and
-// NextOffset, and the error of their write is that of SyncTo. The client must retry after producer.ErrUnconfirmed.
+// Stage is like Append for a client's batches, but the caller must call SyncTo if AppendInfo.MustSync is set.
+// Until then the batches may be in memory only, between LogEndOffset and NextOffset, and SyncTo returns the
+// error of their write. The client must retry after producer.ErrUnconfirmed.
 func (l *Log) Stage(t *task.T, leaderEpoch int32, batches []byte) (AppendInfo, error) {
 	return l.append(t, leaderEpoch, batches, Client, true)
 }
@@ -77,7 +76,7 @@ func (w *writer) mayStage(b *segment.Batch, nowMs int64, cfg *Config) bool {
 	return small && sameSegment && b.LeaderEpoch == w.LatestEpoch() && !b.IsControl()
 }
 
-// writeStaged writes what is staged, or drops it if the log does not serve.
+// writeStaged writes the staged batches, or drops them if the log is offline or closed.
 func (w *writer) writeStaged(t *task.T) error {
 	if w.staged == nil {
 		return nil
@@ -95,15 +94,15 @@ func (w *writer) writeStaged(t *task.T) error {
 	return err
 }
 
-// enter takes the Gate for anything but a leader's append. Nothing is staged then: it is in the
-// file, or Err tells why not.
+// enter takes the Gate and writes any staged batches. If that write fails, Err returns the error. A leader's
+// append uses enterStaged instead.
 func (l *Log) enter(t *task.T) *writer {
 	w := l.enterStaged(t)
 	_ = w.writeStaged(t)
 	return w
 }
 
-// enterStaged takes the Gate and leaves what is staged in memory.
+// enterStaged takes the Gate and leaves staged batches in memory.
 func (l *Log) enterStaged(t *task.T) *writer {
 	l.gate.Enter(t)
 	return &l.writer

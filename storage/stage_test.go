@@ -16,8 +16,9 @@ import (
 	"seedlog/storage/internal/layout"
 )
 
-// begun makes a log with flush.messages=1 and one record: the first of a segment is never staged.
-func begun(t *task.T, d *Dir, partition int) *Log {
+// stagingLog creates a log with flush.messages=1 and one record, because a segment's first batch is never
+// staged.
+func stagingLog(t *task.T, d *Dir, partition int) *Log {
 	l := must(d.Create(t, "t", [16]byte{1}, int32(partition), Config{FlushMessages: 1}))
 	must(l.Stage(t, 0, plainBatch()))
 	return l
@@ -29,9 +30,9 @@ func expectEnds(l *Log, synced, end, next int64) {
 	}
 }
 
-func TestWhatIsStagedIsReadByNobodyUntilASyncWritesIt(t *testing.T) {
+func TestStagedBatchesAreInvisibleUntilSynced(t *testing.T) {
 	newMachine(t, 1).boot(func(t *task.T, env Env) {
-		l := begun(t, openDir(t, env, "/data/logs"), 0)
+		l := stagingLog(t, openDir(t, env, "/data/logs"), 0)
 		for range 64 {
 			must(l.Stage(t, 0, plainBatch()))
 		}
@@ -44,19 +45,18 @@ func TestWhatIsStagedIsReadByNobodyUntilASyncWritesIt(t *testing.T) {
 	})
 }
 
-// Whatever is done between the appends, a log that stages gives the answers, and ends with the
-// files, of one that writes each batch.
-func TestStagingChangesNoAnswerAndNoFile(t *testing.T) {
+// Under any sequence of operations, Stage gives the same results and files as Append.
+func TestStagingChangesNoResultAndNoFile(t *testing.T) {
 	rapid.Check(t, func(rt *rapid.T) {
 		seed, steps := rapid.Uint64().Draw(rt, "seed"), rapid.IntRange(1, 200).Draw(rt, "steps")
-		if diff := cmp.Diff(lifeOfALog(rt, seed, steps, false), lifeOfALog(rt, seed, steps, true)); diff != "" {
+		if diff := cmp.Diff(runRandomSteps(rt, seed, steps, false), runRandomSteps(rt, seed, steps, true)); diff != "" {
 			rt.Fatalf("-written +staged:\n%s", diff)
 		}
 	})
 }
 
-// lifeOfALog returns each answer of a log to drawn steps, and then its files.
-func lifeOfALog(tb testTB, seed uint64, steps int, stage bool) (told []string) {
+// runRandomSteps runs random operations on a log, and returns their results followed by the log's files.
+func runRandomSteps(tb testTB, seed uint64, steps int, stage bool) (results []string) {
 	r := rand.New(rand.NewPCG(seed, 2))
 	cfg := Config{
 		FlushMessages: 1, SegmentBytes: int32(1200 + r.IntN(8000)), SegmentMs: int64(1 + r.IntN(50_000)),
@@ -65,26 +65,26 @@ func lifeOfALog(tb testTB, seed uint64, steps int, stage bool) (told []string) {
 	newMachine(tb, seed).boot(func(t *task.T, env Env) {
 		d := openDir(t, env, "/data/logs")
 		l := must(d.Create(t, "t", [16]byte{1}, 0, cfg))
-		tell := func(answer ...any) { told = append(told, fmt.Sprint(answer, l.NextOffset())) }
+		note := func(result ...any) { results = append(results, fmt.Sprint(result, l.NextOffset())) }
 		epoch, ts := int32(0), int64(1_700_000_000_000)
 		for range steps {
 			switch r.IntN(60) {
 			case 0:
-				tell(l.Roll(t))
+				note(l.Roll(t))
 			case 1:
-				tell(l.Flush(t), l.SyncedEnd())
+				note(l.Flush(t), l.SyncedEnd())
 			case 2:
 				epoch++
 			case 3:
 				epoch++
-				tell(l.AssignEpochStart(t, epoch))
+				note(l.AssignEpochStart(t, epoch))
 			case 4:
 				l.Fence(t, epoch)
-				tell(l.LogEndOffset())
+				note(l.LogEndOffset())
 			case 5:
-				tell(l.TruncateTo(t, max(l.NextOffset()-r.Int64N(4), 0)))
+				note(l.TruncateTo(t, max(l.NextOffset()-r.Int64N(4), 0)))
 			case 6:
-				tell(l.Append(t, epoch, batchOf(1, 10, ts, nil), Coordinator))
+				note(l.Append(t, epoch, batchOf(1, 10, ts, nil), Coordinator))
 			default:
 				ts += int64(r.IntN(2000) - 300)
 				seq := int32(0)
@@ -92,34 +92,35 @@ func lifeOfALog(tb testTB, seed uint64, steps int, stage bool) (told []string) {
 					seq = max(known[0].LastSeq()+[]int32{1, 1, 1, 1, 1, 2, 0, -2}[r.IntN(8)], 0) // gaps and repeats, too
 				}
 				info, err := l.append(t, epoch, batchOf(1, r.IntN(600), ts, idempotent(7, 0, seq)), Client, stage)
-				tell(info.BaseOffset, info.Duplicate, err)
+				note(info.BaseOffset, info.Duplicate, err)
 			}
 		}
 		check(d.CloseClean(t, 1))
 		for _, in := range must(env.Disk.ReadDir(t, l.Path())) {
-			if !strings.HasSuffix(in.Name, layout.DeletedSuffix) && !strings.HasSuffix(in.Name, layout.ProducersSuffix) { // that has the times of the appends
+			if !strings.HasSuffix(in.Name, layout.DeletedSuffix) && !strings.HasSuffix(in.Name, layout.ProducersSuffix) { // a .producers file holds the times of the appends
 				b := make([]byte, in.Size)
 				must(must(env.Disk.Open(t, l.Path()+"/"+in.Name, disk.Read)).ReadAt(t, b, 0))
-				tell(in.Name, b)
+				note(in.Name, b)
 			}
 		}
 	})
-	return told
+	return results
 }
 
-func TestWhatIsStagedMovesWithItsLog(t *testing.T) {
+func TestStagedBatchesMoveWithTheirLog(t *testing.T) {
 	newMachine(t, 1).boot(func(t *task.T, env Env) {
-		l := begun(t, openDir(t, env, "/data/a"), 0)
+		l := stagingLog(t, openDir(t, env, "/data/a"), 0)
 		must(l.Stage(t, 0, plainBatch()))
 		check(moveTo(t, l, openDir(t, env, "/data/b"), nil))
 		expectEnds(l, 2, 2, 2)
 	})
 }
 
-// Without flush.messages=1 a repeat is acknowledged at once, which must not be while a kill would lose it.
+// Without flush.messages=1 a duplicate is normally acknowledged at once. That must not happen while the
+// original is only in memory.
 func TestARepeatOfAStagedBatchWaitsThoughTheSettingChanged(t *testing.T) {
 	newMachine(t, 1).boot(func(t *task.T, env Env) {
-		l := begun(t, openDir(t, env, "/data/logs"), 0)
+		l := stagingLog(t, openDir(t, env, "/data/logs"), 0)
 		b := batchOf(1, 100, 1_700_000_000_000, idempotent(7, 0, 0))
 		must(l.Stage(t, 0, bytes.Clone(b)))
 		l.SetConfig(Config{})
@@ -131,11 +132,11 @@ func TestARepeatOfAStagedBatchWaitsThoughTheSettingChanged(t *testing.T) {
 	})
 }
 
-// I34: the write that fails is not the append's own.
+// I34: staged batches are written after Stage returns, so SyncTo must report a failed write.
 func TestAFailedWriteOfStagedBatchesFailsTheirSync(t *testing.T) {
 	m := newMachine(t, 1)
 	m.boot(func(t *task.T, env Env) {
-		l := begun(t, openDir(t, env, "/data/logs"), 0)
+		l := stagingLog(t, openDir(t, env, "/data/logs"), 0)
 		m.d.Arm(&simdisk.Injection{Fault: simdisk.WriteError, Match: isLog})
 		must(l.Stage(t, 0, plainBatch()))
 		expectOffline(l.SyncTo(t, 2), disk.ErrIO)
@@ -150,15 +151,15 @@ func TestStagingTakesBoundedMemory(t *testing.T) {
 		d := openDir(t, env, "/data/logs")
 		var l *Log
 		for i := range stagesPerDir {
-			l = begun(t, d, i)
+			l = stagingLog(t, d, i)
 			must(l.Stage(t, 0, plainBatch()))
 			expectEnds(l, 0, 1, 2)
 		}
-		late := begun(t, d, stagesPerDir)
+		late := stagingLog(t, d, stagesPerDir)
 		must(late.Stage(t, 0, plainBatch()))
 		expectEnds(late, 0, 2, 2)
 
-		check(d.Delete(t, l)) // gives its stage back
+		check(d.Delete(t, l)) // frees the log's stage
 		must(late.Stage(t, 0, plainBatch()))
 		expectEnds(late, 0, 2, 3)
 		for range 3 * stageBytes / len(plainBatch()) {

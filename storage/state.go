@@ -1,9 +1,7 @@
 package storage
 
 import (
-	"seedlog/clock/task"
 	"seedlog/storage/epoch"
-	"seedlog/storage/internal/folder"
 	"seedlog/storage/internal/logview"
 	"seedlog/storage/internal/segment"
 	"seedlog/storage/producer"
@@ -18,7 +16,7 @@ type writer struct {
 	staged      *stage // nil while nothing is staged
 	loadedPoint int64  // the recovery point on disk when the log was loaded, or -1
 	sweptBy     *Dir   // the directory that will unpin the active segment, or nil
-	growth      growth
+	background  backgroundSync
 	gaps        gapMarker
 }
 
@@ -26,24 +24,22 @@ type writer struct {
 
 // offsetState is where a log begins and ends.
 //
-//   - start ≤ hw.offset ≤ leo.offset, and leo lies at the end of the active segment.
-//   - start lies below the first segment only in a tiered log, and hw never does.
+//   - start ≤ hw.offset ≤ leo.offset, and leo is at the end of the active segment.
+//   - start is below the first segment only in a tiered log, and hw never does.
 //   - The positions in hw, lso and recent are of the current generation, or unresolved.
 type offsetState struct {
 	start       int64
-	nextStart   int64           // what start is about to be, once that is durable
-	evicted     folder.Eviction // as stored; changed under the Gate too
-	forgot      bool            // forgetRemote has raised start, and epochs and producers have yet to follow
+	nextStart   int64 // the next value of start, while it is being checkpointed
 	leo         position
-	stagedEnd   int64 // the offset behind what is staged, or 0
+	stagedEnd   int64 // the offset after the staged batches, or 0
 	hw          position
 	lso         position // of the last stable offset, if resolved
 	recent      recent
-	truncations int64 // generation: readers and syncs that straddle one start over
+	truncations int64 // the generation; reads and syncs are retried if it changes under them
 	audited     int64 // Audit has reported the generations below this one
 }
 
-// historyState is what follows from the batches up to the next offset.
+// historyState is the state derived from all batches, including staged ones.
 //
 //   - An epoch is durable before its first batch is written. Only BeginEpoch sets epochs before it is durable.
 //   - fence never goes back.
@@ -53,39 +49,26 @@ type historyState struct {
 	producers *producer.State
 }
 
-// syncState is how much of a log is durable.
+// syncState records how much of a log is durable. Writers add work to it, and the syncer completes that work.
 //
-//   - synced ≤ leo.offset. It rises only by a sync that no truncation came between.
-//   - One task syncs at a time, and none begins while pointMax is set.
-//   - The recovery point passes neither synced nor the base of an unsealed segment.
+//   - synced ≤ leo.offset.
+//   - The recovery point passes neither synced nor the base of a segment in sealedDirty.
 type syncState struct {
 	synced      int64              // everything below is durable
 	pointMax    int64              // bounds the recovery point while a truncation is under way
-	unsealed    []*segment.Segment // sealed, their derived files not yet durable
-	namesDirty  bool               // the directory has names that are not durable
-	indexSyncs  indexSyncs
-	syncing     bool
-	flushing    bool // a task that syncs rolled segments runs
-	syncWaiters []*task.T
-	onSynced    func(int64)
-	lastFlushMs int64
+	sealedDirty []*segment.Segment // sealed segments whose files are not all durable yet
+	namesDirty  bool               // the folder has unsynced entries
 	storedPoint storedPoint
-	marked      bool     // the folder has the marker of a new log
-	dueAt       dueTimes // what housekeeping owes the log
+	marked      bool // the folder has the marker of a new log
 }
 
-// indexSyncs counts the requests that a sync include the indexes of the active segment.
-type indexSyncs struct{ asked, done int64 }
-
-func (x indexSyncs) owed() bool { return x.done < x.asked }
-
-// serviceState is whether a log serves, and with which settings.
+// serviceState holds a log's settings and whether it is online.
 //
 //   - closed is final. So is err, unless Reload clears it together with unloaded.
 type serviceState struct {
 	cfg        Config
 	cfgVersion int64 // counts the changes of cfg
-	jitterMs   int64 // of the active segment's roll
+	jitterMs   int64 // subtracted from segment.ms for the active segment
 	err        error
 	closed     bool
 	unloaded   bool // see Unloaded
@@ -93,7 +76,7 @@ type serviceState struct {
 	lostTail   bool // see LostTail
 }
 
-// cleanupState is what a log keeps for retention and compaction.
+// cleanupState is a log's state for retention and compaction.
 //
 //   - cuts grows before the content changes, other than by appends and cleanup: see invalidateCleanup.
 //   - The cleaner offset does not reach into the active segment.
@@ -104,20 +87,20 @@ type cleanupState struct {
 	progress     logview.Progress
 }
 
-// position is an offset and where it is: in the segment that begins at base, pos bytes in.
-// A negative base means that the place is not known.
+// position locates an offset: pos bytes into the segment with that base offset. A negative base means that the
+// location is unknown.
 type position struct {
 	offset int64
 	base   int64
 	pos    int64
 }
 
-// noPointMax bounds nothing.
+// noPointMax is the value of pointMax while no truncation is in progress.
 const noPointMax = 1<<63 - 1
 
 func unresolved(offset int64) position { return position{offset, -1, -1} }
 
-// locate finds an offset's place among what is in memory. Under mu.
+// locate returns the cached position of an offset, or an unresolved one. The caller holds mu.
 func (o *offsetState) locate(offset int64) position {
 	if offset == o.leo.offset {
 		return o.leo

@@ -8,9 +8,9 @@ import (
 	"seedlog/clock/task"
 )
 
-// How many logs are recovered at once can be said after the directory was opened: the setting
-// may be in the metadata, which is in one of the directories.
-func TestRecoveryThreadsMayBeSaidBeforeLoading(t *testing.T) {
+// The number of recovery threads can be set after OpenDir, because the setting may come from the metadata log
+// in one of the directories.
+func TestRecoveryThreadsCanBeSetBeforeLoading(t *testing.T) {
 	took := func(seed uint64, threads int) (d time.Duration) {
 		m := newMachine(t, seed)
 		m.boot(func(tk *task.T, env Env) {

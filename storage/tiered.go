@@ -1,9 +1,8 @@
 package storage
 
-// A tiered log may begin below its first segment: the offsets from the log start to the local start are
-// in an object store. It keeps their leader epochs, and the log start checkpoint holds the log start.
-// Whatever is lost or cut short by a crash leaves that start lower, never higher, because a higher one
-// would have the remote segments deleted.
+// A tiered log may start below its first segment: the offsets from the log start to the local start are in an
+// object store. The log keeps their leader epochs, and the checkpoint holds the log start. A crash or a lost
+// file may lower the log start but never raises it, because that would delete remote segments.
 
 import (
 	"fmt"
@@ -22,50 +21,20 @@ import (
 func (l *Log) LocalStartOffset() int64 {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	return l.localStart()
+	return l.tier.localStart()
 }
 
-// localStart is LocalStartOffset under mu.
-func (l *Log) localStart() int64 {
-	if segs := *l.segs.Load(); len(segs) > 0 {
-		return max(l.start, segs[0].Base)
-	}
-	return l.start
-}
-
-// HasEvicted reports whether the log has left segments to the remote log of its current generation, or may
-// have: it was tiered when it was created or found without any.
-func (l *Log) HasEvicted() bool {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	return l.evicted.Happened && l.evicted.Holds(l.cfg.settings())
-}
+// HasEvicted reports whether segments may have been evicted to the remote log of the current generation. That
+// includes a log that was already tiered when it was created or found without segments.
+func (l *Log) HasEvicted() bool { return l.tier.hasEvicted() }
 
 // EvictedBelow is an offset that the remote log of the current generation is known to have reached, or 0.
-func (l *Log) EvictedBelow() int64 {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	if !l.evicted.Holds(l.cfg.settings()) {
-		return 0
-	}
-	return l.evicted.Below
-}
+func (l *Log) EvictedBelow() int64 { return l.tier.evictedBelow() }
 
-// forgetRemote raises the log start to the local start. It needs no checkpoint: recovery concludes the
-// same from the settings. Under mu.
-func (l *Log) forgetRemote() {
-	if local := l.localStart(); !l.unloaded && l.start < local {
-		l.start, l.forgot = local, true
-	}
-}
-
-// FinishDisabling follows a SetConfig that has given up the remote log. It reports the new log start, and drops the
-// leader epochs and the producers' batches below it.
+// FinishDisabling must be called after a SetConfig that abandons the remote log. It reports the new log start,
+// and updates the leader epochs and the producer state to match.
 func (l *Log) FinishDisabling(t *task.T) error {
-	l.mu.Lock()
-	due := l.forgot
-	l.mu.Unlock()
-	if !due {
+	if !l.tier.hasForgotten() {
 		return nil
 	}
 	w := l.enter(t)
@@ -77,10 +46,7 @@ func (l *Log) FinishDisabling(t *task.T) error {
 }
 
 func (w *writer) applyForgotten(t *task.T) error {
-	w.mu.Lock()
-	due, start := w.forgot, w.start
-	w.forgot = false
-	w.mu.Unlock()
+	start, due := w.tier.takeForgotten()
 	if !due {
 		return nil
 	}
@@ -109,12 +75,14 @@ func (l *Log) Spans(t *task.T) []SegmentSpan {
 	return spans
 }
 
-// Evict removes the committed segments below an offset without moving the log start, and returns their
-// size. The caller has seen that the remote log of the generation has them, with lastEpoch as the leader
-// epoch of the record before the offset. The error is ErrInterrupted if this log disagrees.
+// Evict removes the committed segments below offset without moving the log start, and returns their size. The
+// caller must have checked that the remote log of the given generation holds them. lastEpoch is the remote
+// log's leader epoch at offset-1. Evict returns ErrInterrupted if the local generation or epoch differs, or if
+// the records are not yet committed and synced.
 func (l *Log) Evict(t *task.T, generation, offset int64, lastEpoch int32) (bytes int64, err error) {
-	// The next segment's name and the snapshot before it must survive those that go.
-	if err := l.syncUntil(t, func() bool { return len(l.unsealed) == 0 || l.unsealed[0].Base >= offset }); err != nil {
+	// The first remaining segment's name and its producer snapshot must be durable before the older segments are
+	// removed.
+	if err := l.syncer.until(t, func() bool { return len(l.sealedDirty) == 0 || l.sealedDirty[0].Base >= offset }); err != nil {
 		return 0, err
 	}
 	w := l.enter(t)
@@ -127,7 +95,7 @@ func (l *Log) Evict(t *task.T, generation, offset int64, lastEpoch int32) (bytes
 	l.mu.Lock()
 	segs := *l.segs.Load()
 	agrees := l.cfg.Tiered && l.cfg.TierGeneration == generation && offset <= l.hw.offset && l.epochs.EpochFor(offset-1) == lastEpoch &&
-		(len(l.unsealed) == 0 || l.unsealed[0].Base >= offset)
+		(len(l.sealedDirty) == 0 || l.sealedDirty[0].Base >= offset)
 	l.mu.Unlock()
 	if !agrees {
 		return 0, ErrInterrupted
@@ -139,51 +107,17 @@ func (l *Log) Evict(t *task.T, generation, offset int64, lastEpoch int32) (bytes
 	if err := destroy.Check(segs[0].Base, segs[n].Base, destroy.Replaced{End: offset}); err != nil {
 		return 0, err
 	}
-	if err := w.storeEviction(t, generation, segs[n].Base); err != nil {
+	if err := w.tier.storeEviction(t, generation, segs[n].Base); err != nil {
 		return 0, err
 	}
 	for _, s := range segs[:n] {
 		bytes += s.Size()
 	}
 	err = w.removeFront(t, segs, n)
-	if w.checkGeneration(); err != nil {
+	if w.tier.checkGeneration(); err != nil {
 		return bytes, err
 	}
 	return bytes, w.applyForgotten(t)
-}
-
-// storeEviction makes durable that the segments below an offset go. A power loss may bring back any of them.
-func (w *writer) storeEviction(t *task.T, generation, below int64) error {
-	if w.evicted.Happened && w.evicted.Generation != generation { // the old file is all that records forgetRemote
-		if err := w.Dir().CheckpointLogStarts(t); err != nil {
-			return w.failed(t, err)
-		}
-	}
-	e := folder.Eviction{Happened: true, Generation: generation, Below: below}
-	if err := w.folder.WriteEviction(t, e); err != nil {
-		return w.failed(t, err)
-	}
-	w.mu.Lock()
-	w.evicted = e
-	w.mu.Unlock()
-	return nil
-}
-
-// withdrawEviction is called before the log begins again, maybe at a lower offset.
-func (w *writer) withdrawEviction(t *task.T) error {
-	if w.evicted.Below == 0 {
-		return nil
-	}
-	return w.storeEviction(t, w.evicted.Generation, 0)
-}
-
-// checkGeneration catches up with a SetConfig that came while the local start was being raised.
-func (w *writer) checkGeneration() {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	if !w.evicted.Holds(w.cfg.settings()) {
-		w.forgetRemote()
-	}
 }
 
 // RestoreEpochs adds the leader epochs of the remote log to a log that has lost its epoch checkpoint, and
@@ -195,7 +129,7 @@ func (l *Log) RestoreEpochs(t *task.T, remote []epoch.Entry) error {
 		return err
 	}
 	l.mu.Lock()
-	own, start, local := l.epochs.Entries(), l.start, l.localStart()
+	own, start, local := l.epochs.Entries(), l.start, l.tier.localStart()
 	l.mu.Unlock()
 	if len(own) == 0 || own[0].Start < local {
 		return nil
@@ -222,9 +156,9 @@ type RemotePrefix struct {
 	Producers []byte
 }
 
-// RestartAfter removes all segments and lets the log continue a remote prefix, with its epochs and
-// producers. The log start does not go back. After a crash the log is either that, or a part of what it
-// was, or empty at its old start.
+// RestartAfter removes all segments and restarts the log at the end of a remote prefix, with that prefix's
+// epochs and producers. It never lowers the log start. A crash leaves the restarted log, a part of the old
+// log, or an empty log at the old start.
 func (l *Log) RestartAfter(t *task.T, p RemotePrefix) error {
 	epochs, err := epoch.FromEntries(p.Epochs)
 	state := producer.NewWithoutHistory(p.End, t.UnixMilli())
@@ -251,8 +185,8 @@ func (l *Log) RestartAfter(t *task.T, p RemotePrefix) error {
 	return w.moveStart(t, p.LogStart)
 }
 
-// restartAt replaces all segments by an empty one at the end of the state, and keeps the log start.
-// The segment comes last: without one, recovery discards the epochs and the snapshot.
+// restartAt replaces all segments with an empty one at state.End(), and keeps the log start. It creates the
+// segment last, because recovery discards the epochs and the snapshot of a log without segments.
 func (w *writer) restartAt(t *task.T, generation, uploaded int64, epochs epoch.Cache, state *producer.State) (err error) {
 	defer postconditions{w.Log}.restarted(state.End(), true, &err)
 	offset := state.End()
@@ -269,7 +203,7 @@ func (w *writer) restartAt(t *task.T, generation, uploaded int64, epochs epoch.C
 	if err := w.replaceHistory(t, &epochs, state); err != nil {
 		return w.failed(t, err)
 	}
-	if err := w.storeEviction(t, generation, uploaded); err != nil { // it syncs the folder
+	if err := w.tier.storeEviction(t, generation, uploaded); err != nil { // this also syncs the folder
 		return err
 	}
 	s, err := w.folder.NewActive(t, offset)
@@ -281,10 +215,10 @@ func (w *writer) restartAt(t *task.T, generation, uploaded int64, epochs epoch.C
 	w.truncations++
 	w.recent.reset()
 	w.leo = position{offset, offset, 0}
-	w.hw, w.lso, w.unsealed = w.leo, unresolved(-1), nil
+	w.hw, w.lso, w.sealedDirty = w.leo, unresolved(-1), nil
 	w.epochs, w.producers = epochs, state
 	w.mu.Unlock()
-	w.checkGeneration()
+	w.tier.checkGeneration()
 	if err := w.env.Disk.SyncDir(t, w.folder.HeldPath()); err != nil {
 		return w.failed(t, err)
 	}
@@ -318,12 +252,12 @@ func (w *writer) replaceHistory(t *task.T, epochs *epoch.Cache, state *producer.
 }
 
 // restartTieredCopy is RestartCopy for a log that begins below its first segment.
-func (l *Log) restartTieredCopy(t *task.T, f *Log, look Standing) error {
-	state, err := l.folder.ProducersAt(t, look.LocalStart)
+func restartTieredCopy(t *task.T, l, f *Log, before Standing) error {
+	state, err := l.folder.ProducersAt(t, before.LocalStart)
 	l.mu.Lock()
 	epochs, generation := l.epochs.Clone(), l.cfg.TierGeneration
 	l.mu.Unlock()
-	if !l.Stands(look) {
+	if !l.Stands(before) {
 		return nil
 	}
 	if err != nil {
@@ -334,8 +268,8 @@ func (l *Log) restartTieredCopy(t *task.T, f *Log, look Standing) error {
 	if err := f.Err(); err != nil {
 		return err
 	}
-	if err := w.truncateFully(t, look.LogStart); err != nil {
+	if err := w.truncateFully(t, before.LogStart); err != nil {
 		return err
 	}
-	return w.restartAt(t, generation, min(l.EvictedBelow(), look.LocalStart), epochs, state)
+	return w.restartAt(t, generation, min(l.EvictedBelow(), before.LocalStart), epochs, state)
 }

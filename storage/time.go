@@ -8,9 +8,8 @@ import (
 	"seedlog/storage/internal/segment"
 )
 
-// OffsetForTime finds the first record with a timestamp at or above ts: by the time index
-// and the offset index to a batch, and in the batch by looking at its records. Nothing found
-// is offset -1.
+// OffsetForTime returns the first record with a timestamp at or above ts, or offset -1 if there is none. It
+// uses the time and offset indexes to find the batch, and then scans its records.
 func (l *Log) OffsetForTime(t *task.T, ts int64) (TimeOffset, error) {
 	return l.lookupTime(t, func(segs []*segment.Segment, start int64) (read.TimeOffset, error) {
 		return read.FirstAtTime(t, &l.folder, segs, start, ts)
@@ -24,18 +23,18 @@ func (l *Log) MaxTimestamp(t *task.T) (TimeOffset, error) {
 	})
 }
 
-// lookupTime runs a search, again if a truncation came between.
+// lookupTime runs a search by timestamp, and repeats it if the log was truncated meanwhile.
 func (l *Log) lookupTime(t *task.T, search func(segs []*segment.Segment, start int64) (read.TimeOffset, error)) (TimeOffset, error) {
-	if err := l.readable(); err != nil {
+	if err := l.ownErr(); err != nil {
 		return TimeOffset(read.NoTime()), err
 	}
 	for {
 		l.mu.Lock()
 		generation, start := l.truncations, l.start
-		segs := *l.segs.Load()
+		v := newReadView(l, *l.segs.Load(), generation)
 		l.mu.Unlock()
-		found, err := search(segs, start)
-		if l.moved(generation) {
+		found, err := search(v.segs, start)
+		if v.stale() {
 			continue
 		}
 		if err != nil {

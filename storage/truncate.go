@@ -10,12 +10,13 @@ import (
 	"seedlog/storage/internal/segment"
 )
 
-// TruncateTo removes every batch that reaches offset or beyond; at or above the log end there
-// is none, and what goes is an epoch that began at the log end and got no record: its leader
-// was replaced before its first append. The log then ends behind the last batch that is left, which may be below
-// offset; if none is left above the log start, it begins anew there, or at offset if that is lower.
-// Connections that are sending what is cut are ended. The cut is durable when it returns: a power loss must
-// not bring half of the old tail back behind what is appended next.
+// TruncateTo removes every batch whose last offset is at or above offset. The log then ends after the last
+// remaining batch, which may be below offset. If none remains above the log start, the log restarts there, or
+// at offset if that is lower. At or above the log end, TruncateTo only removes a final epoch without records,
+// whose leader was replaced before its first append.
+//
+// Connections that are sending removed batches are closed. The truncation is durable on return, so that a
+// power loss cannot mix the old tail with later appends.
 func (l *Log) TruncateTo(t *task.T, offset int64) error {
 	w := l.enter(t)
 	defer l.gate.Leave(t)
@@ -46,8 +47,8 @@ func (w *writer) truncateTo(t *task.T, offset int64) (err error) {
 	if cut.offset < l.LogStartOffset() {
 		return w.truncateFully(t, min(offset, l.LogStartOffset()))
 	}
-	if cut.offset == l.LogStartOffset() && !l.knowsEpochBelowStart() {
-		// No leader can confirm the deleted records, or the producers that they left behind.
+	if cut.offset == l.LogStartOffset() && !w.knowsEpochBelowStart() {
+		// Without that epoch, no leader can confirm the deleted records or the producer state that they left.
 		return w.truncateFully(t, cut.offset)
 	}
 	if err := w.prepareCut(t, cut.base); err != nil {
@@ -58,11 +59,11 @@ func (w *writer) truncateTo(t *task.T, offset int64) (err error) {
 	}
 	committed := l.HighWatermark()
 	keep, gone := w.hideAbove(segs, cut)
-	l.wakeSyncWaiters()
+	l.syncer.wakeWaiters()
 	if err := w.truncateFiles(t, keep, gone, cut); err != nil {
 		return l.failed(t, err)
 	}
-	if err := w.syncAlone(t, keep.Appender().Sync); err != nil {
+	if err := w.syncer.exclusive(t, keep.Appender().Sync); err != nil {
 		return err
 	}
 	if err := w.afterTruncation(t, cut.offset); err != nil {
@@ -71,7 +72,7 @@ func (w *writer) truncateTo(t *task.T, offset int64) (err error) {
 	if err := w.lowerMark(t, committed); err != nil {
 		return err
 	}
-	w.uncover(t, cut.pos)
+	w.background.uncover(t, cut.pos)
 	l.observe(Event{Kind: LogTruncated, From: end, Offset: cut.offset})
 	return nil
 }
@@ -87,7 +88,7 @@ func (w *writer) dropEmptyEpochs(t *task.T, end int64) error {
 	return w.storeEpochs(t, next)
 }
 
-// cutAt finds where the log ends once it is cut at offset: a batch that straddles it goes.
+// cutAt returns the log end after a truncation to offset. A batch that contains offset is removed whole.
 func (w *writer) cutAt(t *task.T, segs []*segment.Segment, offset int64) (position, error) {
 	s := segs[segment.Floor(segs, offset)]
 	if offset == s.Base {
@@ -112,10 +113,10 @@ func (w *writer) cutAt(t *task.T, segs []*segment.Segment, offset int64) (positi
 	return cut, err
 }
 
-// lowerRecoveryPoint makes durable that nothing above offset was synced, before it goes:
-// otherwise the next start would take the new tail, lost, for damage to synced bytes. Until that is
-// lifted the point stays at most where it is put. It is put there even if all that goes was not
-// synced: the point on disk may be just at offset, and no log end may be one (see recoveryPoint).
+// lowerRecoveryPoint durably lowers the recovery point before a truncation to offset. Otherwise the next
+// startup would mistake a lost new tail for damage to synced data. The point stays at or below most until
+// liftRecoveryPoint. This is needed even if only unsynced records are removed: the stored point may equal
+// offset, and it must not equal the log end (see syncer.recoveryPoint).
 func (w *writer) lowerRecoveryPoint(t *task.T, offset, most int64) error {
 	if err := w.withdrawPoint(t, anyPoint); err != nil {
 		return err
@@ -130,22 +131,22 @@ func (w *writer) lowerRecoveryPoint(t *task.T, offset, most int64) error {
 		return nil
 	}
 	if err := w.Dir().CheckpointRecoveryPoints(t); err != nil {
-		w.liftRecoveryPoint() // nothing is cut, and the metadata log goes on where the disk is merely full
+		w.liftRecoveryPoint() // nothing was truncated, and the metadata log stays online on a full disk
 		return w.failed(t, err)
 	}
 	return nil
 }
 
-// liftRecoveryPoint ends what lowerRecoveryPoint began.
+// liftRecoveryPoint removes the limit that lowerRecoveryPoint set, and lets syncs resume.
 func (w *writer) liftRecoveryPoint() {
 	w.mu.Lock()
 	w.pointMax = noPointMax
 	w.mu.Unlock()
-	w.wakeSyncWaiters()
+	w.syncer.wakeWaiters()
 }
 
-// lowerMark makes durable that a truncation took some of what was committed, before anything is
-// appended there: see Dir.markAbove.
+// lowerMark checkpoints the high watermark if a truncation has lowered it. That must happen before the next
+// append (see Dir.markAbove).
 func (w *writer) lowerMark(t *task.T, before int64) error {
 	if w.HighWatermark() >= before {
 		return nil
@@ -156,7 +157,8 @@ func (w *writer) lowerMark(t *task.T, before int64) error {
 	return nil
 }
 
-// hideAbove takes what lies above the cut out of the readers' sight.
+// hideAbove hides the batches above cut from readers. It returns the new active segment and the segments to
+// remove.
 func (w *writer) hideAbove(segs []*segment.Segment, cut position) (keep *segment.Segment, gone []*segment.Segment) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -173,22 +175,21 @@ func (w *writer) hideAbove(segs []*segment.Segment, cut position) (keep *segment
 	if w.hw.offset >= cut.offset {
 		w.hw = cut
 	}
-	w.unsealed = slices.DeleteFunc(w.unsealed, func(s *segment.Segment) bool { return s == keep || slices.Contains(gone, s) })
+	w.sealedDirty = slices.DeleteFunc(w.sealedDirty, func(s *segment.Segment) bool { return s == keep || slices.Contains(gone, s) })
 	return keep, gone
 }
 
-// truncateFiles removes the segments above the cut, the last one first, so that whatever is
-// left after a crash is one piece, and then cuts the segment that it falls into.
-// A snapshot of producers that came back would speak of another history.
+// truncateFiles removes the segments above cut, newest first so that a crash leaves no gap, and then truncates
+// keep. It durably removes the producer snapshots above cut, which describe the removed batches.
 func (w *writer) truncateFiles(t *task.T, keep *segment.Segment, gone []*segment.Segment, cut position) error {
 	for _, s := range gone {
-		s.Unpin(t) // the log no longer lists it, so nothing else would after a failure
+		s.Unpin(t) // the segment has left the log, so nothing else would unpin it after a failure
 	}
 	if err := w.folder.WithdrawSummaries(t, gone); err != nil {
 		return err
 	}
 	for _, s := range slices.Backward(gone) {
-		// Readers that already have the file must not send what is no longer the log.
+		// Readers that have the file open must not send the removed batches.
 		if err := w.folder.Discard(t, s, true); err != nil {
 			return err
 		}
@@ -202,7 +203,7 @@ func (w *writer) truncateFiles(t *task.T, keep *segment.Segment, gone []*segment
 	return keep.Truncate(t, cut.pos, w.Config().IndexIntervalBytes)
 }
 
-// afterTruncation makes the epochs and the producers what they were at the new end.
+// afterTruncation restores the epochs and the producer state as of the new log end.
 func (w *writer) afterTruncation(t *task.T, end int64) error {
 	w.mu.Lock()
 	next := w.epochs.Clone()
@@ -240,16 +241,16 @@ func (w *writer) truncateFully(t *task.T, offset int64) (err error) {
 	if offset < 0 {
 		panic(fmt.Sprintf("storage: %s: truncating to offset %d", w.Name(), offset))
 	}
-	if err := w.withdrawEviction(t); err != nil {
+	if err := w.tier.withdrawEviction(t); err != nil {
 		return err
 	}
-	w.reportDropped(offset)
+	reporter{w.Log}.droppingProducers(offset)
 	if err := w.prepareCut(t, 0); err != nil {
 		return err
 	}
 	end, committed := w.LogEndOffset(), w.HighWatermark()
 	lowersStart := offset < w.LogStartOffset()
-	// All goes, one file after the other: of what a crash leaves nothing may be said to be durable.
+	// A crash may leave any subset of the files, so none of them may count as durable.
 	if err := w.lowerRecoveryPoint(t, offset, 0); err != nil {
 		return err
 	}
@@ -258,7 +259,7 @@ func (w *writer) truncateFully(t *task.T, offset int64) (err error) {
 	if err := w.folder.WithdrawSummaries(t, segs); err != nil {
 		return w.failed(t, err)
 	}
-	// The old segments go first: a new one could bear the name of one of them.
+	// Remove the old segments first, because the new one may have the same name as one of them.
 	if err := w.folder.DiscardAll(t, segs, true); err != nil {
 		return w.failed(t, err)
 	}
@@ -272,7 +273,7 @@ func (w *writer) truncateFully(t *task.T, offset int64) (err error) {
 	w.segs.Store(&list)
 	w.truncations++
 	w.recent.reset()
-	w.unsealed = nil
+	w.sealedDirty = nil
 	w.leo = position{offset, offset, 0}
 	w.hw, w.lso, w.start = w.leo, w.leo, offset
 	w.synced = min(w.synced, offset)
@@ -287,14 +288,15 @@ func (w *writer) truncateFully(t *task.T, offset int64) (err error) {
 	if err := w.env.Disk.SyncDir(t, w.folder.HeldPath()); err != nil {
 		return w.failed(t, err)
 	}
-	// A log start above what is there would empty the log at the next start. A higher one waits for the
-	// next checkpoint, unless the log is tiered: the first segment begins there. Partitions restart by the thousand.
+	// Store a lower log start now, or the next startup would empty the log. A higher one can wait for the next
+	// checkpoint, because the first segment's name implies it unless the log is tiered. That matters when
+	// thousands of partitions restart at once.
 	if lowersStart || w.topic == MetadataTopic || w.Config().Tiered {
 		if err := w.Dir().CheckpointLogStarts(t); err != nil {
 			return w.failed(t, err)
 		}
 	} else {
-		w.Dir().startsOwed.Store(1)
+		w.Dir().startsDirty.Store(1)
 	}
 	if err := w.lowerMark(t, committed); err != nil {
 		return err
@@ -303,8 +305,8 @@ func (w *writer) truncateFully(t *task.T, offset int64) (err error) {
 	return nil
 }
 
-// DeleteRecords moves the log start up to before, which must not be above the high
-// watermark; -1 means there. It returns the log start, durable.
+// DeleteRecords durably raises the log start offset to before, and returns the resulting log start. before
+// must not exceed the high watermark, and -1 means the high watermark.
 func (l *Log) DeleteRecords(t *task.T, before int64) (int64, error) {
 	w := l.enter(t)
 	defer l.gate.Leave(t)
@@ -315,9 +317,9 @@ func (l *Log) DeleteRecords(t *task.T, before int64) (int64, error) {
 	return to, w.moveStart(t, to)
 }
 
-// MoveLogStart raises the log start, as a follower does when its leader's moved: not above
-// the log end, and never back. It is durable: the leader will be told of it, and tells its
-// client that nobody has what was deleted.
+// MoveLogStart raises the log start offset, at most to the log end, as a follower does after its leader. The
+// change is durable on return, because the leader will report to its client that all replicas have deleted the
+// records.
 func (l *Log) MoveLogStart(t *task.T, to int64) error {
 	w := l.enter(t)
 	defer l.gate.Leave(t)
@@ -334,10 +336,9 @@ func (l *Log) MoveLogStart(t *task.T, to int64) error {
 	return w.moveStart(t, to)
 }
 
-// moveStart raises the log start and removes the segments below it. The start is durable
-// before anybody sees it, for it never goes back; before the epochs below it go, which the next
-// start does not make again; and before the segments go: a power loss may bring some of them
-// back, and not the others.
+// moveStart raises the log start and removes the segments below it. It checkpoints the new start first, for
+// three reasons. A start that clients have seen must never go back. Recovery does not rebuild the dropped
+// epochs. And a power loss may bring back only some of the removed segments.
 func (w *writer) moveStart(t *task.T, to int64) error {
 	if err := w.keepProducersBelow(t, to); err != nil {
 		return err
@@ -351,18 +352,19 @@ func (w *writer) moveStart(t *task.T, to int64) error {
 	return w.applyStart(t, to)
 }
 
-// keepProducersBelow is called before a log start can become durable. A start then removes the segments
-// below it unread, and only the snapshot after them has their producers. It also discards a log that ends
-// below its start, so the deleted batches of the first segment must be durable.
+// keepProducersBelow makes the producer state below start durable, before that log start is checkpointed.
+// Recovery removes the segments below the log start unread, so only the snapshot after them has their
+// producers. Recovery also discards a log that ends below its start, so the deleted batches of the first
+// segment must be durable too.
 func (w *writer) keepProducersBelow(t *task.T, start int64) error {
 	segs := *w.segs.Load()
 	n := segment.Floor(segs, start)
 	w.mu.Lock()
-	pending := n > 0 && w.producers.Len() > 0 && slices.Contains(w.unsealed, segs[n-1])
+	pending := n > 0 && w.producers.Len() > 0 && slices.Contains(w.sealedDirty, segs[n-1])
 	unsynced := n >= 0 && w.producers.Len() > 0 && start > max(w.synced, segs[n].Base)
 	w.mu.Unlock()
 	if unsynced {
-		if err := w.syncUntil(t, func() bool { return w.synced >= min(start, w.leo.offset) }); err != nil {
+		if err := w.syncer.until(t, func() bool { return w.synced >= min(start, w.leo.offset) }); err != nil {
 			return err
 		}
 	}
@@ -404,22 +406,23 @@ func (w *writer) applyStart(t *task.T, to int64) (err error) {
 	return w.removeFront(t, segs, n)
 }
 
-// removeFront takes the first n segments out of the log. Readers that have them go on.
+// removeFront removes the first n segments. Reads that have already pinned them continue.
 func (w *writer) removeFront(t *task.T, segs []*segment.Segment, n int) error {
 	list := slices.Clone(segs[n:])
 	w.mu.Lock()
-	pending := slices.Contains(w.unsealed, segs[n-1])
+	pending := slices.Contains(w.sealedDirty, segs[n-1])
 	w.mu.Unlock()
 	if pending {
-		// The snapshot that the last of them ended with stays, and nobody else would sync it.
-		if err := w.syncAlone(t, func(t *task.T) error { return w.folder.SyncSnapshot(t, list[0].Base) }); err != nil {
+		// The snapshot after the last removed segment stays. It would have been synced with that segment, so sync it
+		// now.
+		if err := w.syncer.exclusive(t, func(t *task.T) error { return w.folder.SyncSnapshot(t, list[0].Base) }); err != nil {
 			return err
 		}
 	}
 	w.mu.Lock()
 	w.segs.Store(&list)
 	w.truncations++
-	w.unsealed = slices.DeleteFunc(w.unsealed, func(s *segment.Segment) bool { return slices.Contains(segs[:n], s) })
+	w.sealedDirty = slices.DeleteFunc(w.sealedDirty, func(s *segment.Segment) bool { return slices.Contains(segs[:n], s) })
 	w.mu.Unlock()
 	for _, s := range segs[:n] {
 		if err := w.folder.Discard(t, s, false); err != nil {

@@ -2,7 +2,7 @@ package storage
 
 import "seedlog/disk"
 
-// Origin says who appends.
+// Origin is the source of an append.
 type Origin uint8
 
 const (
@@ -14,7 +14,7 @@ const (
 	RaftLeader
 )
 
-// AppendInfo is what an append did.
+// AppendInfo is the result of an append.
 type AppendInfo struct {
 	BaseOffset      int64 // of the first batch
 	LastOffset      int64 // of the last batch
@@ -22,12 +22,12 @@ type AppendInfo struct {
 	LogStartOffset  int64
 	Duplicate       bool // the offsets are those of the earlier append; nothing was written
 	Batches         int
-	// MustSync: by flush.messages the caller has to SyncTo(LastOffset+1) before it
-	// acknowledges the append.
+	// MustSync means that flush.messages requires a call of SyncTo(LastOffset+1) before the append is
+	// acknowledged.
 	MustSync bool
 }
 
-// Bound is what a read may not pass.
+// Bound selects the offset at which a read stops.
 type Bound uint8
 
 const (
@@ -37,7 +37,7 @@ const (
 	ToLastStable
 	// ToLogEnd is for replicas.
 	ToLogEnd
-	// ToSynced is for replicas where flush.messages=1: nothing unsynced leaves.
+	// ToSynced is for replicas with flush.messages=1, which must not receive unsynced records.
 	ToSynced
 )
 
@@ -48,8 +48,7 @@ type AbortedTxn struct {
 	FirstOffset int64
 }
 
-// Fetched is the result of one Read. It is made to be reused: Read resets it, and Release
-// gives the pins back.
+// Fetched is the result of one Read. It can be reused: Read resets it, and Release unpins its ranges.
 type Fetched struct {
 	// Ranges are the bytes, whole batches except that the last may be cut short by max.
 	// The first batch contains the offset asked for, or is the first after it.
@@ -63,7 +62,7 @@ type Fetched struct {
 	LastStableOffset int64
 	LogStartOffset   int64
 	LogEndOffset     int64
-	// SyncedEnd is everything below which is durable.
+	// SyncedEnd is the offset below which the log is durable.
 	SyncedEnd int64
 	// NextOffset is above LogEndOffset while batches are staged.
 	NextOffset int64
@@ -72,7 +71,7 @@ type Fetched struct {
 	copied  bool // the ranges are copied and released at once, not sent
 }
 
-// Release gives the pinned ranges back. The second release is nothing.
+// Release unpins the ranges. Further calls do nothing.
 func (f *Fetched) Release() {
 	for i, r := range f.Ranges {
 		r.Release()
@@ -97,7 +96,7 @@ type SegmentInfo struct {
 	Active       bool
 }
 
-// Progress is what recovery has done in one directory.
+// Progress counts the logs and segments recovered in one directory.
 type Progress struct {
 	LogsDone, LogsTotal         int
 	SegmentsDone, SegmentsTotal int

@@ -18,7 +18,7 @@ func (l *Log) Unloaded() bool {
 	return l.unloaded && !l.closed
 }
 
-// repairable returns nil if the log serves, or is unloaded in a directory that does.
+// repairable returns nil if the log is online, or is unloaded in an online directory.
 func (l *Log) repairable() error {
 	if l.Unloaded() {
 		return l.dirErr()
@@ -82,7 +82,7 @@ func (l *Log) Reload(t *task.T) error {
 	if err := errors.Join(d.CheckpointHighWatermarks(t), d.CheckpointCleanerOffsets(t)); err != nil {
 		return err
 	}
-	w.beginSyncs(t)
+	w.background.begin(t)
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.err, l.unloaded = nil, false

@@ -46,8 +46,7 @@ func (m *batchList) live() []parsedBatch {
 	return m.batches[i:]
 }
 
-// stable is the last stable offset and the aborted transactions, from the batches. Where
-// the start of the log is gone, so are transactions that began there.
+// stable computes the last stable offset and the aborted transactions from the given batches alone.
 func (m *batchList) stable(batches []parsedBatch) (lso int64, aborted []index.Txn) {
 	lso = m.hw
 	first := map[int64]int64{}
@@ -99,7 +98,7 @@ func (m *batchList) verifyEpochs(l *Log) {
 	}
 	want := c.Entries()
 	if len(got) > 0 && len(want) > 0 && got[0].Epoch == want[0].Epoch {
-		want[0].Start = got[0].Start // the batch that straddles the start, or the start
+		want[0].Start = got[0].Start // the first batch may begin below the log start
 	}
 	if !slices.Equal(got, want) {
 		panic(fmt.Sprintf("epochs %v, rebuilt %v, %v", l.Epochs(), c.Entries(), m))
@@ -113,8 +112,8 @@ func must2[A, B any](a A, b B, err error) (A, B) {
 	return a, b
 }
 
-// verifyIndexes checks that every entry points at the batch that it names, and that the
-// offset index is what a rebuild makes.
+// verifyIndexes checks that every entry points to the right batch, and that the offset index equals a rebuilt
+// one.
 func verifyIndexes(t *task.T, l *Log, s *segment.Segment, i int) {
 	check(l.folder.Load(t, s))
 	shadow := must(s.Rebuild(t, l.Config().IndexIntervalBytes))

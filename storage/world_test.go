@@ -16,7 +16,7 @@ import (
 	"seedlog/storage/record"
 )
 
-// events collects what a Dir says.
+// events records the events of a Dir.
 type events struct {
 	list []Event
 }
@@ -32,21 +32,21 @@ func (e *events) count(k Kind) (n int) {
 	return n
 }
 
-// testTB is what *testing.T and *rapid.T have in common, as far as it is needed.
+// testTB is the subset of methods of *testing.T and *rapid.T that these helpers need.
 type testTB interface {
 	Helper()
 	Fatal(args ...any)
 	Cleanup(func())
 }
 
-// machine is a simulated machine: a disk that outlives its incarnations.
+// machine is a simulated machine whose disk outlives its processes.
 type machine struct {
 	tb     testTB
 	s      *sched.Scheduler
 	d      *simdisk.Disk
 	events *events
 	n      int
-	rt     *sched.Runtime // of the incarnation that runs
+	rt     *sched.Runtime // of the current process
 }
 
 func newMachine(tb testTB, seed uint64) *machine {
@@ -58,7 +58,7 @@ func newMachine(tb testTB, seed uint64) *machine {
 	return m
 }
 
-// boot runs main in a new incarnation until it, or the incarnation, ends.
+// boot runs main in a new simulated process, until main returns or the process is killed.
 func (m *machine) boot(main func(t *task.T, env Env)) {
 	m.tb.Helper()
 	m.n++
@@ -100,7 +100,7 @@ func check(err error) {
 	}
 }
 
-// batchOf builds a batch of n records of size bytes of value.
+// batchOf builds a batch of n records whose values have size bytes.
 func batchOf(n, size int, ts int64, edit func(o *record.Options)) []byte {
 	o := record.NewOptions(0)
 	if edit != nil {
@@ -113,7 +113,7 @@ func batchOf(n, size int, ts int64, edit func(o *record.Options)) []byte {
 	return must(record.AppendBatch(nil, o, nil, records...))
 }
 
-// idempotent makes the options of producer id's batch at the sequence.
+// idempotent sets a batch's producer ID, epoch and base sequence.
 func idempotent(id int64, epoch int16, seq int32) func(o *record.Options) {
 	return func(o *record.Options) { o.ProducerID, o.ProducerEpoch, o.BaseSequence = id, epoch, seq }
 }

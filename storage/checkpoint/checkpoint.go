@@ -1,11 +1,11 @@
-// Package checkpoint reads and replaces the small files beside the logs, byte for byte as
-// Kafka has them. It owns their names, their formats, and how they are replaced:
+// Package checkpoint reads and writes the small files beside the logs, in exactly Kafka's formats. It replaces
+// a file in these steps:
 //
 //	write <name>.tmp, sync it, rename it over <name>, sync the directory
 //
-// so that after a crash at any point there is the old file or the new one, whole. It never
-// decides what the contents mean, and never repairs: a damaged file is an [*Damaged] error
-// with its path and line, and the caller knows what it can be rebuilt from.
+// A crash at any point therefore leaves the complete old or new file. The package neither interprets nor
+// repairs contents. It reports damage as a [*Damaged] error with the path and line, and the caller decides how
+// to rebuild the file.
 //
 //	recovery-point-offset-checkpoint   0            version
 //	replication-offset-checkpoint      2            number of lines that follow
@@ -17,8 +17,8 @@
 //	.kafka_cleanshutdown               {"version":0,"brokerEpoch":7}
 //	quorum-state                       {"leaderId":1,...,"data_version":1}
 //
-// Each format has a Parse and an Encode function on bytes, and a Read and a Write function
-// on files. Two tasks must not write the same file at once.
+// Each format has a Parse and an Encode function on bytes, and a Read and a Write function on files. Two tasks
+// must not write the same file at once.
 package checkpoint
 
 import (
@@ -45,22 +45,22 @@ const (
 	QuorumStateFile       = "quorum-state"
 )
 
-// Sizes in bytes above which a file is damaged, not read.
+// Size limits. A larger file is reported as damaged without being read.
 const (
 	maxListBytes  = 64 << 20 // hundreds of thousands of partitions
 	maxSmallBytes = 64 << 10
 )
 
-// tempSuffix is what Kafka names the file that is about to replace another.
+// tempSuffix is Kafka's suffix for a file that is about to replace another.
 const tempSuffix = ".tmp"
 
-// ErrDamaged is what errors.Is finds in every Damaged.
+// ErrDamaged matches every *Damaged in errors.Is.
 var ErrDamaged = errors.New("damaged file")
 
-// Damaged says where a file is not what it should be.
+// Damaged is the error for a malformed file.
 type Damaged struct {
 	Path string // empty from the Parse functions
-	Line int    // from 1; 0: the file as a whole
+	Line int    // starts at 1; 0 means the whole file
 	Why  string
 }
 
@@ -83,11 +83,11 @@ func damaged(line int, format string, args ...any) error {
 	return &Damaged{Line: line, Why: fmt.Sprintf(format, args...)}
 }
 
-// Replace makes content the durable content of path, atomically.
+// Replace atomically and durably replaces the contents of the named file.
 func Replace(t *task.T, d disk.Disk, name string, content []byte) error {
 	temp := name + tempSuffix
 	if err := writeTemp(t, d, temp, content); err != nil {
-		// What is left of it is overwritten next time; the error matters more than removing it.
+		// If the removal fails too, the next Replace overwrites the file.
 		_ = d.Remove(t, temp)
 		return fmt.Errorf("replacing %s: %w", name, err)
 	}
@@ -106,7 +106,7 @@ func writeTemp(t *task.T, d disk.Disk, temp string, content []byte) error {
 	if err != nil {
 		return err
 	}
-	if err = f.Truncate(t, 0); err == nil { // a crash may have left one
+	if err = f.Truncate(t, 0); err == nil { // a crash may have left an old temporary file
 		if _, err = f.WriteAt(t, content, 0); err == nil {
 			err = f.Sync(t)
 		}
@@ -117,8 +117,8 @@ func writeTemp(t *task.T, d disk.Disk, temp string, content []byte) error {
 	return err
 }
 
-// Remove removes a file durably. It is no error if there is none; that it stays away is made
-// sure even then, for a process that was killed may have removed it and not synced that.
+// Remove durably removes a file. A missing file is not an error. The directory is synced even then, because a
+// killed process may have removed the file without syncing.
 func Remove(t *task.T, d disk.Disk, name string) error {
 	if err := d.Remove(t, name); err != nil && !errors.Is(err, disk.ErrNotExist) {
 		return err
@@ -150,7 +150,7 @@ func read(t *task.T, d disk.Disk, name string, limit int64) (content []byte, err
 	return content, err
 }
 
-// parseFile reads and parses a file, and puts its path into what is damaged.
+// parseFile reads and parses a file, and adds its path to a Damaged error.
 func parseFile[V any](t *task.T, d disk.Disk, name string, limit int64, parse func([]byte) (V, error)) (V, error) {
 	var none V
 	b, err := read(t, d, name, limit)
@@ -189,7 +189,7 @@ func ParseUUID(s string) (u UUID, err error) {
 	return u, nil
 }
 
-// clip bounds what an error repeats of a damaged file.
+// clip shortens file contents for quoting in an error.
 func clip(s string) string {
 	const most = 80
 	if len(s) > most {

@@ -202,7 +202,7 @@ func TestFilesOnDisk(t *testing.T) {
 		if _, err := ReadOffsets(tk, d, path); !errors.Is(err, disk.ErrNotExist) {
 			t.Errorf("missing: %v", err)
 		}
-		// A longer temporary file that a crash left is not mixed in.
+		// A longer temporary file from a crash must not leave bytes in the new file.
 		if err := os.WriteFile(path+".tmp", bytes.Repeat([]byte("junk\n"), 100), 0o644); err != nil {
 			t.Error(err)
 		}

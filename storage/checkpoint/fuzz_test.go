@@ -7,8 +7,8 @@ import (
 	"testing"
 )
 
-// fuzz feeds a parser. What it accepts is written and read back as the same value, and
-// writing that again gives the same bytes; what it refuses is a Damaged.
+// fuzz checks that any input that a parser accepts survives a round trip, and that every parse error is a
+// Damaged.
 func fuzz(f *testing.F, name string) {
 	var fm format
 	for _, x := range formats {
@@ -46,7 +46,7 @@ func fuzz(f *testing.F, name string) {
 	})
 }
 
-// equal takes a nil list for an empty one.
+// equal is reflect.DeepEqual, but treats nil and empty slices as equal.
 func equal(a, b any) bool {
 	x, y := reflect.ValueOf(a), reflect.ValueOf(b)
 	if x.Kind() == reflect.Slice && x.Len() == 0 && y.Len() == 0 {

@@ -27,7 +27,7 @@ type Epoch struct {
 // listVersion is the version of all line formats.
 const listVersion = "0"
 
-// EncodeOffsets is the file of the offsets, by topic and partition.
+// EncodeOffsets encodes an offset checkpoint, sorted by topic and partition.
 func EncodeOffsets(offsets []Offset) []byte {
 	sorted := slices.SortedFunc(slices.Values(offsets), compareOffsets)
 	b := listHead(len(sorted), 32)
@@ -46,8 +46,8 @@ func compareOffsets(a, b Offset) int {
 	return cmp.Or(strings.Compare(a.Topic, b.Topic), cmp.Compare(a.Partition, b.Partition))
 }
 
-// ParseOffsets reads such a file; the lines come back by topic and partition. An empty file
-// is an empty list: Kafka creates one before it first writes it.
+// ParseOffsets parses an offset checkpoint, and sorts it by topic and partition. An empty file is an empty
+// list, because Kafka creates the file before it first writes it.
 func ParseOffsets(b []byte) ([]Offset, error) {
 	offsets, err := parseList(b, 3, func(line int, f []string) (o Offset, err error) {
 		if !validTopic(f[0]) {
@@ -84,7 +84,7 @@ func WriteOffsets(t *task.T, d disk.Disk, name string, offsets []Offset) error {
 	return Replace(t, d, name, EncodeOffsets(offsets))
 }
 
-// EncodeEpochs is the file of the epochs, in the order given.
+// EncodeEpochs encodes a leader epoch checkpoint, in the order given.
 func EncodeEpochs(epochs []Epoch) []byte {
 	b := listHead(len(epochs), 16)
 	for _, e := range epochs {
@@ -96,8 +96,8 @@ func EncodeEpochs(epochs []Epoch) []byte {
 	return b
 }
 
-// ParseEpochs reads such a file, in its order. An empty file is an empty list. Whether
-// epochs and offsets rise is the business of the epoch cache.
+// ParseEpochs parses a leader epoch checkpoint and keeps its order. An empty file is an empty list. Package
+// epoch checks that epochs and offsets increase.
 func ParseEpochs(b []byte) ([]Epoch, error) {
 	return parseList(b, 2, func(line int, f []string) (e Epoch, err error) {
 		n, err := number(line, "epoch", f[0], 32)
@@ -127,7 +127,7 @@ func listHead(n, perLine int) []byte {
 	return append(b, '\n')
 }
 
-// parseList reads version, count and lines of a number of fields.
+// parseList parses a version line, a count, and that many lines with the given number of fields.
 func parseList[V any](b []byte, fields int, parse func(line int, f []string) (V, error)) ([]V, error) {
 	if len(b) == 0 {
 		return nil, nil

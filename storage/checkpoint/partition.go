@@ -7,14 +7,14 @@ import (
 	"seedlog/disk"
 )
 
-// EncodePartitionMetadata is the file that ties a partition's directory to its topic: 43
-// bytes, without an end of line.
+// EncodePartitionMetadata encodes a partition.metadata file, which ties a partition's folder to a topic ID. It
+// has 43 bytes and no final newline.
 func EncodePartitionMetadata(topicID UUID) []byte {
 	return []byte("version: 0\ntopic_id: " + FormatUUID(topicID))
 }
 
-// ParsePartitionMetadata reads such a file. Versions above 0 are read as 0, as Kafka does
-// to allow downgrades.
+// ParsePartitionMetadata parses a partition.metadata file. Versions above 0 are read as 0, as Kafka does to
+// allow downgrades.
 func ParsePartitionMetadata(b []byte) (UUID, error) {
 	lines := strings.Split(strings.TrimSuffix(string(b), "\n"), "\n")
 	version, ok := strings.CutPrefix(lines[0], "version: ")

@@ -18,7 +18,7 @@ type MetaProperties struct {
 	DirectoryID UUID
 }
 
-// EncodeMetaProperties is the file of p.
+// EncodeMetaProperties encodes a meta.properties file.
 func EncodeMetaProperties(p MetaProperties) []byte {
 	var b strings.Builder
 	b.WriteString("#\n")
@@ -32,7 +32,7 @@ func EncodeMetaProperties(p MetaProperties) []byte {
 	return []byte(b.String())
 }
 
-// ParseMetaProperties reads such a file. Keys that it does not know are ignored.
+// ParseMetaProperties parses a meta.properties file. It ignores unknown keys.
 func ParseMetaProperties(b []byte) (p MetaProperties, err error) {
 	props, err := parseProperties(string(b))
 	if err != nil {
@@ -96,8 +96,8 @@ func find(props []property, key string) *property {
 	return nil
 }
 
-// parseProperties reads the syntax of java.util.Properties: comments with # or !, key and
-// value apart by =, : or white space, backslashes that escape and that continue a line.
+// parseProperties parses the syntax of java.util.Properties. Comments start with # or !. Keys end at =, : or
+// white space. A backslash escapes a character or continues a line.
 func parseProperties(s string) ([]property, error) {
 	s = strings.ReplaceAll(strings.ReplaceAll(s, "\r\n", "\n"), "\r", "\n")
 	lines := strings.Split(s, "\n")
@@ -149,7 +149,7 @@ func unescapeProperty(s string) (string, bool) {
 		return s, true
 	}
 	var b strings.Builder
-	var units []uint16 // of \u escapes in a row, for surrogate pairs
+	var units []uint16 // consecutive \u escapes, which may form surrogate pairs
 	flush := func() {
 		b.WriteString(string(utf16.Decode(units)))
 		units = units[:0]

@@ -12,13 +12,13 @@ import (
 // NoBrokerEpoch is the epoch of a clean-shutdown marker that names none.
 const NoBrokerEpoch = -1
 
-// EncodeCleanShutdown is the marker of a clean stop under a broker epoch.
+// EncodeCleanShutdown encodes a clean-shutdown marker.
 func EncodeCleanShutdown(brokerEpoch int64) []byte {
 	return []byte(`{"version":0,"brokerEpoch":` + strconv.FormatInt(brokerEpoch, 10) + `}`)
 }
 
-// ParseCleanShutdown reads the broker epoch from a marker. Old ones are empty and mean a
-// clean stop too: NoBrokerEpoch.
+// ParseCleanShutdown returns the broker epoch in a clean-shutdown marker. Older versions of Kafka wrote an
+// empty marker, for which it returns NoBrokerEpoch.
 func ParseCleanShutdown(b []byte) (int64, error) {
 	if len(b) == 0 {
 		return NoBrokerEpoch, nil
@@ -51,7 +51,7 @@ func WriteCleanShutdown(t *task.T, d disk.Disk, name string, brokerEpoch int64) 
 	return Replace(t, d, name, EncodeCleanShutdown(brokerEpoch))
 }
 
-// QuorumState is what a voter must not forget.
+// QuorumState is the election state that a voter must persist.
 type QuorumState struct {
 	// DataVersion is 0 under kraft.version 0, whose voters are static, and 1 above.
 	DataVersion int16
@@ -64,7 +64,7 @@ type QuorumState struct {
 	Voters []int32
 }
 
-// EncodeQuorumState is the file of s, one line of JSON without its end.
+// EncodeQuorumState encodes a quorum-state file: one line of JSON without a newline.
 func EncodeQuorumState(s QuorumState) []byte {
 	b := []byte(`{`)
 	if s.DataVersion == 0 {
@@ -100,7 +100,7 @@ func EncodeQuorumState(s QuorumState) []byte {
 	return append(b, '}')
 }
 
-// quorumJSON has a pointer for each field that must be there.
+// quorumJSON uses pointers so that missing fields can be detected.
 type quorumJSON struct {
 	DataVersion      *int16  `json:"data_version"`
 	ClusterID        *string `json:"clusterId"`
@@ -114,7 +114,7 @@ type quorumJSON struct {
 	} `json:"currentVoters"`
 }
 
-// ParseQuorumState reads such a file.
+// ParseQuorumState parses a quorum-state file.
 func ParseQuorumState(b []byte) (s QuorumState, err error) {
 	var q quorumJSON
 	if err := parseJSON(b, &q); err != nil {

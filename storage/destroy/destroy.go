@@ -1,8 +1,8 @@
 // Package destroy is the one policy for removing records from a log, the metadata log included.
 //
-// Committed records are destroyed only by a recorded decision. That a file is missing or old is never a
-// reason. Code that truncates a log, raises its start or removes it first calls [Check] with the offsets,
-// a reason and the evidence for that reason. A test in the module's root forbids any other way.
+// Committed records are destroyed only by a recorded decision. A missing or old file is never a reason. Code
+// that truncates a log, raises its start or removes it first calls [Check] with the offsets, a reason and the
+// evidence for that reason. A test in cmd/internal/repocheck enforces this.
 //
 // The package is exported because both storage and node use it.
 package destroy
@@ -43,7 +43,7 @@ func (r TornTail) covers(from, _ int64) bool { return from >= r.RecoveryPoint }
 // may be committed. The follower sets those aside.
 type Election struct {
 	HighWatermark int64 // the follower's, which may be lower than what was committed
-	// Unclean says that a leader from outside the ISR and the ELR was elected after the records were written.
+	// Unclean means that a leader from outside the ISR and the ELR was elected after the records were written.
 	Unclean bool
 }
 
@@ -51,7 +51,7 @@ func (r Election) covers(from, _ int64) bool { return !r.Unclean && from >= r.Hi
 
 // Retention removes committed records that the topic's settings no longer keep.
 type Retention struct {
-	// Deletes says that cleanup.policy includes delete.
+	// Deletes means that cleanup.policy includes delete.
 	Deletes   bool
 	Committed int64
 }
@@ -60,7 +60,7 @@ func (r Retention) covers(_, to int64) bool { return r.Deletes && to <= r.Commit
 
 // Compaction removes committed records that later ones replace.
 type Compaction struct {
-	// Compacts says that cleanup.policy includes compact.
+	// Compacts means that cleanup.policy includes compact.
 	Compacts  bool
 	Committed int64
 }
@@ -95,8 +95,8 @@ type UnfinishedCopy struct{ Unfinished bool }
 
 func (r UnfinishedCopy) covers(_, _ int64) bool { return r.Unfinished }
 
-// TopicDeleted removes a replica. Recorded says that committed metadata has removed its topic ID. A topic
-// that the metadata merely does not know is not deleted.
+// TopicDeleted removes a replica. Recorded means that committed metadata has removed its topic ID. A topic that the
+// metadata merely does not know is not deleted.
 type TopicDeleted struct{ Recorded bool }
 
 func (r TopicDeleted) covers(_, _ int64) bool { return r.Recorded }

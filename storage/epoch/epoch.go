@@ -1,8 +1,8 @@
-// Package epoch owns the leader-epoch cache of a log: which leadership began at which
-// offset. Followers and leaders find by it where their logs part (KIP-101, KIP-279).
+// Package epoch implements a log's leader epoch cache, which maps each epoch to its start offset. Replicas use
+// it to find where their logs diverge (KIP-101, KIP-279).
 //
-// Both columns increase strictly: assigning an entry removes those that it contradicts.
-// An entry lives as long as the log has, or may have had, a record of its epoch.
+// Epochs and offsets both increase strictly, so assigning an entry removes those that conflict with it. An
+// entry stays as long as the log has, or may have had, a record of its epoch.
 //
 // The package does no I/O: package checkpoint owns the file leader-epoch-checkpoint.
 package epoch
@@ -13,13 +13,13 @@ import (
 	"slices"
 )
 
-// ErrDamaged says that stored entries cannot be a cache.
+// ErrDamaged means that stored entries are not strictly increasing.
 var ErrDamaged = errors.New("leader epochs are damaged")
 
-// None is the epoch and the offset of "unknown".
+// None stands for an unknown epoch or offset.
 const None = -1
 
-// Entry says that the leadership Epoch began at the offset Start.
+// Entry records the start offset of a leader epoch.
 type Entry struct {
 	Epoch int32
 	Start int64
@@ -60,8 +60,8 @@ func (c *Cache) Earliest() (Entry, bool) {
 	return c.entries[0], true
 }
 
-// Assign records that epoch began at start and reports whether that changed anything. What
-// it contradicts (an epoch or a start not below its own) goes.
+// Assign records that epoch began at start, and reports whether the cache changed. It removes entries whose
+// epoch or start offset is not lower.
 func (c *Cache) Assign(epoch int32, start int64) bool {
 	if epoch < 0 || start < 0 {
 		panic(fmt.Sprintf("epoch: assigning (%d, %d)", epoch, start))
@@ -77,8 +77,8 @@ func (c *Cache) Assign(epoch int32, start int64) bool {
 	return true
 }
 
-// Confirm makes the cache agree with a batch of the epoch that begins at offset, reading a
-// log upwards; it reports whether anything changed.
+// Confirm corrects the cache to match a batch with the given epoch and base offset, and reports whether the
+// cache changed. Batches must be passed in offset order.
 func (c *Cache) Confirm(epoch int32, offset int64) bool {
 	if epoch < 0 || c.EpochFor(offset) == epoch {
 		return false
@@ -100,10 +100,9 @@ func (c *Cache) EpochFor(offset int64) int32 {
 	return None
 }
 
-// EndOffsetFor answers OffsetsForLeaderEpoch: the largest epoch known that is not above
-// the one asked for, and the offset where it ended (the log's end for the latest). An epoch
-// above the latest, or None, is unknown: (None, None). One below the first ends where the
-// first begins.
+// EndOffsetFor implements OffsetsForLeaderEpoch. It returns the largest known epoch at or below the given one,
+// and its end offset. The latest epoch ends at logEnd, and an epoch below the first ends where the first
+// starts. For None or an epoch above the latest, it returns (None, None).
 func (c *Cache) EndOffsetFor(epoch int32, logEnd int64) (int32, int64) {
 	if epoch == None || len(c.entries) == 0 || epoch > c.Latest() {
 		return None, None
@@ -111,7 +110,7 @@ func (c *Cache) EndOffsetFor(epoch int32, logEnd int64) (int32, int64) {
 	if epoch == c.Latest() {
 		return epoch, logEnd
 	}
-	// The first entry above epoch exists: the latest is one.
+	// The search succeeds, because the latest entry is above epoch.
 	i, _ := slices.BinarySearchFunc(c.entries, epoch, func(e Entry, want int32) int {
 		if e.Epoch <= want {
 			return -1
@@ -124,8 +123,7 @@ func (c *Cache) EndOffsetFor(epoch int32, logEnd int64) (int32, int64) {
 	return c.entries[i-1].Epoch, c.entries[i].Start
 }
 
-// TruncateFromEnd removes what begins at or above the log's new end, and reports whether
-// anything did.
+// TruncateFromEnd removes the entries that start at or above end, and reports whether there were any.
 func (c *Cache) TruncateFromEnd(end int64) bool {
 	n := len(c.entries)
 	for n > 0 && c.entries[n-1].Start >= end {
@@ -136,8 +134,8 @@ func (c *Cache) TruncateFromEnd(end int64) bool {
 	return changed
 }
 
-// TruncateFromStart removes what lies below the log's new start; the epoch in force there
-// begins there now. It reports whether anything changed.
+// TruncateFromStart removes the epochs that end at or below start, and makes the epoch that contains start
+// begin there. It reports whether the cache changed.
 func (c *Cache) TruncateFromStart(start int64) bool {
 	n := 0
 	for n < len(c.entries) && c.entries[n].Start <= start {
@@ -157,7 +155,7 @@ func (c *Cache) Clear() { c.entries = nil }
 // Clone is an independent copy.
 func (c *Cache) Clone() Cache { return Cache{slices.Clone(c.entries)} }
 
-// FromEntries is the cache of entries that were stored. Both columns must rise strictly.
+// FromEntries builds a cache from stored entries. Epochs and offsets must increase strictly.
 func FromEntries(entries []Entry) (Cache, error) {
 	last := Entry{None, None}
 	for _, e := range entries {

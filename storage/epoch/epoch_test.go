@@ -16,7 +16,6 @@ func of(pairs ...int64) Cache {
 	return c
 }
 
-// Epoch 0 is an epoch.
 func TestEpochZeroCounts(t *testing.T) {
 	c := of(0, 0)
 	if e, end := c.EndOffsetFor(0, 10); e != 0 || end != 10 {
@@ -42,7 +41,7 @@ func TestEndOffsets(t *testing.T) {
 	}
 }
 
-func TestContradictedEntriesGo(t *testing.T) {
+func TestConflictingEntriesAreRemoved(t *testing.T) {
 	for _, x := range []struct {
 		c    Cache
 		e, s int64
@@ -61,7 +60,7 @@ func TestContradictedEntriesGo(t *testing.T) {
 	}
 }
 
-// What a power loss resurrected is corrected by the batches.
+// Batches correct a cache that a power loss has left inconsistent with them.
 func TestConfirmFollowsTheBatches(t *testing.T) {
 	c := of(3, 0, 4, 50, 5, 100)
 	c.Confirm(4, 100) // the truncation before epoch 5 came undone
@@ -75,8 +74,8 @@ func TestConfirmFollowsTheBatches(t *testing.T) {
 	}
 }
 
-// I12: whatever is done, both columns rise strictly, and a stored cache reads back.
-func TestColumnsRise(t *testing.T) {
+// I12: after any operations, epochs and offsets increase strictly, and the stored cache can be read back.
+func TestEpochsAndOffsetsIncrease(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		var c Cache
 		for range rapid.IntRange(1, 40).Draw(t, "steps") {
@@ -109,7 +108,7 @@ func TestColumnsRise(t *testing.T) {
 	})
 }
 
-func TestStoredEntriesThatFallAreDamage(t *testing.T) {
+func TestDecreasingStoredEntriesAreDamage(t *testing.T) {
 	for _, list := range [][]Entry{{{1, 0}, {1, 5}}, {{1, 5}, {2, 5}}, {{-1, 0}}, {{2, 0}, {1, 9}}} {
 		if _, err := FromEntries(list); !errors.Is(err, ErrDamaged) {
 			t.Errorf("%v: %v", list, err)

@@ -1,5 +1,5 @@
-// Package index owns the layouts of a segment's derived index files and the searches in
-// them. It does no I/O: storage reads and writes the bytes.
+// Package index owns the layouts of a segment's derived index files and the searches in them. It does no I/O:
+// storage reads and writes the bytes.
 //
 //	.index      8 bytes an entry: relative offset int32 | position int32
 //	            (last offset of a batch, where that batch begins)
@@ -8,8 +8,8 @@
 //	.txnindex  34 bytes an entry: version int16 = 0 | producer id | first offset |
 //	            last offset | last stable offset, int64 each
 //
-// All numbers are big-endian, as Kafka's. Relative offsets count from the segment's base.
-// An index is sparse: a lookup answers with a floor, from where the log is scanned.
+// All numbers are big-endian, as in Kafka. Offsets are relative to the segment's base offset. An index is
+// sparse: a lookup returns the nearest lower entry, and the log is scanned from there.
 package index
 
 import (
@@ -18,7 +18,7 @@ import (
 	"fmt"
 )
 
-// ErrDamaged says that an index file is not what an index can be: it is to be rebuilt.
+// ErrDamaged means that an index file is invalid and must be rebuilt.
 var ErrDamaged = errors.New("index is damaged")
 
 // Entry sizes in bytes.
@@ -28,7 +28,7 @@ const (
 	TxnEntrySize    = 34
 )
 
-// PageSize is the unit an index is searched by on disk: its first keys are kept in memory.
+// PageSize is the unit in which an index is read from disk. The first key of each page stays in memory.
 const PageSize = 4096
 
 // MaxEntries is how many entries an index of maxBytes holds: Kafka rounds down.

@@ -41,7 +41,7 @@ func entries(t *rapid.T) []Offset {
 	return list
 }
 
-// A table finds what a search through all entries finds, whatever is written when.
+// A lookup in a table agrees with a linear search, whichever pages have been written.
 func TestTableFindsWhatAListFinds(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		list := entries(t)
@@ -100,7 +100,7 @@ func TestTableFindsWhatAListFinds(t *testing.T) {
 	})
 }
 
-func TestChecksRefuseWhatDoesNotRise(t *testing.T) {
+func TestChecksRejectEntriesOutOfOrder(t *testing.T) {
 	two := func(a, b Offset) []byte { return AppendOffset(AppendOffset(nil, a), b) }
 	none := Offset{-1, -1}
 	for name, b := range map[string][]byte{

@@ -2,25 +2,24 @@ package index
 
 import "hash/crc32"
 
-// castagnoli is a constant table.
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
-// Table is the part of one index that is in memory: how many entries there are, a key for
-// the first entry of each page, and the pages that are not on disk yet (plus the last one
-// that is, which tail look-ups go to). Its user guards it and does the I/O.
+// Table is the in-memory part of an index: the number of entries, the first key of each page, and the pages
+// that are not written yet. It also keeps the last page, for lookups near the log end. The caller does the
+// locking and the I/O.
 //
 //	file    |page 0|page 1|page 2|pa
 //	keys     k0     k1     k2     k3
 //	tail                  |page 2|page 3 (begun)|
 //	written                        ^
 type Table struct {
-	size    int // of an entry
+	size    int // bytes per entry
 	perPage int
-	n       int     // entries
+	n       int     // number of entries
 	written int     // entries that the file has
 	keys    []int64 // of the first entry of each page
 	tail    []byte  // entries from tailAt on
-	tailAt  int     // a page's first entry
+	tailAt  int     // index of the first entry in tail; always starts a page
 	crc     uint32  // of all entries
 }
 
@@ -38,10 +37,10 @@ func (x *Table) PerPage() int { return x.perPage }
 // PageBytes is the size of a full page.
 func (x *Table) PageBytes() int { return x.perPage * x.size }
 
-// Append adds an entry, whose key is used should it begin a page.
+// Append adds an entry. key is kept if the entry starts a page.
 func (x *Table) Append(entry []byte, key int64) {
 	x.push(entry, key)
-	x.crc = crc32.Update(x.crc, castagnoli, x.tail[len(x.tail)-len(entry):]) // entry would escape
+	x.crc = crc32.Update(x.crc, castagnoli, x.tail[len(x.tail)-len(entry):]) // passing entry would move it to the heap
 }
 
 // CRC is the CRC-32C of all entries.
@@ -73,7 +72,8 @@ func (x *Table) Load(b []byte, keyOf func(entry []byte) int64) {
 	}
 }
 
-// FloorPage is the last page whose first key satisfies ok (true, then false), or -1.
+// FloorPage returns the last page whose first key satisfies ok, or -1. ok must be true up to some key and
+// false after it.
 func (x *Table) FloorPage(ok func(key int64) bool) int {
 	return floor(len(x.keys), func(i int) bool { return ok(x.keys[i]) })
 }
@@ -88,13 +88,14 @@ func (x *Table) Page(p int) ([]byte, bool) {
 	return b[:min(len(b), x.PageBytes())], true
 }
 
-// Where is the place of page p in the file: offset and length in bytes.
+// Where returns the position and length of page p in the file.
 func (x *Table) Where(p int) (off int64, n int) {
 	from := p * x.perPage
 	return int64(from) * int64(x.size), min(x.perPage, x.n-from) * x.size
 }
 
-// Unwritten is what the file lacks, and where it goes. Full pages only, unless all.
+// Unwritten returns the entries that the file lacks, and their file position. Unless all is set, it returns
+// only full pages.
 func (x *Table) Unwritten(all bool) (b []byte, off int64) {
 	to := x.n
 	if !all {
@@ -109,13 +110,13 @@ func (x *Table) Unwritten(all bool) (b []byte, off int64) {
 // Dirty reports whether the file lacks entries.
 func (x *Table) Dirty() bool { return x.written < x.n }
 
-// Wrote marks bytes returned by Unwritten as written, and lets pages go that are.
+// Wrote marks bytes returned by Unwritten as written, and drops written pages from memory.
 func (x *Table) Wrote(bytes int) {
 	x.written += bytes / x.size
 	x.trim()
 }
 
-// trim drops pages that the file has, all but the last one begun.
+// trim drops written pages from memory, except the last page.
 func (x *Table) trim() {
 	last := max(x.n-1, 0) / x.perPage * x.perPage
 	keep := min(x.written/x.perPage*x.perPage, last)

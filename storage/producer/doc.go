@@ -1,13 +1,12 @@
-// Package producer owns what a partition knows of its producers: for each producer id the epoch,
-// the last five batches, and the transaction that is open; for the partition the transactions
-// whose outcome is not decided, or decided above the high watermark.
+// Package producer holds a partition's producer state. For each producer ID, that is the epoch, the last five
+// batches and the open transaction. It also tracks completed transactions whose markers are not yet below the
+// high watermark.
 //
-// It decides whether a batch is new, a repeat or out of order, what a transaction marker ends,
-// and where the first unstable offset is. It is pure: times and offsets are arguments, and it
-// neither reads nor writes the files whose bytes it encodes.
+// It decides whether a batch is new, a duplicate or out of order, which transaction a marker ends, and where
+// the first unstable offset is. It does no I/O, and takes times and offsets as arguments.
 //
-// The state is derived. It equals the latest snapshot plus a replay of the batches behind it.
-// A log that has lost the snapshot of its deleted batches merges the state of another replica.
+// The state equals the latest snapshot plus a replay of the later batches. A log that has lost the snapshot of
+// its deleted batches merges the state of another replica.
 //
 //	             Check            write            Apply
 //	append  ──►  ok, repeat  ──►  to the log  ──►  entry, open transaction
@@ -16,5 +15,5 @@
 //	                                               unreplicated until the high watermark passes it
 //	replica, recovery ───────────────────────────► Replay: the same, without checks
 //
-// docs/formats/producer-snapshot.md draws the file.
+// docs/formats/producer-snapshot.md describes the snapshot file.
 package producer

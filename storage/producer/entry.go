@@ -10,13 +10,13 @@ import (
 // have in flight (KAFKA-5494).
 const BatchesKept = 5
 
-// runMax is half of the sequences, which wrap. One that seems further behind is ahead.
+// runMax is half of the sequence space. Sequences wrap, so one that seems further behind than this is ahead.
 const runMax = 1 << 30
 
 // precedes reports whether sequence a comes before b.
 func precedes(a, b int32) bool { return a != b && record.SubSequence(b, a) < runMax }
 
-// None stands for an offset that is not there.
+// None stands for a missing offset.
 const None int64 = -1
 
 // Batch is a batch that was appended.
@@ -38,13 +38,13 @@ func (b Batch) FirstSeq() int32 {
 // FirstOffset is the offset of the first record.
 func (b Batch) FirstOffset() int64 { return b.LastOffset - int64(b.OffsetDelta) }
 
-// Entry is what is known of one producer.
+// Entry is the state of one producer.
 type Entry struct {
 	ProducerID       int64
 	Epoch            int16
-	CoordinatorEpoch int32 // of the last marker; -1 none yet
+	CoordinatorEpoch int32 // of the last marker, or -1
 	LastTimestamp    int64 // of the last batch or marker, ms
-	TxnFirstOffset   int64 // of the open transaction; None
+	TxnFirstOffset   int64 // of the open transaction, or None
 
 	batches [BatchesKept]Batch // the oldest first
 	n       int
@@ -53,7 +53,7 @@ type Entry struct {
 	activeMs int64
 	// abridged is set if run began at a snapshot with only the last batch. The log may have earlier ones.
 	abridged bool
-	// span is the span of the state in which the last batch was applied, or 0 if that is unknown.
+	// span is the value of State.span when the last batch was applied, or 0 if unknown.
 	span int64
 }
 
@@ -111,9 +111,8 @@ func (e *Entry) find(firstSeq, lastSeq int32) (Batch, bool) {
 	return Batch{}, false
 }
 
-// appended reports whether the sequences are known to lie in the log already. Only a run
-// without a gap counts: behind a first sequence that was accepted unseen, a lower one
-// may never have arrived.
+// appended reports whether the sequences are known to be in the log. Only the latest gapless run counts,
+// because a producer's first batch may have any sequence, and lower ones may never have arrived.
 func (e *Entry) appended(firstSeq, lastSeq int32) bool {
 	if e.LastSeq() < 0 {
 		return false

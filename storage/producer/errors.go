@@ -2,13 +2,13 @@ package producer
 
 import "errors"
 
-// Why an append is refused. Beside each stands the Kafka error code.
+// Errors for rejected appends, each with its Kafka error code.
 var (
-	// ErrOutOfOrder: a gap before the first sequence, or a repeat of something that is not
-	// known any more (OUT_OF_ORDER_SEQUENCE_NUMBER).
+	// ErrOutOfOrder means a sequence gap, or a retry of a batch that is no longer known
+	// (OUT_OF_ORDER_SEQUENCE_NUMBER).
 	ErrOutOfOrder = errors.New("producer: out of order sequence number")
-	// ErrDuplicate: a repeat of a batch that was appended, but so long ago that its offsets are
-	// not remembered (DUPLICATE_SEQUENCE_NUMBER). Clients take it for an acknowledgement.
+	// ErrDuplicate means a duplicate of a batch so old that its offsets are forgotten (DUPLICATE_SEQUENCE_NUMBER).
+	// Clients treat it as an acknowledgement.
 	ErrDuplicate = errors.New("producer: duplicate sequence number")
 	// ErrUnconfirmed: a batch without a known predecessor may have overtaken another, and is to be
 	// retried (NOT_ENOUGH_REPLICAS, which all clients retry unchanged).

@@ -16,15 +16,16 @@ import (
 // docs/formats/producer-snapshot.md has the fields.
 const (
 	extBatch      = iota // an earlier batch of the preceding producer, the newest first
-	extProducer          // its run, flags and time of the last write
+	extProducer          // the preceding producer's run, flags and time of its last write
 	extIncomplete        // see State.Incomplete
 )
 
 const (
 	flagAbridged = 1
-	// flagLatest says that every offset after the producer's last batch was applied.
+	// flagLatest means that every offset after the producer's last batch was applied.
 	flagLatest = 2
-	// extTimeBase minus a time of -1 or more is the transaction field of an extension. That is below None.
+	// An extension stores extTimeBase minus its timestamp in the transaction field. The result is always below
+	// None, which identifies the entry as an extension.
 	extTimeBase = -3
 )
 
@@ -45,7 +46,8 @@ func (s *State) setFlags(e *Entry, flags int32) {
 	}
 }
 
-// FullSnapshot is Snapshot with all that recognizes a retry and expires a producer. [Restore] reads it.
+// FullSnapshot is like Snapshot, but adds the state needed to detect duplicates and expire producers.
+// [Restore] reads it.
 func (s *State) FullSnapshot() []byte {
 	b, unusedID := make([]byte, snapshotHeaderSize), int64(math.MaxInt64)
 	extend := func(kind int16, fields Batch) {
@@ -110,7 +112,8 @@ func RestorePair(offset int64, abridged, full []byte, nowMs int64) (*State, erro
 	return s, nil
 }
 
-// Restore returns the state in a snapshot that was taken at offset. It expires nobody. The error is ErrSnapshot.
+// Restore returns the state in a snapshot taken at offset, without expiring producers. The error is
+// ErrSnapshot.
 func Restore(offset int64, b []byte, nowMs int64) (*State, error) {
 	if err := checkSnapshot(b); err != nil {
 		return nil, err
@@ -135,7 +138,7 @@ func Restore(offset int64, b []byte, nowMs int64) (*State, error) {
 	return s, nil
 }
 
-// applyExtension ignores the kinds of later releases. e is the preceding producer, or nil.
+// applyExtension applies an extension entry, and ignores unknown kinds. e is the preceding producer, or nil.
 func (s *State) applyExtension(e *Entry, kind int16, fields Batch) {
 	switch {
 	case kind == extIncomplete:
@@ -147,13 +150,13 @@ func (s *State) applyExtension(e *Entry, kind int16, fields Batch) {
 		e.run, e.activeMs = min(int64(fields.LastSeq), runMax), fields.Timestamp
 		s.setFlags(e, fields.OffsetDelta)
 		if e.n > 0 {
-			e.batches[e.n-1].Timestamp = fields.LastOffset // the producer's own entry may have that of a marker
+			e.batches[e.n-1].Timestamp = fields.LastOffset // the main entry may hold a marker's timestamp instead
 		}
 	}
 }
 
-// Upgrade completes the producers that Kafka or an earlier release stored. Nothing tells how long they
-// have been idle, so that counts from now, and the log may have batches that they lack.
+// Upgrade completes the producers that Kafka or an earlier release stored. Their idle time is unknown, so it
+// counts from now. They are marked as abridged, because the log may have batches that their entries lack.
 func (s *State) Upgrade(nowMs int64) {
 	for _, e := range s.entries { //order: each is changed by itself
 		if e.activeMs == 0 {

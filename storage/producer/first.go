@@ -18,8 +18,8 @@ type refusal struct {
 	gaps            gaps
 }
 
-// NoteRefused remembers a batch that the client will retry. It reports whether the batch lies in the range
-// of the earlier refusals.
+// NoteRefused remembers a batch that the client will retry. It reports whether the batch is in the range of the earlier
+// refusals.
 func (s *State) NoteRefused(a *Append, leaderEpoch int32) (again bool) {
 	r, ok := s.refusals[a.ProducerID]
 	switch {
@@ -42,10 +42,10 @@ func (s *State) NoteRefused(a *Append, leaderEpoch int32) (again bool) {
 	return again
 }
 
-// CheckFirst checks a batch that has no known predecessor. Without askRetry, it only must not follow a
-// refused one. The error is ErrUnconfirmed or ErrOutOfOrder.
+// CheckFirst checks a batch that has no known predecessor. Without askRetry, it rejects the batch only if an
+// earlier one was refused. The error is ErrUnconfirmed or ErrOutOfOrder.
 func (s *State) CheckFirst(a *Append, leaderEpoch int32, askRetry bool) error {
-	again := s.NoteRefused(a, leaderEpoch) // until Apply
+	again := s.NoteRefused(a, leaderEpoch) // Apply clears the refusal if the batch is accepted
 	switch lowest := s.refusals[a.ProducerID].lowest; {
 	case a.FirstSeq <= 0:
 	case askRetry && !again && lowest != 0:

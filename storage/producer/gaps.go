@@ -1,11 +1,12 @@
 package producer
 
-// A pipelined batch finds a gap if the one before it was refused or went to the previous leader. The client will
-// retry that one. But librdkafka answers OUT_OF_ORDER_SEQUENCE_NUMBER with a new epoch, and so sends the
-// unacknowledged batches of all its partitions again as new ones, although some are stored. So a leader
-// reports such a gap only when the retry shows that the client has no earlier batch.
+// A pipelined batch has a sequence gap if its predecessor was rejected or sent to the previous leader. The
+// client will retry the predecessor. But librdkafka reacts to OUT_OF_ORDER_SEQUENCE_NUMBER by bumping its
+// epoch and resending the unacknowledged batches of all partitions, which duplicates those already stored. So
+// a leader reports such a gap only once a retry shows that the client has no earlier batch.
 
-// gaps holds the lowest and the last first sequence that found a gap, since the producer last sent an earlier batch.
+// gaps holds the lowest and the most recent base sequence that were rejected for a gap. It is reset when the
+// producer sends an earlier batch.
 type gaps struct {
 	any          bool
 	lowest, last int32
@@ -32,7 +33,8 @@ func (s *State) DeferGap(a *Append, leaderEpoch int32, epochStart int64) bool {
 	return true
 }
 
-// forgetRefusals drops what an appended batch settles. It may be a late copy, while later batches are still refused.
+// forgetRefusals drops the refusals that an appended batch resolves. The batch may be a delayed one, so
+// refusals of later sequences stay.
 func (s *State) forgetRefusals(a *Append) {
 	r, ok := s.refusals[a.ProducerID]
 	switch {

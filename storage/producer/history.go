@@ -18,8 +18,8 @@ func NewWithoutHistory(offset, nowMs int64) *State {
 // Incomplete reports that the state may lack live producers, whose batches the log does not have.
 func (s *State) Incomplete() bool { return s.incompleteMs != 0 }
 
-// Merge adds what another replica knows of the batches below End. It opens no transaction: the records
-// that only the other knows of are deleted, and compaction may have removed their marker.
+// Merge adds another replica's state for the batches below End. It opens no transaction, because records that
+// only the other replica knows are deleted, and compaction may have removed their marker.
 func (s *State) Merge(other *State) {
 	s.Extend(other)
 	for _, e := range other.sorted() {

@@ -9,8 +9,8 @@ import (
 	"seedlog/storage/producer"
 )
 
-// The state after any replay from a snapshot in the middle is the state of a full replay, but for
-// the batches before the snapshot's last (I17).
+// A snapshot plus a replay equals a full replay, except that the snapshot keeps only each producer's last
+// batch (I17).
 func TestSnapshotAndReplayIsTheState(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		full, loaded := producer.NewState(0), producer.NewState(0)

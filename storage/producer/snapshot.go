@@ -21,11 +21,10 @@ const (
 	snapshotEntrySize  = 46
 )
 
-// castagnoli is a constant table.
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
-// Snapshot encodes the state as Kafka's .snapshot file, whose name is End in 20 digits. Producers
-// ascend by id; of each there is the last batch alone. See [State.FullSnapshot].
+// Snapshot encodes the state as Kafka's .snapshot file for offset End. Producers are sorted by ID, and each
+// has only its last batch. See [State.FullSnapshot].
 func (s *State) Snapshot() []byte { return EncodeSnapshot(s.Entries()) }
 
 // EncodeSnapshot encodes entries, in their order, as a .snapshot file.
@@ -78,8 +77,8 @@ func checkSnapshot(b []byte) error {
 	return nil
 }
 
-// DecodeSnapshot decodes a .snapshot file as Kafka does, so extension entries are expired producers. Whatever
-// does not add up is ErrSnapshot: the file is to be dropped and an older one used.
+// DecodeSnapshot decodes a .snapshot file as Kafka does, so extension entries appear as expired producers. It
+// returns ErrSnapshot for an invalid file, which the caller should drop in favor of an older one.
 func DecodeSnapshot(b []byte) ([]Entry, error) {
 	if err := checkSnapshot(b); err != nil {
 		return nil, err
@@ -144,10 +143,10 @@ func (s *State) insert(e *Entry) {
 // Reset empties the state, which covers the log below offset from then on.
 func (s *State) Reset(offset int64) { *s = *NewState(offset) }
 
-// ReloadPlan says what to do with the snapshots, given by their offsets, when the log is cut to
-// [logStart, logEnd): which are out of range and to be removed, and which to try to load, the
-// best first. If reload is false the state reaches just logEnd and stays as it is; else, when no
-// snapshot can be loaded, it begins empty at logStart. What follows it up to logEnd is replayed.
+// ReloadPlan chooses among snapshot offsets for a log truncated to [logStart, logEnd). It returns the
+// snapshots to remove, and those to try loading, newest first. If reload is false, the state already ends at
+// logEnd and can stay. Otherwise the caller loads a snapshot, or starts empty at logStart, and replays up to
+// logEnd.
 //
 // Deprecated: storage.Log chooses its snapshots itself when it is recovered or truncated.
 func ReloadPlan(snapshots []int64, logStart, logEnd, stateEnd int64) (remove, load []int64, reload bool) {
@@ -165,8 +164,8 @@ func ReloadPlan(snapshots []int64, logStart, logEnd, stateEnd int64) (remove, lo
 	return remove, load, true
 }
 
-// StraySnapshots returns the snapshots that belong to no segment, given by their base offsets:
-// none is kept but the highest one if it lies above all segments, for a clean stop wrote it.
+// StraySnapshots returns the snapshot offsets that are not the base offset of a segment. It omits the highest
+// one if that is above all segments, because a clean shutdown wrote it.
 func StraySnapshots(snapshots, segments []int64) []int64 {
 	var stray []int64
 	for _, o := range slices.Sorted(slices.Values(snapshots)) {

@@ -16,8 +16,8 @@ import (
 	"seedlog/storage/producer"
 )
 
-// go test ./storage/producer -run Golden -update rewrites testdata; the bytes were checked by
-// hand against the schema.
+// go test ./storage/producer -run Golden -update rewrites testdata. The test also compares the bytes with
+// Kafka's schema.
 var update = flag.Bool("update", false, "rewrite testdata")
 
 func goldenState() *producer.State {
@@ -41,7 +41,7 @@ func TestGoldenSnapshotOfOneProducerHas56Bytes(t *testing.T) {
 	if got, want := hex.EncodeToString(b), strings.TrimSpace(string(text)); got != want || len(b) != 56 {
 		t.Errorf("%d bytes\n got %s\nwant %s", len(b), got, want)
 	}
-	// The same from the schema, field by field.
+	// Build the expected bytes from the schema, field by field.
 	var body []byte
 	body = binary.BigEndian.AppendUint32(body, 1)
 	body = binary.BigEndian.AppendUint64(body, 4711)
@@ -58,7 +58,7 @@ func TestGoldenSnapshotOfOneProducerHas56Bytes(t *testing.T) {
 	}
 }
 
-func TestASnapshotAnswersARepeatOfItsLastBatch(t *testing.T) {
+func TestASnapshotDetectsADuplicateOfItsLastBatch(t *testing.T) {
 	entries, err := producer.DecodeSnapshot(goldenState().Snapshot())
 	if err != nil {
 		t.Fatal(err)
@@ -69,7 +69,7 @@ func TestASnapshotAnswersARepeatOfItsLastBatch(t *testing.T) {
 	if err != nil || !isDup || dup.FirstOffset() != 100 || dup.LastOffset != 103 {
 		t.Errorf("%+v %v %v", dup, isDup, err)
 	}
-	// What came before is unknown now: no repeat, no success.
+	// The snapshot has no earlier batches, so a retry of one is out of order.
 	if _, _, err := s.Check(&producer.Append{ProducerID: 4711, Epoch: 2, FirstSeq: 6, LastSeq: 9}); !errors.Is(err, producer.ErrOutOfOrder) {
 		t.Errorf("%v", err)
 	}
@@ -98,7 +98,7 @@ func TestEveryDamageToASnapshotIsNoticed(t *testing.T) {
 	}
 }
 
-// seal computes the CRC anew.
+// seal recomputes the CRC.
 func seal(b []byte) []byte {
 	if len(b) >= 10 {
 		binary.BigEndian.PutUint32(b[2:], crc32.Checksum(b[6:], crc32.MakeTable(crc32.Castagnoli)))
@@ -106,7 +106,7 @@ func seal(b []byte) []byte {
 	return b
 }
 
-func TestASealedLieIsNoticed(t *testing.T) {
+func TestInvalidSnapshotWithAValidCRCIsRejected(t *testing.T) {
 	good := goldenState().Snapshot()
 	bend := func(at int, v byte) []byte { b := slices.Clone(good); b[at] = v; return seal(b) }
 	twice := append(slices.Clone(good), good[10:]...)
@@ -135,8 +135,8 @@ func TestStraySnapshotsKeepsTheOneOfACleanStop(t *testing.T) {
 	}
 }
 
-// FuzzSnapshot decodes what it is given, sealed so that the CRC hides nothing; what decodes is
-// encoded to a file that decodes to the same.
+// FuzzSnapshot checks that every snapshot that decodes survives a round trip. It corrects the input's CRC
+// first, so that the rest is parsed.
 func FuzzSnapshot(f *testing.F) {
 	f.Add(goldenState().Snapshot())
 	f.Add(producer.EncodeSnapshot(nil))

@@ -9,7 +9,7 @@ import (
 	"seedlog/storage/record"
 )
 
-// Origin says who appends, and so how much is checked.
+// Origin is the source of an append, which determines the checks that apply.
 type Origin int8
 
 const (
@@ -21,7 +21,7 @@ const (
 	Replication
 )
 
-// Append is one data batch of a producer on its way into the log.
+// Append describes a data batch that is being appended.
 type Append struct {
 	Origin        Origin
 	ProducerID    int64
@@ -34,8 +34,7 @@ type Append struct {
 	Transactional bool
 }
 
-// FromHeader describes the batch with header h, whose offsets have been stamped or will be: with
-// baseOffset as its first one.
+// FromHeader describes the batch with header h, as appended at baseOffset.
 func FromHeader(h *record.Header, baseOffset int64, origin Origin) Append {
 	return Append{
 		Origin: origin, ProducerID: h.ProducerID, Epoch: h.ProducerEpoch,
@@ -45,7 +44,7 @@ func FromHeader(h *record.Header, baseOffset int64, origin Origin) Append {
 	}
 }
 
-// Marker is a transaction marker on its way into the log.
+// Marker describes a transaction marker that is being appended.
 type Marker struct {
 	Origin           Origin
 	ProducerID       int64
@@ -74,21 +73,22 @@ type Completed struct {
 	LastStableOffset int64
 }
 
-// State is the producer state of one partition. Its owner guards it.
+// State is the producer state of one partition. It is not safe for concurrent use.
 type State struct {
 	entries map[int64]*Entry
 	// ongoing are the open transactions, unreplicated the completed ones whose marker is not
 	// below the high watermark; both ascend by first offset.
 	ongoing      []Txn
 	unreplicated []Txn
-	end          int64                   // the state covers the log below
+	end          int64                   // see End
 	verifying    map[int64]*Verification // by producer id
 	refusals     map[int64]refusal       // by producer id
 	markers      map[int64]Attempt       // the newest admitted one, by producer id
 	nowMs        int64                   // see SetClock
 	// incompleteMs is when the state began without the producers of earlier offsets, or 0.
 	incompleteMs int64
-	// span numbers the ranges of offsets of which every batch was applied, from 1. Compacted offsets end one.
+	// span numbers the gapless runs of applied offsets, from 1. It increases wherever compaction has removed
+	// batches.
 	span int64
 }
 
@@ -97,10 +97,10 @@ func NewState(offset int64) *State {
 	return &State{entries: map[int64]*Entry{}, end: offset, span: 1}
 }
 
-// End is the offset below which the state covers the log: where a snapshot of it belongs.
+// End returns the offset below which the state covers the log. A snapshot is named after it.
 func (s *State) End() int64 { return s.end }
 
-// SetEnd says that the log up to end has been applied, producers or not. Offsets that it skips count as compacted.
+// SetEnd records that the log has been applied up to end. Skipped offsets count as compacted.
 func (s *State) SetEnd(end int64) {
 	if end > s.end {
 		s.span++
@@ -115,14 +115,14 @@ func (s *State) SetClock(nowMs int64) { s.nowMs = nowMs }
 // Len is the number of producers.
 func (s *State) Len() int { return len(s.entries) }
 
-// Entry returns what is known of a producer. The pointer is good until the next change.
+// Entry returns the state of a producer. The pointer is valid until the next change.
 func (s *State) Entry(id int64) (*Entry, bool) {
 	e, ok := s.entries[id]
 	return e, ok
 }
 
-// Entries returns a copy of all producers, ascending by id. The copies have only what follows from the
-// log, and not the times at which this replica applied it.
+// Entries returns a copy of all producers, sorted by ID. The copies omit replica-local state, such as when a
+// batch was applied.
 func (s *State) Entries() []Entry {
 	list := s.sorted()
 	for i := range list {
@@ -140,10 +140,10 @@ func (s *State) sorted() []Entry {
 	return list
 }
 
-// Check says whether a data batch may be appended, before it is. A repeat of one of the last
-// five batches is no error: dup is that batch, with the offsets to answer with, and nothing is
-// to be written. With ErrDuplicate, dup is the producer's last batch, which must be committed before
-// the client is told. A batch without producer id passes.
+// Check validates a data batch before it is appended. A batch without a producer ID always passes. For a
+// duplicate of one of the last five batches, it returns the original as dup, and the caller must write
+// nothing. With ErrDuplicate, dup is the producer's last batch, which must be committed before the response is
+// sent.
 func (s *State) Check(a *Append) (dup Batch, isDup bool, err error) {
 	if a.ProducerID <= record.NoProducerID || a.Origin == Replication {
 		return Batch{}, false, nil
@@ -193,8 +193,7 @@ func (e *Entry) checkSequence(a *Append) error {
 	return fmt.Errorf("%w: producer %d at offset %d: sequence %d after %d", kind, a.ProducerID, a.FirstOffset, a.FirstSeq, last)
 }
 
-// Apply notes a data batch that has been appended, after Check passed it or on a replica, and
-// moves End behind it.
+// Apply records an appended data batch and advances End past it. A leader calls Check first.
 func (s *State) Apply(a *Append) {
 	s.end = a.LastOffset + 1
 	if a.ProducerID <= record.NoProducerID {
@@ -215,7 +214,7 @@ func (s *State) Apply(a *Append) {
 	}
 }
 
-// CheckMarker says whether a transaction marker may be appended, before it is.
+// CheckMarker validates a transaction marker before it is appended.
 func (s *State) CheckMarker(m *Marker) error {
 	e, known := s.entries[m.ProducerID]
 	if !known || m.Origin == Replication {
@@ -232,9 +231,9 @@ func (s *State) CheckMarker(m *Marker) error {
 	return nil
 }
 
-// ApplyMarker notes a marker that has been appended, and moves End behind it. ok says that it
-// ended a transaction with data on this partition; that one stays unstable until OnHighWatermark
-// has passed it. A marker without such data ends nothing.
+// ApplyMarker records an appended marker and advances End past it. ok reports whether the marker ended a
+// transaction with data in this partition. That transaction stays unstable until the high watermark passes the
+// marker.
 func (s *State) ApplyMarker(m *Marker) (done Completed, ok bool) {
 	s.end = m.Offset + 1
 	e := s.entry(m.ProducerID)
@@ -256,8 +255,8 @@ func (s *State) ApplyMarker(m *Marker) (done Completed, ok bool) {
 	return done, true
 }
 
-// ReadMarker reads the marker out of a control batch at its place in the log. ok is false for a
-// control batch that holds none: compaction has emptied it, or it is not a transaction's.
+// ReadMarker parses the marker in a control batch. ok is false if compaction has emptied the batch, or if it
+// holds another type of control record.
 func ReadMarker(h *record.Header, batch []byte, origin Origin) (m Marker, ok bool, err error) {
 	it := record.NewRecords(batch, nil, markerMaxBytes)
 	defer it.Close()
@@ -279,7 +278,7 @@ func ReadMarker(h *record.Header, batch []byte, origin Origin) (m Marker, ok boo
 	}, true, nil
 }
 
-// markerMaxBytes bounds a compressed control batch, which nobody writes.
+// markerMaxBytes limits the uncompressed size of a control batch. In practice they are never compressed.
 const markerMaxBytes = 1 << 16
 
 // Replay applies a batch that is in the log already: on a follower, in recovery, after a

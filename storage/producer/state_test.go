@@ -19,7 +19,7 @@ type log struct {
 
 func newLog(t *testing.T) *log { return &log{t: t, s: producer.NewState(0)} }
 
-// send offers n records from seq and returns what a client is told.
+// send appends n records starting at sequence seq, and returns the result for the client.
 func (l *log) send(pid int64, epoch int16, seq, n int32, transactional bool) (base int64, dup bool, err error) {
 	a := producer.Append{
 		ProducerID: pid, Epoch: epoch, FirstSeq: seq, LastSeq: record.AddSequence(seq, n-1),
@@ -51,7 +51,7 @@ func (l *log) mark(pid int64, epoch int16, coordinator int32, abort bool) (produ
 	return done, ok, nil
 }
 
-func TestTheLastFiveBatchesAnswerRepeatsWithTheirOffsets(t *testing.T) {
+func TestDuplicatesOfTheLastFiveBatchesGetTheirOffsets(t *testing.T) {
 	l := newLog(t)
 	var bases []int64
 	for i := range int32(7) {
@@ -81,7 +81,7 @@ func TestANewOrForgottenProducerMayBeginAnywhere(t *testing.T) {
 	l := newLog(t)
 	l.must(1, 5, 100, 10)
 	l.must(1, 5, 110, 10)
-	// What came before 100 was never seen: it must not pass for a repeat.
+	// Sequences below 100 were never seen, so they must not count as duplicates.
 	if _, _, err := l.send(1, 5, 90, 10, false); !errors.Is(err, producer.ErrOutOfOrder) {
 		t.Errorf("a batch from before the first one seen: %v", err)
 	}
@@ -204,7 +204,7 @@ func TestMarkersFenceAndAreFenced(t *testing.T) {
 	}
 }
 
-func TestMarkersKeepAProducerAliveAndOpenTransactionsDo(t *testing.T) {
+func TestMarkersAndOpenTransactionsDelayExpiry(t *testing.T) {
 	l := newLog(t)
 	if _, _, err := l.send(1, 0, 0, 1, true); err != nil { // timestamp 1000
 		t.Fatal(err)
@@ -317,7 +317,7 @@ func TestReplayReachesTheLeadersState(t *testing.T) {
 	if _, ok, err := replica.Replay(&eh, empty); ok || err != nil {
 		t.Errorf("an emptied control batch: %v %v", ok, err)
 	}
-	marker[len(marker)-8] = 9 // the type in the marker's key... and its CRC is not looked at here
+	marker[len(marker)-8] = 9 // corrupts the marker's key; the CRC is not checked here
 	if _, _, err := replica.Replay(&h, marker[:70]); err == nil {
 		t.Error("a cut control batch passes")
 	}

@@ -33,8 +33,8 @@ func (s *State) FirstUndecided() (offset int64, ok bool) {
 	return s.ongoing[0].FirstOffset, true
 }
 
-// OldestTxnTimestamp is when the producer of the oldest open transaction last wrote (ms), by
-// which a hanging one is found.
+// OldestTxnTimestamp returns when the producer of the oldest open transaction last wrote, in milliseconds. It
+// helps to find hanging transactions.
 //
 // Deprecated: Use [State.Ongoing] and the LastTimestamp of the producer's entry.
 func (s *State) OldestTxnTimestamp() (ms int64, ok bool) {
@@ -44,14 +44,13 @@ func (s *State) OldestTxnTimestamp() (ms int64, ok bool) {
 	return s.entries[s.ongoing[0].ProducerID].LastTimestamp, true
 }
 
-// OnHighWatermark makes the transactions stable whose marker is below the high watermark.
+// OnHighWatermark marks transactions as stable once their markers are below hw.
 func (s *State) OnHighWatermark(hw int64) {
 	s.unreplicated = slices.DeleteFunc(s.unreplicated, func(t Txn) bool { return t.LastOffset < hw })
 }
 
-// OnLogStart follows the log start offset: what ended before it is not waited for any more.
-// Producers stay although their batches are gone (KIP-360): dropping them would refuse their next
-// batch, or accept an old epoch.
+// OnLogStart marks transactions that ended below logStart as stable. Producers stay although their batches are
+// deleted (KIP-360). Otherwise the log could reject their next batch or accept an old epoch.
 func (s *State) OnLogStart(logStart int64) {
 	s.OnHighWatermark(logStart)
 	s.end = max(s.end, logStart)

@@ -15,11 +15,11 @@ import (
 // an earlier one.
 type Verification struct {
 	epoch     int16
-	lowestSeq int32 // of all batches that asked
+	lowestSeq int32 // lowest base sequence of the batches that requested it
 	startedMs int64
 }
 
-// TxnCheck holds what a leader checks before it appends a transactional batch or a marker.
+// TxnCheck configures the checks that a leader applies to a transactional batch or a marker.
 type TxnCheck struct {
 	// V2 is set in version 2 of the protocol, where each transaction has its own epoch.
 	V2 bool
@@ -103,15 +103,15 @@ func (s *State) AdmitTxn(h *record.Header, c TxnCheck) error {
 	if r, ok := s.refusals[h.ProducerID]; ok && !c.V2 && r.epoch == v.epoch && r.lowest == v.lowestSeq {
 		return nil // CheckFirst keeps the order, with an error for which librdkafka does not abort
 	}
-	// An unknown producer may start at any sequence, but not behind a batch whose verification failed.
+	// An unknown producer may start at any sequence, but must not skip a batch whose verification failed.
 	if _, known := s.entries[h.ProducerID]; !known && (h.BaseSequence > v.lowestSeq || c.V2 && h.BaseSequence > 0) {
 		return fmt.Errorf("%w: producer %d: sequence %d is not the first of its transaction", ErrOutOfOrder, h.ProducerID, h.BaseSequence)
 	}
 	return nil
 }
 
-// admitMarker applies KIP-1228. A version 2 marker carries the epoch of the next transaction, which
-// it must not end. open tells that a transaction of the marker's epoch is open.
+// admitMarker applies KIP-1228. A version 2 marker carries the epoch of the next transaction, which it must not end.
+// open means that a transaction of the marker's epoch is open.
 func (s *State) admitMarker(h *record.Header, v2, open bool) error {
 	if v2 && open && h.ProducerEpoch < math.MaxInt16 {
 		return fmt.Errorf("%w: late marker of producer %d: a transaction of epoch %d is open", ErrEpoch, h.ProducerID, h.ProducerEpoch)

@@ -14,7 +14,6 @@ const (
 	Zstd   Codec = 4
 )
 
-// codecNames is the constant table behind [Codec.String] and [ParseCodec].
 var codecNames = [...]string{None: "none", Gzip: "gzip", Snappy: "snappy", Lz4: "lz4", Zstd: "zstd"}
 
 // String is Kafka's name of the codec.
@@ -25,11 +24,11 @@ func (c Codec) String() string {
 	return fmt.Sprintf("codec(%d)", int8(c))
 }
 
-// Valid reports whether c is one of the five.
+// Valid reports whether c is a known codec.
 func (c Codec) Valid() bool { return c >= None && c <= Zstd }
 
-// ParseCodec reads a value of compression.type: a codec's name or "uncompressed". "producer",
-// which keeps what was sent, is not a codec and is ErrCodec.
+// ParseCodec parses a value of compression.type: a codec's name or "uncompressed". It returns ErrCodec for
+// "producer", which is not a codec.
 func ParseCodec(name string) (Codec, error) {
 	if name == "uncompressed" {
 		return None, nil
@@ -42,7 +41,7 @@ func ParseCodec(name string) (Codec, error) {
 	return None, fmt.Errorf("%w: %q", ErrCodec, name)
 }
 
-// TimestampType says whose clock a batch's timestamps come from.
+// TimestampType describes whose clock a batch's timestamps come from.
 type TimestampType int8
 
 // The timestamp types. Message sets of magic 0 have none.

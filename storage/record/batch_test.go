@@ -55,7 +55,7 @@ func franzBatch(t testing.TB, codec record.Codec, records []record.Record, pid i
 	b.Records = body
 	b.Length = int32(record.HeaderSize - record.LogOverhead + len(body))
 	out := b.AppendTo(nil)
-	record.SetMaxTimestamp(out, maxTs+1) // has the CRC computed
+	record.SetMaxTimestamp(out, maxTs+1) // forces the CRC to be computed
 	record.SetMaxTimestamp(out, maxTs)
 	return out
 }
@@ -134,7 +134,7 @@ func clone(r record.Record) record.Record {
 	return r
 }
 
-// diffRecords compares and keeps null and empty apart.
+// diffRecords compares records, and distinguishes null from empty.
 func diffRecords(want, got []record.Record) string {
 	return cmp.Diff(want, got, cmp.Comparer(func(a, b []byte) bool {
 		return (a == nil) == (b == nil) && bytes.Equal(a, b)

@@ -8,7 +8,7 @@ import (
 // Record is one record of a batch. A nil key or value is null, an empty one is not.
 type Record struct {
 	Offset    int64
-	Timestamp int64 // ms; the append time where the batch has LogAppendTime; -1 none
+	Timestamp int64 // ms, or -1; the append time if the batch has LogAppendTime
 	Key       []byte
 	Value     []byte
 	Headers   []RecordHeader
@@ -20,12 +20,12 @@ type RecordHeader struct {
 	Value []byte
 }
 
-// Options is the header of a batch to be built. NewOptions fills in what "none" means.
+// Options holds the header fields of a batch to be built. NewOptions returns the defaults.
 type Options struct {
 	BaseOffset      int64
 	LeaderEpoch     int32
 	Codec           Codec
-	Level           int // of the codec; DefaultLevel
+	Level           int // compression level, or DefaultLevel
 	TimestampType   TimestampType
 	LogAppendTimeMs int64 // for TimestampType LogAppendTime
 	ProducerID      int64
@@ -44,21 +44,20 @@ func NewOptions(baseOffset int64) Options {
 	}
 }
 
-// Builder builds one batch of magic 2. Offsets may have gaps, as a compacted batch has. Errors
-// stick, and Build returns them.
+// Builder builds one batch of magic 2. Offsets may have gaps, as in a compacted batch. Build returns the first
+// error of any call.
 type Builder struct {
 	opts    Options
 	comp    *Compressor
 	records []byte
-	base    int64 // timestamp
+	base    int64 // base timestamp
 	max     int64
-	last    int64 // offset
+	last    int64 // last offset so far
 	count   int32
 	err     error
 }
 
-// NewBuilder begins a batch. comp may be nil if there is no codec, or if one made for this batch
-// alone will do.
+// NewBuilder starts a batch. If comp is nil, the builder allocates its own Compressor.
 func NewBuilder(opts Options, comp *Compressor) *Builder {
 	b := &Builder{comp: comp}
 	b.Reset(opts)
@@ -82,7 +81,7 @@ func (b *Builder) EstimatedSize() int { return HeaderSize + len(b.records) }
 // NextOffset is the offset that Append gives to the next record.
 func (b *Builder) NextOffset() int64 { return b.last + 1 }
 
-// Append adds a record at the next offset; r.Offset is not looked at.
+// Append adds a record at the next offset. It ignores r.Offset.
 func (b *Builder) Append(r Record) {
 	r.Offset = b.last + 1
 	b.AppendAt(r)
@@ -161,8 +160,8 @@ func (b *Builder) header() Header {
 	return h
 }
 
-// AppendEmptyBatch appends a batch without records, with the header's offsets, producer and
-// timestamps: what compaction leaves of a batch to remember its producer's last sequence.
+// AppendEmptyBatch appends a batch without records, with the offsets, producer and max timestamp of h.
+// Compaction leaves such batches to preserve a producer's last sequence.
 func AppendEmptyBatch(dst []byte, h Header) []byte {
 	h.Length, h.Magic, h.Count = HeaderSize-LogOverhead, MagicV2, 0
 	h.Attributes = h.Attributes.withCodec(None) &^ deleteHorizonBit

@@ -97,7 +97,7 @@ func (c *Compressor) compressLz4(dst []byte, level int, src []byte) ([]byte, err
 	return c.take(), err
 }
 
-// lz4LevelOf maps the levels of the reference library to those of ours, which has nine.
+// lz4LevelOf maps a level of the reference LZ4 library to one of the Go library's nine levels.
 func lz4LevelOf(level int) lz4.CompressionLevel {
 	if level <= DefaultLevel || level == lz4FastLevel {
 		return lz4.Fast
@@ -127,11 +127,10 @@ func (c *Compressor) take() []byte {
 	return b
 }
 
-// Recompress appends to dst the batch with its records under another codec (compression.type
-// other than producer), at the given level; everything else is kept, the CRC computed anew. The
-// batch must have passed [ValidateProduce]. The inflated records are held in memory once, for
-// which inflatedMaxBytes are taken, if it is not 0, and no more; maxBytes, if not 0, bounds the
-// new batch (ErrTooLarge).
+// Recompress appends to dst the batch compressed with another codec and level, for a compression.type other
+// than producer. It keeps the other fields and recomputes the CRC. The batch must have passed
+// [ValidateProduce]. The uncompressed records are held in memory. inflatedMaxBytes limits their size, and
+// maxBytes that of the new batch (ErrTooLarge). 0 means no limit.
 func Recompress(dst, batch []byte, codec Codec, level int, d *Decompressor, c *Compressor,
 	inflatedMaxBytes int64, maxBytes int32) ([]byte, error) {
 	h, err := ParseHeader(batch)

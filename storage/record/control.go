@@ -19,7 +19,6 @@ const (
 	KRaftVoters    ControlType = 6
 )
 
-// controlNames is the constant table behind [ControlType.String].
 var controlNames = [...]string{
 	Abort: "ABORT", Commit: "COMMIT", LeaderChange: "LEADER_CHANGE", SnapshotHeader: "SNAPSHOT_HEADER",
 	SnapshotFooter: "SNAPSHOT_FOOTER", KRaftVersion: "KRAFT_VERSION", KRaftVoters: "KRAFT_VOTERS",

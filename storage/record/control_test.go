@@ -27,8 +27,8 @@ func controlValues() []record.ControlValue {
 	}
 }
 
-// The bytes follow from the schemas by hand: flexible arrays and strings carry length + 1, each
-// struct ends with a count of tags.
+// The expected bytes are derived from Kafka's schemas. Flexible arrays and strings store their length plus
+// one, and each struct ends with a tag count.
 func TestControlValuesHaveKafkasBytes(t *testing.T) {
 	want := []string{
 		"0000 00000003 03 00000001 00 00000003 00 02 00000003 00 00",

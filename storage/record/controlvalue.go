@@ -5,13 +5,13 @@ import (
 	"fmt"
 )
 
-// The values of the metadata log's control records. All are flexible: counts and lengths are
-// unsigned varints plus one, and every struct ends with its tagged fields, of which none are
-// defined; unknown ones are passed over.
+// This file encodes the values of the metadata log's control records. All use Kafka's flexible encoding:
+// counts and lengths are unsigned varints plus one, and every struct ends with tagged fields. No tags are
+// defined, and unknown ones are skipped.
 
 // LeaderChangeValue opens an epoch of the metadata log.
 type LeaderChangeValue struct {
-	Version        int16 // 0; 1 has directory ids
+	Version        int16 // 0, or 1 with directory IDs
 	LeaderID       int32
 	Voters         []LeaderChangeVoter
 	GrantingVoters []LeaderChangeVoter
@@ -130,7 +130,7 @@ func (v VotersValue) AppendValue(dst []byte) []byte {
 		}
 		dst = be.AppendUint16(dst, uint16(x.MinKRaftVersion))
 		dst = be.AppendUint16(dst, uint16(x.MaxKRaftVersion))
-		dst = append(dst, 0, 0) // tags of the feature range, of the voter
+		dst = append(dst, 0, 0) // empty tagged fields of the feature range and of the voter
 	}
 	return append(dst, 0)
 }

@@ -1,13 +1,12 @@
-// Package record owns the bytes of records: batches of magic 2, the older message sets of
-// magic 0 and 1 (read only), control records, CRC-32C and the four codecs.
+// Package record encodes and decodes records: batches of magic 2, the older message sets of magic 0 and 1
+// (read only), control records, CRC-32C and the four codecs.
 //
-// It is pure: no clock, no lock, no file. It never trusts a length before it has compared it
-// with the bytes at hand, never panics on input, and never inflates more of a compressed batch
-// than a window at a time. What a producer sent is checked here once, by [ValidateProduce], and
-// then written to the segment as it is; readers of stored data trust the CRC.
+// It uses no clock, lock or file. It checks every length against the available bytes, never panics on bad
+// input, and decompresses one window at a time. [ValidateProduce] checks a producer's batch once, before it is
+// written unchanged. Readers of stored data rely on the CRC.
 //
-// A batch, big endian. The CRC-32C covers everything after itself; base offset and leader epoch
-// lie before it, so that a leader stamps both without reading the rest:
+// A batch has this big-endian layout. The CRC-32C covers everything after it. The base offset and leader epoch
+// come before it, so a leader can set them without recomputing it:
 //
 //	offset  size  field
 //	     0     8  base offset
@@ -26,11 +25,11 @@
 //	    57     4  count of records
 //	    61     …  the records, compressed together if a codec is set
 //
-// A record; every varint is zigzag, -1 as a length means null:
+// A record has this layout. Varints are zigzag-encoded, and a length of -1 means null:
 //
 //	varint length of what follows · int8 attributes · varlong timestamp delta ·
 //	varint offset delta · varint key length · key · varint value length · value ·
 //	varint count of headers · { varint length · key · varint length · value }
 //
-// docs/formats/record-batch.md draws the same with the older formats.
+// docs/formats/record-batch.md also describes the older formats.
 package record

@@ -5,17 +5,16 @@ import (
 	"fmt"
 )
 
-// The kinds of error, tested with errors.Is. Beside each stands the Kafka error code that a
-// Produce handler answers with.
+// Errors to test with errors.Is, each with its error code in a Produce response.
 var (
-	// ErrShort: fewer bytes than the header or its length field promises. Of a file it may
-	// only mean that more has to be read; from a client it is INVALID_RECORD.
+	// ErrShort means that the data ends inside a header or batch. A reader of a file may just need to read more.
+	// For a client's batch it is INVALID_RECORD.
 	ErrShort = errors.New("record: short data")
 	// ErrMagic: not a batch of magic 2 (INVALID_RECORD). [Peek] tells which magic it is.
 	ErrMagic = errors.New("record: magic is not 2")
-	// ErrCorrupt: the CRC does not match, or a length cannot be (CORRUPT_MESSAGE).
+	// ErrCorrupt means a CRC mismatch or an impossible length (CORRUPT_MESSAGE).
 	ErrCorrupt = errors.New("record: corrupt batch")
-	// ErrInvalid: the bytes are as they were sent and break the rules (INVALID_RECORD).
+	// ErrInvalid means that the batch arrived intact but is not valid (INVALID_RECORD).
 	ErrInvalid = errors.New("record: invalid record")
 	// ErrInvalidTimestamp: a timestamp outside the topic's limits (INVALID_TIMESTAMP).
 	ErrInvalidTimestamp = errors.New("record: invalid timestamp")
@@ -30,19 +29,19 @@ var (
 // maxRecordErrors bounds how many records of one batch a [ValidationError] names.
 const maxRecordErrors = 128
 
-// RecordError says what is wrong with one record of a refused batch. Index counts from the first
-// record of the batch, as record_errors of a Produce response does.
+// RecordError describes what is wrong with one record of a refused batch. Index counts from the first record of the
+// batch, as record_errors of a Produce response does.
 type RecordError struct {
 	Index   int32
 	Message string
 }
 
-// ValidationError refuses a batch because of single records. Kind is ErrInvalidTimestamp if any
-// of them has a bad timestamp, ErrInvalid otherwise. At most 128 records are named.
+// ValidationError lists up to 128 invalid records of a rejected batch. Kind is ErrInvalidTimestamp if any
+// record has a bad timestamp, and otherwise ErrInvalid.
 type ValidationError struct {
 	Kind    error
 	Records []RecordError
-	Total   int // how many records are bad, named or not
+	Total   int // number of invalid records, including unlisted ones
 }
 
 func (e *ValidationError) Error() string {

@@ -9,8 +9,8 @@ import (
 	"seedlog/storage/record/recordtest"
 )
 
-// FuzzBatch holds the walk and the iterator against each other: whatever the walk admits is read
-// in full, with the count and the largest timestamp that the walk found. Nothing panics.
+// FuzzBatch checks that the iterator can read every batch that validation accepts, and that both agree on the
+// count and the max timestamp.
 func FuzzBatch(f *testing.F) {
 	for _, codec := range codecs {
 		f.Add(golden(f, "batch-"+codec.String()))
@@ -22,7 +22,7 @@ func FuzzBatch(f *testing.F) {
 	}
 	f.Fuzz(func(t *testing.T, b []byte) {
 		if h, err := record.ParseHeader(b); err == nil && h.Size() == len(b) {
-			reseal(b) // or the CRC would hide the rest
+			reseal(b) // otherwise nearly every input would fail the CRC check
 		}
 		lim := anyLimits()
 		lim.InflatedMaxBytes = 1 << 20
@@ -50,7 +50,7 @@ func FuzzBatch(f *testing.F) {
 	})
 }
 
-// FuzzMessageSet reads whatever it is given; what it reads has lengths that add up.
+// FuzzMessageSet checks that the positions and sizes of parsed messages are consistent.
 func FuzzMessageSet(f *testing.F) {
 	for magic := int8(0); magic <= 1; magic++ {
 		f.Add(recordtest.AppendMessage(nil, magic, legacyRecords(magic)[0]))

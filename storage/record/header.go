@@ -7,11 +7,11 @@ import (
 	"math"
 )
 
-// Sizes and places of a batch header, in bytes.
+// Sizes and field positions of a batch header, in bytes.
 const (
 	// HeaderSize is the size of a magic-2 batch without records.
 	HeaderSize = 61
-	// LogOverhead is what the length field does not count: base offset and the field itself.
+	// LogOverhead is the size of the base offset and length fields, which the length excludes.
 	LogOverhead = 12
 	// PeekSize is how many bytes [Peek] needs to tell size and magic of any version.
 	PeekSize = 17
@@ -41,7 +41,7 @@ const (
 	NoLeaderEpoch   int32 = -1
 )
 
-// castagnoli is the polynomial of every batch of magic 2; a constant table.
+// castagnoli is the CRC table for batches of magic 2.
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
 // Header is the decoded header of one batch of magic 2. Offsets are in records, timestamps in
@@ -62,9 +62,9 @@ type Header struct {
 	Count           int32
 }
 
-// Peek reads offset, size in bytes and magic of the batch or message at the start of b, whatever
-// its version: the three lie at the same place in all of them. It needs [PeekSize] bytes, else
-// ErrShort; a size that no version can have is ErrCorrupt. The size may exceed len(b).
+// Peek returns the offset, size and magic of the batch or message at the start of b. These fields have the
+// same positions in every version. The size may exceed len(b). The error is ErrShort for fewer than [PeekSize]
+// bytes, and ErrCorrupt for an impossible size.
 func Peek(b []byte) (offset int64, size int, magic int8, err error) {
 	if len(b) < PeekSize {
 		return 0, 0, 0, fmt.Errorf("%w: %d bytes where a batch header begins", ErrShort, len(b))
@@ -83,9 +83,9 @@ func Peek(b []byte) (offset int64, size int, magic int8, err error) {
 	return offset, int(length) + LogOverhead, magic, nil
 }
 
-// ParseHeader decodes the header at the start of b. It checks that the 61 bytes are there
-// (ErrShort), that the magic is 2 (ErrMagic) and that the length can be (ErrCorrupt). It does not
-// require the records to be in b, and does not look at the CRC.
+// ParseHeader decodes the header at the start of b. It returns ErrShort for fewer than 61 bytes, ErrMagic
+// unless the magic is 2, and ErrCorrupt for an impossible length. It neither needs the records nor checks the
+// CRC.
 func ParseHeader(b []byte) (Header, error) {
 	if len(b) >= PeekSize && b[magicAt] != MagicV2 {
 		return Header{}, fmt.Errorf("%w: %d", ErrMagic, int8(b[magicAt]))
@@ -119,7 +119,7 @@ func decodeHeader(b []byte) Header {
 	}
 }
 
-// encode writes h over the first 61 bytes of b, the CRC as it stands in h.
+// encode writes h to the first 61 bytes of b, without recomputing the CRC.
 func (h *Header) encode(b []byte) {
 	be := binary.BigEndian
 	b = b[:HeaderSize]
@@ -165,10 +165,10 @@ func (h *Header) IsControl() bool { return h.Attributes.IsControl() }
 // IsTransactional reports whether the batch is part of a transaction (markers are, too).
 func (h *Header) IsTransactional() bool { return h.Attributes.IsTransactional() }
 
-// Codec is the compression of the records. It may be a value that no codec has.
+// Codec returns the batch's compression codec, which may be invalid.
 func (h *Header) Codec() Codec { return h.Attributes.Codec() }
 
-// TimestampType says what MaxTimestamp means.
+// TimestampType describes what MaxTimestamp means.
 func (h *Header) TimestampType() TimestampType { return h.Attributes.TimestampType() }
 
 // DeleteHorizonMs is the time from which on compaction may drop the batch's tombstones and
@@ -206,14 +206,14 @@ func checksum(batch []byte) uint32 { return crc32.Checksum(batch[attributesAt:],
 
 func sealCRC(batch []byte) { binary.BigEndian.PutUint32(batch[crcAt:], checksum(batch)) }
 
-// Stamp writes base offset and leader epoch into the header of a batch. Both lie outside the CRC.
+// Stamp writes base offset and leader epoch into the header of a batch. Both are outside the CRC.
 func Stamp(batch []byte, baseOffset int64, leaderEpoch int32) {
 	binary.BigEndian.PutUint64(batch, uint64(baseOffset))
 	binary.BigEndian.PutUint32(batch[leaderEpochAt:], uint32(leaderEpoch))
 }
 
-// SetMaxTimestamp corrects the largest timestamp of a batch with create times, and the CRC with
-// it. It reports whether anything had to change: where nothing had, nothing is computed.
+// SetMaxTimestamp sets the max timestamp of a CreateTime batch, and reports whether the batch changed. It
+// recomputes the CRC only then.
 func SetMaxTimestamp(batch []byte, ms int64) bool {
 	return setTimestamp(batch, CreateTime, ms)
 }

@@ -24,7 +24,7 @@ func TestEveryTruncationIsAnError(t *testing.T) {
 			if _, err := record.ValidateProduce(batch[:cut], anyLimits(), dec); err == nil {
 				t.Fatalf("%v: the first %d bytes pass", codec, cut)
 			}
-			// Sealed again, so that the records themselves are cut off.
+			// Correct the length and the CRC, so that only the records are truncated.
 			if cut < record.HeaderSize {
 				continue
 			}
@@ -37,7 +37,7 @@ func TestEveryTruncationIsAnError(t *testing.T) {
 	}
 }
 
-// plain builds a sealed batch with one record of these bytes.
+// plain builds a one-record batch with a valid CRC around the raw body.
 func plain(body []byte) []byte {
 	b, _ := recordtest.Batch(record.NewOptions(0), []record.Record{{Timestamp: 5}})
 	b = append(b[:record.HeaderSize], body...)
@@ -45,7 +45,7 @@ func plain(body []byte) []byte {
 	return b
 }
 
-func TestLyingLengthsAreRefused(t *testing.T) {
+func TestWrongLengthsAreRejected(t *testing.T) {
 	huge := []byte{0xfe, 0xff, 0xff, 0xff, 0x0f} // 2^31-1
 	cat := func(parts ...[]byte) []byte { return bytes.Join(parts, nil) }
 	cases := map[string][]byte{
@@ -92,7 +92,7 @@ func TestLyingLengthsAreRefused(t *testing.T) {
 	}
 }
 
-// bomb compresses n zero bytes behind the start of a record that claims them as its value.
+// bomb returns a batch whose compressed data expands to n zero bytes.
 func bomb(t *testing.T, codec record.Codec, n int) []byte {
 	t.Helper()
 	var out bytes.Buffer
@@ -129,7 +129,7 @@ func bomb(t *testing.T, codec record.Codec, n int) []byte {
 
 func TestABombDoesNotFillTheMemory(t *testing.T) {
 	for codec, inflated := range map[record.Codec]int{record.Zstd: 1 << 30, record.Gzip: 1 << 27, record.Lz4: 1 << 28} {
-		// Behind a length of 2^31-1 everything is skipped: the worst a batch can ask for.
+		// The worst case is a record length near 2^31, which makes validation skip all the data.
 		head := recordOf(1<<31 - 20)
 		batch := bomb(t, codec, inflated)
 		packed := chain(t, codec, head, batch)
@@ -174,7 +174,7 @@ func recordOf(n int32) []byte {
 	return b
 }
 
-// chain puts another stream of the codec before that of the batch: each of them allows it.
+// chain compresses head and puts it before the batch's compressed data. The codecs allow concatenated streams.
 func chain(t *testing.T, codec record.Codec, head, batch []byte) []byte {
 	t.Helper()
 	var first []byte
@@ -191,7 +191,7 @@ func chain(t *testing.T, codec record.Codec, head, batch []byte) []byte {
 	return put32(8, int32(len(out)-record.LogOverhead))(out)
 }
 
-func TestSnappyBlocksAreBelievedOnlyAsFarAsTheyCanGo(t *testing.T) {
+func TestImpossibleSnappyLengthsAreRejected(t *testing.T) {
 	lie := []byte{0xff, 0xff, 0xff, 0xff, 0x07, 0, 0} // a bare block of 2^31-1 bytes
 	big := snappy.Encode(nil, make([]byte, 4<<20))
 	for name, body := range map[string][]byte{
@@ -210,7 +210,7 @@ func TestSnappyBlocksAreBelievedOnlyAsFarAsTheyCanGo(t *testing.T) {
 	}
 }
 
-func TestALyingSnappyBlockGetsNoMemory(t *testing.T) {
+func TestAWrongSnappyLengthIsNotAllocated(t *testing.T) {
 	claim := []byte{0x80, 0x80, 0x80, 0x08, 0, 0} // 16 MiB, within the bound
 	batch := put16(21, int16(record.Snappy))(plain(claim))
 	d := new(record.Decompressor)
@@ -250,7 +250,7 @@ func TestADecompressorSurvivesWhatItRefused(t *testing.T) {
 		for range 1 + r.IntN(4) {
 			bent[record.HeaderSize+r.IntN(len(bent)-record.HeaderSize)] ^= byte(1 + r.IntN(255))
 		}
-		_, _ = record.ValidateProduce(reseal(bent), anyLimits(), d) // whatever it says
+		_, _ = record.ValidateProduce(reseal(bent), anyLimits(), d) // the result does not matter
 		if _, err := record.ValidateProduce(batch, anyLimits(), d); err != nil {
 			t.Fatalf("%v after a bad batch: %v", codec, err)
 		}

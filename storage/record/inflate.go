@@ -12,7 +12,7 @@ import (
 	"github.com/pierrec/lz4/v4"
 )
 
-// What a Decompressor may hold in memory, whatever a batch inflates to.
+// Memory limits of a Decompressor, which are independent of a batch's uncompressed size.
 const (
 	// LargeWindowBytes is the largest zstd window that is accepted. It is the window of level 22 of
 	// the reference encoder, and the most that the reference decoder accepts by default.
@@ -33,10 +33,10 @@ const (
 // encoder, and every level of the others.
 const SmallWindowBytes = 8 << 20
 
-// InflateNeeds bounds the memory that inflating the batch takes at once, and says which
-// WindowMaxBytes its decompressor needs for that. Nothing for a batch that is not compressed.
+// InflateNeeds returns an upper bound for the memory needed to decompress the batch, and the WindowMaxBytes
+// that its Decompressor needs. Both are 0 for an uncompressed batch.
 func InflateNeeds(batch []byte) (bytes int64, windowMaxBytes int) {
-	const slack = 256 << 10 // windows of 64 KiB and what surrounds them
+	const slack = 256 << 10 // the 64 KiB windows plus overhead
 	h, err := ParseHeader(batch)
 	if err != nil {
 		return 0, 0
@@ -58,10 +58,9 @@ func InflateNeeds(batch []byte) (bytes int64, windowMaxBytes int) {
 	return 0, 0
 }
 
-// Decompressor inflates the records of compressed batches, a window at a time, and keeps its
-// codecs from one batch to the next, for the first use of each costs up to a megabyte. It serves
-// one batch at a time and one task at a time; [Decoders] is a free list of them. The zero value
-// is ready; codecs run synchronously, without goroutines.
+// Decompressor decompresses the records of a batch one window at a time. It reuses its decoders, because
+// creating one allocates up to a megabyte. It handles one batch at a time, is not safe for concurrent use and
+// starts no goroutines. The zero value is ready to use. [Decoders] is a free list of them.
 type Decompressor struct {
 	// WindowMaxBytes and BlockMaxBytes bound the memory; 0 means LargeWindowBytes and DefaultBlockMaxBytes.
 	WindowMaxBytes int
@@ -75,18 +74,18 @@ type Decompressor struct {
 
 	codec  Codec
 	src    bytes.Reader
-	head   lz4Head // the source of lz4 from magic 0
+	head   lz4Head // input of lz4, with the header checksum of magic 0 corrected
 	reader io.Reader
 	buf    []byte
 	window []byte // inflated and not yet consumed
 	total  int64  // inflated so far
-	max    int64  // of total
+	max    int64  // limit for total
 	large  bool
 	record []byte // where a record that straddles windows is put together
 }
 
-// Decoders is a free list of decompressors. It has no lock of its own: its owner guards it, and
-// takes from it only for a batch that is compressed.
+// Decoders is a free list of decompressors, which only compressed batches need. It is not safe for concurrent
+// use.
 type Decoders struct {
 	// Keep bounds how many idle ones are held; 0 means 4.
 	Keep int
@@ -107,7 +106,7 @@ func (l *Decoders) Get() *Decompressor {
 	return &Decompressor{WindowMaxBytes: l.WindowMaxBytes, BlockMaxBytes: l.BlockMaxBytes}
 }
 
-// Put gives d back. It must not be in use.
+// Put returns d to the list. d must not be in use.
 func (l *Decoders) Put(d *Decompressor) {
 	keep := l.Keep
 	if keep == 0 {
@@ -120,8 +119,8 @@ func (l *Decoders) Put(d *Decompressor) {
 	l.idle = append(l.idle, d)
 }
 
-// open begins to inflate src. magic is that of the message around it; max bounds what comes out
-// in bytes, 0 means no bound.
+// open starts decompressing src, which belongs to a message of the given magic. max limits the output in
+// bytes, and 0 means no limit.
 func (d *Decompressor) open(codec Codec, magic int8, src []byte, max int64) error {
 	d.close()
 	d.codec, d.total, d.max = codec, 0, max
@@ -213,7 +212,7 @@ func (d *Decompressor) openZstd(src []byte) error {
 	return d.zstd.Reset(frame)
 }
 
-// close ends the current batch and lets go of its bytes.
+// close ends the current batch and drops the references to its bytes.
 func (d *Decompressor) close() {
 	d.window, d.reader = nil, nil
 	d.src.Reset(nil)
@@ -241,7 +240,7 @@ func (d *Decompressor) failed(err error) error {
 	return fmt.Errorf("%w: %v data: %w", ErrInvalid, d.codec, err)
 }
 
-// more replaces an empty window by the next bytes. io.EOF at the proper end.
+// more refills the empty window. It returns io.EOF at the end of a complete stream.
 func (d *Decompressor) more() error {
 	var window []byte
 	var err error
@@ -292,7 +291,7 @@ func (d *Decompressor) ended(err error) error {
 	return d.failed(err)
 }
 
-// readByte returns io.EOF at the proper end.
+// readByte returns the next byte, or io.EOF at the end of a complete stream.
 func (d *Decompressor) readByte() (byte, error) {
 	for len(d.window) == 0 {
 		if err := d.more(); err != nil {
@@ -304,8 +303,8 @@ func (d *Decompressor) readByte() (byte, error) {
 	return b, nil
 }
 
-// varlong reads a zigzag varint of at most limit bytes and tells how many it took. io.EOF only
-// if there is not even a first byte.
+// varlong reads a zigzag varint of at most limit bytes, and returns its value and length. It returns io.EOF
+// only if the stream ends before the first byte.
 func (d *Decompressor) varlong(limit int) (v int64, n int, err error) {
 	var b [10]byte
 	for n < limit {

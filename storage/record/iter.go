@@ -15,8 +15,8 @@ type Batches struct {
 	err   error
 }
 
-// NewBatches iterates over b. A batch that b holds only in part ends the iteration without error:
-// so ends every Fetch; Rest tells how much of it there is.
+// NewBatches iterates over b. A partial last batch, which is normal in a Fetch response, ends the iteration
+// without an error. Rest then returns it.
 func NewBatches(b []byte) Batches { return Batches{rest: b} }
 
 // Next advances to the next whole batch.
@@ -38,7 +38,7 @@ func (it *Batches) Next() bool {
 	return true
 }
 
-// Header is that of the current batch.
+// Header returns the header of the current batch.
 func (it *Batches) Header() *Header { return &it.h }
 
 // Bytes is the current batch, header included; it shares memory with the slice.
@@ -47,21 +47,20 @@ func (it *Batches) Bytes() []byte { return it.batch }
 // Position is where in the slice the current batch begins.
 func (it *Batches) Position() int { return it.pos }
 
-// Rest is what follows the current batch, in the end the partial one.
+// Rest returns the bytes after the current batch.
 func (it *Batches) Rest() []byte { return it.rest }
 
-// Err is what ended the iteration early: ErrMagic or ErrCorrupt.
+// Err returns the error that ended the iteration, if any: ErrMagic or ErrCorrupt.
 func (it *Batches) Err() error { return it.err }
 
-// Records iterates over the records of one batch of magic 2 with keys, values and headers. Those
-// of an uncompressed batch share its memory. Those of a compressed one are inflated a window at
-// a time and share the decompressor's: they are good until the next call of Next. A record
-// itself has to fit in memory, so the bound on what is inflated bounds it, too.
+// Records iterates over the records of one batch of magic 2. Keys and values point into the batch if it is
+// uncompressed. Otherwise they point into the decompressor's memory, and are valid until the next call of
+// Next. Each record is held in memory whole, and only inflatedMaxBytes limits its size.
 type Records struct {
 	h    Header
-	in   []byte // not compressed
+	in   []byte // the remaining records of an uncompressed batch
 	d    *Decompressor
-	last int64 // offset
+	last int64 // offset of the previous record
 	seen int32
 	rec  Record
 	err  error
@@ -89,7 +88,7 @@ func (it *Records) Reset(batch []byte, d *Decompressor, inflatedMaxBytes int64) 
 	}
 	it.last = it.h.BaseOffset - 1
 	it.in = batch[HeaderSize:it.h.Size()]
-	if it.h.Count == 0 { // compaction left the header alone
+	if it.h.Count == 0 { // compaction has left only the header
 		it.in = nil
 		return
 	}
@@ -103,16 +102,16 @@ func (it *Records) Reset(batch []byte, d *Decompressor, inflatedMaxBytes int64) 
 	it.in = nil
 }
 
-// Header is that of the batch.
+// Header returns the batch's header.
 func (it *Records) Header() *Header { return &it.h }
 
-// Record is the current record, good until Next.
+// Record returns the current record, which is valid until the next call of Next.
 func (it *Records) Record() *Record { return &it.rec }
 
-// Err is what ended the iteration early.
+// Err returns the error that ended the iteration, if any.
 func (it *Records) Err() error { return it.err }
 
-// Close lets go of the decompressor.
+// Close releases the decompressor.
 func (it *Records) Close() {
 	if it.d != nil {
 		it.d.close()
@@ -146,7 +145,7 @@ func (it *Records) Next() bool {
 	return true
 }
 
-// body returns the next record without its length. io.EOF at the end.
+// body returns the next record without its length. It returns io.EOF at the end.
 func (it *Records) body() ([]byte, error) {
 	if it.d != nil {
 		return it.d.body()
@@ -183,8 +182,8 @@ func (it *Records) parse(b []byte) error {
 
 func invalid(why string) error { return fmt.Errorf("%w: %s", ErrInvalid, why) }
 
-// body returns the next record of an inflating batch without its length, in the window or, if it
-// straddles windows, put together. io.EOF at the end.
+// body returns the next record of a compressed batch without its length prefix, or io.EOF at the end. It
+// copies the record only if it spans windows.
 func (d *Decompressor) body() ([]byte, error) {
 	size, n := varint(d.window)
 	if n > 0 && size > 0 && int(size) <= len(d.window)-n {
@@ -210,7 +209,7 @@ func parseRecord(b []byte, r *Record) (offsetDelta int32, err error) {
 	if bad != "" {
 		return 0, invalid(bad)
 	}
-	// walkRecord has checked every length there is.
+	// walkRecord has checked all lengths.
 	p := 1
 	_, n := varlong(b[p:])
 	p += n

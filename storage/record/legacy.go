@@ -20,9 +20,9 @@ import (
 //	    18     8  timestamp, only magic 1
 //	     …     4  key length, -1 null; key; value length, -1 null; value
 //
-// With a codec the value is a message set of its own, compressed. Its messages carry, in magic 1,
-// offsets relative to the first, and the wrapper the offset of the last; in magic 0 all offsets
-// are absolute. With LogAppendTime the wrapper's timestamp holds for all.
+// The value of a compressed message, the wrapper, is a message set. In magic 1 the inner offsets are relative,
+// and the wrapper has the absolute offset of the last inner message. In magic 0 all offsets are absolute. With
+// LogAppendTime, the wrapper's timestamp applies to all inner messages.
 
 const (
 	legacyOverheadV0 = 4 + 1 + 1 + 4 + 4
@@ -48,9 +48,9 @@ type Message struct {
 // Valid reports whether the CRC matches.
 func (m *Message) Valid() bool { return m.valid }
 
-// ParseMessage decodes the message of magic 0 or 1 at the start of b; key and value share its
-// memory. ErrShort if b holds only a part, ErrMagic for a batch of magic 2, ErrCorrupt if the
-// lengths cannot be. A wrong CRC is no error here, see Valid: the lengths say nothing about it.
+// ParseMessage decodes the message of magic 0 or 1 at the start of b. Key and Value point into b. It returns
+// ErrShort for a partial message, ErrMagic for magic 2, and ErrCorrupt for impossible lengths. A wrong CRC is
+// reported only by Valid.
 func ParseMessage(b []byte) (Message, error) {
 	offset, size, magic, err := Peek(b)
 	if err != nil {
@@ -102,7 +102,7 @@ func takeLegacy(b []byte, at int) (v []byte, next int, ok bool) {
 	return b[at : at+n : at+n], at + n, true
 }
 
-// Messages iterates over the messages of magic 0 and 1 in a byte slice, wrappers as they are.
+// Messages iterates over the messages of magic 0 and 1 in a byte slice, without unpacking compressed ones.
 type Messages struct {
 	rest []byte
 	msg  Message
@@ -139,12 +139,11 @@ func (it *Messages) Message() *Message { return &it.msg }
 // Position is where in the slice the current message begins.
 func (it *Messages) Position() int { return it.pos }
 
-// Err is what ended the iteration early: ErrMagic or ErrCorrupt.
+// Err returns the error that ended the iteration, if any: ErrMagic or ErrCorrupt.
 func (it *Messages) Err() error { return it.err }
 
-// Records returns the records of the message: itself, or those it wraps with absolute offsets and
-// their timestamps. What the wrapper inflates to is held in memory, bounded by inflatedMaxBytes
-// if that is not 0. d may be nil.
+// Records returns the message as one record, or its inner messages with absolute offsets if it is compressed.
+// All are held in memory, up to inflatedMaxBytes unless that is 0. d may be nil.
 func (m *Message) Records(d *Decompressor, inflatedMaxBytes int64) ([]Record, error) {
 	if m.Codec == None {
 		return []Record{{Offset: m.Offset, Timestamp: m.Timestamp, Key: m.Key, Value: m.Value}}, nil
@@ -201,7 +200,7 @@ func (m *Message) unwrap(d *Decompressor) ([]Record, error) {
 	}
 }
 
-// message reads one inner message into memory of its own. io.EOF at the end.
+// message reads one inner message into memory of its own. It returns io.EOF at the end.
 func (d *Decompressor) message() ([]byte, error) {
 	var head [LogOverhead]byte
 	for i := range head {
@@ -221,8 +220,8 @@ func (d *Decompressor) message() ([]byte, error) {
 	return d.gather(append(make([]byte, 0, LogOverhead), head[:]...), int(length))
 }
 
-// rebase makes the inner offsets of magic 1 absolute. A wrapper at offset 0 came from a producer
-// that wrote none, and its messages are at their own offsets.
+// rebase makes the inner offsets of magic 1 absolute. Some producers leave the wrapper's offset at 0, and the
+// inner offsets then stay unchanged.
 func (m *Message) rebase(records []Record) error {
 	if m.Magic != 1 || m.Offset == 0 {
 		return nil

@@ -12,8 +12,8 @@ import (
 
 const (
 	lz4Version   = 1 << 6
-	lz4Stored    = 1 << 31 // in a block's length: it is not compressed
-	lz4WordBytes = 4       // of a length and the end mark
+	lz4Stored    = 1 << 31 // flag in a block's length for an uncompressed block
+	lz4WordBytes = 4       // size of a block length, and of the end mark
 )
 
 // lz4Blocks yields the inflated blocks of one frame, in a buffer that it reuses.
@@ -23,7 +23,8 @@ type lz4Blocks struct {
 	max   int // the frame's block size
 }
 
-// reset reports whether src is exactly one complete frame of the usual kind.
+// reset starts decoding src. It returns false unless src is exactly one complete frame of independent blocks
+// without checksums.
 func (l *lz4Blocks) reset(src []byte) bool {
 	if len(src) < lz4MinHeadBytes || binary.LittleEndian.Uint32(src) != lz4Magic {
 		return false
@@ -48,7 +49,7 @@ func (l *lz4Blocks) reset(src []byte) bool {
 	return false
 }
 
-// next inflates the next block. io.EOF at the end.
+// next inflates the next block. It returns io.EOF at the end.
 func (l *lz4Blocks) next() ([]byte, error) {
 	word := binary.LittleEndian.Uint32(l.src)
 	if word == 0 {
@@ -59,7 +60,8 @@ func (l *lz4Blocks) next() ([]byte, error) {
 	if l.src = l.src[end:]; word&lz4Stored != 0 {
 		return chunk, nil
 	}
-	// A block does not say how large it is, and some clients declare 4 MiB for any. The buffer grows on demand.
+	// A block does not declare its uncompressed size, and some clients always declare a maximum of 4 MiB. So the
+	// buffer grows on demand.
 	for size := max(len(l.block), inflateWindowBytes); ; size *= 4 {
 		if size = min(size, l.max); size > len(l.block) {
 			l.block = make([]byte, size)

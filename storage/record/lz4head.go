@@ -8,9 +8,8 @@ import (
 	"math/bits"
 )
 
-// Kafka's first clients computed the checksum of the LZ4 frame header over the frame's magic too
-// (KAFKA-3160). Message sets of magic 0 carry that wrong byte; readers must not look at it. We
-// put the right byte in its place, and let the decoder check it.
+// Kafka's first clients included the frame's magic number in the LZ4 header checksum (KAFKA-3160). Message
+// sets of magic 0 carry that wrong checksum, so it is corrected before the decoder checks it.
 
 const (
 	lz4Magic        = 0x184D2204
@@ -23,11 +22,11 @@ const (
 
 var errLz4Frame = errors.New("not an LZ4 frame")
 
-// Kafka's consumers in Java cannot read blocks that depend on the ones before. A broker that
-// takes them from a producer holds a partition that nobody in Java gets past.
+// errLz4Dependent rejects blocks that depend on earlier ones. Kafka's Java consumers cannot read them, so one
+// such batch would block them on its partition.
 var errLz4Dependent = errors.New("an LZ4 frame of dependent blocks")
 
-// lz4Head reads a frame whose header checksum has been mended.
+// lz4Head reads an LZ4 frame with a corrected header checksum.
 type lz4Head struct {
 	head [lz4HeadMax]byte
 	left []byte

@@ -6,8 +6,7 @@ import (
 	"testing"
 )
 
-// TestDependentLz4BlocksAreRefused: a sound frame, its header checksum too, of the one kind that
-// Java's clients do not read; lz4js makes it.
+// lz4js writes valid frames with dependent blocks, which Java clients cannot read.
 func TestDependentLz4BlocksAreRefused(t *testing.T) {
 	good, err := new(Compressor).compress(nil, Lz4, 6, []byte(strings.Repeat("a record ", 1000)))
 	if err != nil {

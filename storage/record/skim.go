@@ -5,8 +5,8 @@ import (
 	"hash/crc32"
 )
 
-// The fast path of a walk. It passes over ordinary, valid records and stops at any other, for which
-// walkRecord and walk.record decide. It never rejects a record itself.
+// This file is the fast path of record validation. It skips ordinary, valid records and stops at any other,
+// which walkRecord and walk.record then check. It never rejects a record itself.
 
 const (
 	// shortMax bounds the varints of up to three bytes, before their zigzag is undone.
@@ -18,7 +18,8 @@ const (
 	crcPieceBytes = 6 * 3 * 1344
 )
 
-// shortVarint reads the varint at b[p:], which has four bytes. u is at least shortMax if it is longer than three.
+// shortVarint reads the varint at b[p:], which must have at least four bytes. For a varint longer than three
+// bytes, u is at least shortMax.
 func shortVarint(b []byte, p int) (u, next int) {
 	x := int(binary.LittleEndian.Uint32(b[p:]))
 	if x&0x80 == 0 {
@@ -73,7 +74,7 @@ func (w *walk) skim(b []byte) (n int) {
 	return n
 }
 
-// onlyHeaders reports whether b is a count and exactly so many headers.
+// onlyHeaders reports whether b consists of a header count and exactly that many headers.
 func onlyHeaders(b []byte) bool {
 	count, n := varint(b)
 	if n == 0 {

@@ -9,10 +9,9 @@ import (
 	"github.com/golang/snappy"
 )
 
-// Snappy comes in two shapes, told apart by the first eight bytes. The Java clients write
-// xerial's framing: a header of 16 bytes (magic, version, lowest compatible version), then
-// blocks, each behind its length in 4 bytes, big endian. Others write one bare block. Both
-// inflate a block at a time, so a bare block has to fit in memory; its length is bounded.
+// Snappy data has two formats, distinguished by the first eight bytes. Java clients write xerial framing: a
+// 16-byte header (magic, version, lowest compatible version), then blocks with 4-byte big-endian length
+// prefixes. Other clients write one bare block. Each block is decompressed whole, so its size is limited.
 
 const (
 	xerialMagic      = "\x82SNAPPY\x00"
@@ -37,7 +36,7 @@ func (s *snappyBlocks) reset(src []byte, max int) {
 	}
 }
 
-// next inflates the next block, of at most left bytes. io.EOF at the end.
+// next inflates the next block, of at most left bytes. It returns io.EOF at the end.
 func (s *snappyBlocks) next(left int64) ([]byte, error) {
 	chunk, err := s.chunk()
 	if err != nil {
@@ -50,7 +49,7 @@ func (s *snappyBlocks) next(left int64) ([]byte, error) {
 	if int64(n) > left {
 		return nil, fmt.Errorf("%w: a snappy block of %d bytes", ErrTooLarge, n)
 	}
-	// Three bytes of snappy make at most 64: a block that claims more lies.
+	// Three bytes of snappy expand to at most 64, so a larger declared length is invalid.
 	if n > s.max || n > 22*len(chunk) {
 		return nil, fmt.Errorf("%w: %d", errSnappyBlock, n)
 	}
@@ -68,7 +67,7 @@ func (s *snappyBlocks) chunk() ([]byte, error) {
 		s.src = nil
 		return chunk, nil
 	}
-	// Streams may be concatenated: their header's first four bytes are no length.
+	// Streams may be concatenated. A header cannot be mistaken for a block length, which would be negative.
 	for len(s.src) >= xerialHeaderSize && string(s.src[:len(xerialMagic)]) == xerialMagic {
 		s.src = s.src[xerialHeaderSize:]
 	}

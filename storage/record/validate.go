@@ -6,8 +6,8 @@ import (
 	"math"
 )
 
-// Limits is what a topic, and the request's version, demand of a produced batch. Times are in
-// milliseconds; NowMs is the broker's wall clock.
+// Limits holds the rules that a topic's settings and the request version impose on a produced batch. Times are
+// in milliseconds, and NowMs is the broker's wall clock.
 type Limits struct {
 	MaxBytes      int32 // max.message.bytes; 0 means no limit
 	TimestampType TimestampType
@@ -22,7 +22,7 @@ type Limits struct {
 	InflatedMaxBytes int64
 }
 
-// Info is what a walk found out about a batch.
+// Info describes a validated batch.
 type Info struct {
 	Header Header // as it was sent; Stamp and SetLogAppendTime come later
 	Count  int32
@@ -35,15 +35,17 @@ type Info struct {
 
 const zstdProduceVersion = 7
 
-// ValidateProduce walks the one batch that a producer sent for a partition and says whether it
-// may be appended: exactly one batch of magic 2 with base offset 0 that fills the slice, within
-// max.message.bytes, CRC right, count = last offset delta + 1 = the records there are, deltas
-// consecutive, no control or delete-horizon bit, a sequence where there is a producer id, a key
-// where the topic is compacted, every timestamp within its limits.
+// ValidateProduce checks the records that a producer sent for one partition. It requires:
 //
-// It changes nothing, and allocates nothing for an uncompressed batch. Compressed ones are
-// inflated through d, a window at a time; with a nil d a decompressor is made for the call.
-// Errors are of the kinds declared in this package; errors of single records come as a
+//   - exactly one batch of magic 2, with base offset 0, a valid CRC and at most max.message.bytes
+//   - consecutive offset deltas, and a count and last offset delta that match the records
+//   - no control or delete-horizon flag
+//   - a sequence if there is a producer ID
+//   - a key in every record if the topic is compacted
+//   - timestamps within the limits
+//
+// It does not change the batch, and does not allocate for an uncompressed one. It decompresses with d, or with
+// a new Decompressor if d is nil. Errors wrap those of this package, and invalid records are listed in a
 // *[ValidationError].
 func ValidateProduce(batch []byte, lim Limits, d *Decompressor) (Info, error) {
 	h, err := checkEnvelope(batch, &lim)
@@ -77,10 +79,9 @@ func ValidateProduce(batch []byte, lim Limits, d *Decompressor) (Info, error) {
 	return w.info, nil
 }
 
-// Admit is ValidateProduce followed by what the leader changes in an admitted batch: a wrong
-// largest timestamp is corrected, and with message.timestamp.type=LogAppendTime all records get
-// lim.NowMs. The CRC is computed anew only where something changed. The returned Info describes
-// the batch as it is then.
+// Admit calls ValidateProduce and then applies the leader's changes. It corrects a wrong max timestamp, or
+// sets lim.NowMs with message.timestamp.type=LogAppendTime. It recomputes the CRC only after a change. The
+// returned Info describes the changed batch.
 //
 // Deprecated: Use [ValidateProduce], and then [SetMaxTimestamp] or [SetLogAppendTime], as the broker does.
 func Admit(batch []byte, lim Limits, d *Decompressor) (Info, error) {
@@ -98,7 +99,7 @@ func Admit(batch []byte, lim Limits, d *Decompressor) (Info, error) {
 	return info, nil
 }
 
-// checkEnvelope checks what can be said before anything in the batch is believed.
+// checkEnvelope runs the checks that precede the CRC check, such as those of size and codec.
 func checkEnvelope(batch []byte, lim *Limits) (Header, error) {
 	h, err := ParseHeader(batch)
 	if err != nil {
@@ -124,7 +125,7 @@ func checkEnvelope(batch []byte, lim *Limits) (Header, error) {
 	return h, nil
 }
 
-// checkHeader checks what the header says of itself.
+// checkHeader checks that the header's fields are consistent and allowed for a client.
 func checkHeader(h *Header) error {
 	switch {
 	case h.Count <= 0:
@@ -145,13 +146,13 @@ func checkHeader(h *Header) error {
 	return nil
 }
 
-// walk checks record after record.
+// walk holds the state of validating one batch's records.
 type walk struct {
 	base     int64
 	lo, hi   int64 // timestamps in [lo, hi] are good
 	needKey  bool
 	badType  bool  // the client set LogAppendTime where it may not
-	inflated int64 // bound
+	inflated int64 // limit for the uncompressed size
 	want     int32
 	info     Info
 	bad      *ValidationError
@@ -176,7 +177,7 @@ func makeWalk(h *Header, lim *Limits) walk {
 	return w
 }
 
-// checkCRC returns the records that are left to walk.
+// checkCRC verifies the CRC, and returns the records that the fast path has not validated.
 func (w *walk) checkCRC(batch []byte) (records []byte, err error) {
 	var sum uint32
 	if w.info.Header.Codec() == None {

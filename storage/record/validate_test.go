@@ -10,7 +10,7 @@ import (
 	"seedlog/storage/record/recordtest"
 )
 
-// reseal computes the CRC of a batch that a test has bent.
+// reseal recomputes the CRC of a modified batch.
 func reseal(b []byte) []byte {
 	ms := int64(binary.BigEndian.Uint64(b[35:]))
 	if binary.BigEndian.Uint16(b[21:])&8 != 0 {
@@ -95,7 +95,7 @@ func TestRefusedRecordsAreNamed(t *testing.T) {
 	_, err := record.ValidateProduce(golden(t, "batch-snappy"), lim, nil)
 	var bad *record.ValidationError
 	if !errors.As(err, &bad) || bad.Total != 1 || bad.Records[0].Index != 1 {
-		t.Fatalf("%v", err) // without key and too new at once: the key is looked at first
+		t.Fatalf("%v", err) // a missing key takes precedence over a bad timestamp
 	}
 	lim.AfterMaxMs = 0
 	_, err = record.ValidateProduce(golden(t, "batch-snappy"), lim, nil)

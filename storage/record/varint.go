@@ -2,8 +2,8 @@ package record
 
 import "math"
 
-// Zigzag varints as in Kafka's records: up to 5 bytes for 32 bits, up to 10 for 64. A padded
-// encoding is accepted, as Kafka accepts it; one that does not end in time or overflows is not.
+// Kafka's records use zigzag varints of up to 5 bytes for 32 bits, and up to 10 for 64. As in Kafka, a padded
+// encoding is accepted. One that is too long or overflows is rejected.
 
 // varint decodes a 32-bit zigzag varint. n is 0 if b does not begin with one.
 func varint(b []byte) (v int32, n int) {

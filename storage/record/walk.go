@@ -2,7 +2,7 @@ package record
 
 import "io"
 
-// What a walk reports about a record it cannot parse. Constants: a walk allocates nothing.
+// Reasons why a record is malformed. They are constants so that validation does not allocate.
 const (
 	badLength     = "record length out of bounds"
 	badVarint     = "varint too long or cut off"
@@ -14,14 +14,15 @@ const (
 	badRecordSize = "record length differs from its contents"
 )
 
-// walked is what a walk learns of a record without touching key, value or headers.
+// walked holds the fields of a record that validation needs.
 type walked struct {
 	timestampDelta int64
 	offsetDelta    int32
 	keyed          bool
 }
 
-// walkRecord passes over one record; b is all that follows its length. bad says why not.
+// walkRecord checks the structure of one record, given without its length prefix. bad is the reason if it is
+// malformed.
 func walkRecord(b []byte) (w walked, bad string) {
 	if len(b) == 0 {
 		return w, badLength
@@ -99,8 +100,8 @@ func walkHeaders(b []byte, p int, headers int32) (end int, bad string) {
 	return p, ""
 }
 
-// next walks the next record of an inflating batch: in the window if all of it is there, else
-// piece by piece, without ever holding it. io.EOF after the last.
+// next checks the next record of a compressed batch, or returns io.EOF after the last. A record that spans
+// windows is streamed, not buffered.
 func (d *Decompressor) next() (w walked, bad string, err error) {
 	size, n := varint(d.window)
 	if n > 0 && size > 0 && int(size) <= len(d.window)-n {
@@ -123,7 +124,7 @@ func (d *Decompressor) next() (w walked, bad string, err error) {
 	return w, s.bad, s.err
 }
 
-// slowWalk passes over one record that straddles windows. The first failure sticks.
+// slowWalk checks one record that spans windows. It keeps the first failure.
 type slowWalk struct {
 	d    *Decompressor
 	left int // bytes of the record not yet read

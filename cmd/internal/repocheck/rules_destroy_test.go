@@ -22,7 +22,7 @@ var destructive = words(`
 	repair.Repairer.CutUnloaded storage.writer.cutUnloaded
 	storage.Log.TruncateTo storage.Log.TruncateFullyAt storage.writer.truncateTo storage.writer.truncateFiles storage.writer.truncateFully
 	storage.Log.MoveLogStart storage.Log.PlanLogStart storage.writer.moveStart storage.writer.planStart storage.writer.applyStart storage.writer.removeFront
-	storage.Log.RestartCopy storage.Log.restartTieredCopy storage.writer.restartAt storage.writer.replaceHistory
+	storage.Log.RestartCopy storage.restartTieredCopy storage.writer.restartAt storage.writer.replaceHistory
 	storage.Dir.Delete storage.Dir.retire storage.Inventory.removeOwnFiles space.retryDisk.Remove space.retryFile.Truncate
 `)
 

@@ -25,7 +25,7 @@ type Job struct {
 	View logview.Snapshot // from before the pass, while no truncation was half done
 	// KeepExpired keeps tombstones and markers after their delete horizon.
 	KeepExpired bool
-	// Throttle, if set, is told of the bytes that were read and written, and may wait.
+	// Throttle, if set, is called with the number of bytes read and written. It may block.
 	Throttle func(t *task.T, bytes int64)
 
 	// Map is memory to reuse, of at most MapBytes, and filled up to MapLoadPPM. Seed draws its hash seed.
@@ -39,7 +39,7 @@ type Job struct {
 	Advance func(offset, horizonMs int64)
 }
 
-// Result is what one pass did. See storage.Compacted.
+// Result is the result of one pass. See storage.Compacted.
 type Result struct {
 	From, To                    int64
 	MapFull                     bool
@@ -54,7 +54,7 @@ type compaction struct {
 	folder  *folder.Folder
 	pass    *policy.Pass
 	result  Result
-	charged int64 // bytes that Throttle was told of
+	charged int64 // bytes already passed to Throttle
 	held    int64 // bytes of the replacement that is being written
 }
 
@@ -80,7 +80,7 @@ func (x *compaction) run(t *task.T) error {
 	if err != nil || b.End == 0 {
 		return err
 	}
-	// A record replaces an older one only once it is durable, and so is the marker that committed it.
+	// A record may replace an older one only once it and its commit marker are durable.
 	if err := x.Log.Sync(t, v.HighWatermark); err != nil {
 		return err
 	}
@@ -118,7 +118,7 @@ func (x *compaction) run(t *task.T) error {
 	return nil
 }
 
-// check returns ErrInterrupted if the pass must not go on.
+// check returns ErrInterrupted if the pass must not continue.
 func (x *compaction) check(t *task.T) error {
 	if t.Stopping() || !x.allowed() {
 		return logview.ErrInterrupted
@@ -204,7 +204,7 @@ func (x *compaction) index(t *task.T, from int64) error {
 // offset: the batches above it may yet be truncated.
 func (x *compaction) keepProducers(t *task.T, uncleanable int64) error {
 	x.pass.KeepProducers(x.Producers())
-	for { // appends go on meanwhile, and retention may delete what is being read
+	for { // appends continue meanwhile, and retention may delete what is being read
 		v := x.Log.Snapshot()
 		if err := x.check(t); err != nil {
 			return err
@@ -272,7 +272,7 @@ func totalSize(segs []policy.Segment) (bytes int64) {
 	return bytes
 }
 
-// rewriteGroup replaces segments by one with what is left of them.
+// rewriteGroup replaces a group of segments with one that holds their remaining records.
 func (x *compaction) rewriteGroup(t *task.T, group []*segment.Segment, described []policy.Segment) error {
 	entries, err := x.folder.ReadSnapshot(t, group[0].Base)
 	if err != nil && !errors.Is(err, disk.ErrNotExist) && !errors.Is(err, producer.ErrSnapshot) {

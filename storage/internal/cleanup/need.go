@@ -7,7 +7,7 @@ import (
 	"seedlog/storage/internal/segment"
 )
 
-// Need says how much a log needs to be compacted. See storage.CompactionNeed.
+// Need describes how much a log needs to be compacted. See storage.CompactionNeed.
 type Need struct {
 	Due, Expired                  bool
 	DirtyBytes, DirtyPPM, DelayMs int64

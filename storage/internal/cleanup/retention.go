@@ -16,10 +16,10 @@ import (
 func PlanRetention(t *task.T, l logview.Log, remember func(logview.OldestRecord)) (*logview.Move, error) {
 	v := l.Snapshot()
 	if len(v.Segments) == 0 {
-		return nil, logview.ErrInterrupted // it is closed, or waits for a repair
+		return nil, logview.ErrInterrupted // the log is closed, or waits for a repair
 	}
 	if v.LogStart < v.Segments[0].Base {
-		return nil, nil // retention begins with the remote segments, which the leader sees to
+		return nil, nil // the remote segments expire first, and the leader deletes those
 	}
 	to, err := retainedFrom(t, &v, t.UnixMilli(), remember)
 	err = cleanupError(l, &v, err)
@@ -63,7 +63,7 @@ func retainedFrom(t *task.T, v *logview.Snapshot, nowMs int64, remember func(log
 		if err != nil || !v.Exact() || start == v.HighWatermark {
 			return start, err
 		}
-		// If the segment's recent records lie below the log start, the next segment decides.
+		// If the segment's recent records are below the log start, the next segment decides.
 		if start, err = firstUnexpired(t, v, s, start, nowMs, remember); err != nil || start < d.End {
 			return start, err
 		}

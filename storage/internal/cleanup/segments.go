@@ -7,7 +7,7 @@ import (
 	"seedlog/storage/internal/logview"
 )
 
-// Describe describes segment i of the view, with its time.
+// Describe describes segment i of the snapshot, including NewestMs.
 func Describe(t *task.T, v *logview.Snapshot, i int) (policy.Segment, error) {
 	return describe(t, v, i, true)
 }
@@ -34,7 +34,8 @@ func describe(t *task.T, v *logview.Snapshot, i int, timed bool) (d policy.Segme
 	return d, err
 }
 
-// cleanupError returns ErrInterrupted for an error that a change of the log since the view explains.
+// cleanupError replaces err with ErrInterrupted if the log has changed since the snapshot, which may have
+// caused the error.
 func cleanupError(l logview.Log, v *logview.Snapshot, err error) error {
 	if err != nil && logview.ChangedSince(l, v) {
 		return logview.ErrInterrupted

@@ -48,7 +48,7 @@ func (a *Active) UnpinIfIdle(t *task.T) (busy bool) {
 	return busy
 }
 
-// Unpin leaves the descriptor to the cache.
+// Unpin returns the descriptor to the cache, which may close it.
 func (a *Active) Unpin(t *task.T) {
 	if a.pinned != nil {
 		a.pinned = nil

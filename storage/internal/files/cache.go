@@ -13,10 +13,9 @@ import (
 // ErrClosed is the error for a file of a closed or deleted log.
 var ErrClosed = errors.New("log is closed")
 
-// Cache bounds the idle descriptors of one directory: files that nobody uses stay open until
-// there are limit of them, and then the one used longest ago is closed. Files in use, and the
-// .log of each segment that is being appended to, come on top. So do those that are
-// being sent: their descriptors stay open anyway, and a truncation has to cut what it sends.
+// Cache is an LRU cache of one directory's open files. It keeps up to limit idle files open. Files in use and
+// pinned active segments do not count toward the limit. Files that are being sent are never evicted: their
+// descriptors stay open anyway, and a truncation needs the same File to cut their ranges.
 type Cache struct {
 	disk   disk.Disk
 	limit  int
@@ -25,18 +24,18 @@ type Cache struct {
 
 	mu     task.Mutex
 	open   int    // descriptors in all
-	idle   Handle // ring of idle open handles, the one used last first
-	idles  int    // in the ring
+	idle   Handle // ring of idle open handles, most recently used first
+	idles  int    // length of the ring
 	closed bool
 }
 
 // Handle is one file, open or not. Its path changes when the file is renamed.
 type Handle struct {
-	path string // guarded by fileCache.mu, as the rest
-	to   string // where it may lie already, while it is being renamed
+	path string // guarded by Cache.mu, like the other fields
+	to   string // the new path during a rename
 	mode disk.Mode
 	file disk.File
-	refs task.Int64 // its users; it leaves and reaches 0 only under the lock, and file is fixed in between
+	refs task.Int64 // number of users; changes to or from 0 only under Cache.mu, and file is fixed while it is positive
 	dead bool       // close when the last user is done, and never open again
 
 	prev, next *Handle // in the idle ring, or nil
@@ -48,8 +47,8 @@ func NewHandle(path string, mode disk.Mode) Handle { return Handle{path: path, m
 // Path is where the file is. The caller must exclude renames.
 func (h *Handle) Path() string { return h.path }
 
-// addRefs changes the number of users if there are at least so many. Readers of a pinned active
-// segment therefore do not take the cache's lock.
+// addRefs adds delta to the number of users if that is at least least, and reports whether it did. It lets
+// readers of a pinned active segment avoid the cache's lock.
 func (h *Handle) addRefs(delta, least int64) bool {
 	for n := h.refs.Load(); n >= least; n = h.refs.Load() {
 		if h.refs.CompareAndSwap(n, n+delta) {
@@ -66,7 +65,7 @@ func (c *Cache) Init(rt task.Runtime, d disk.Disk, limit, total int) {
 	c.idle.prev, c.idle.next = &c.idle, &c.idle
 }
 
-// Acquire opens the file, or finds it open, and keeps it so until release.
+// Acquire opens the file if necessary, and keeps it open until Release.
 func (c *Cache) Acquire(t *task.T, h *Handle) (disk.File, error) {
 	if h.addRefs(1, 1) {
 		return h.file, nil
@@ -100,7 +99,7 @@ func (c *Cache) Acquire(t *task.T, h *Handle) (disk.File, error) {
 			return nil, err
 		}
 		if h.file != nil || h.dead || c.closed || h.mode != mode {
-			// Somebody else was faster, or the file ended meanwhile: look again.
+			// Another task opened or dropped the file meanwhile. Try again.
 			c.mu.Unlock()
 			if err := f.Close(t); err != nil {
 				return nil, err
@@ -112,13 +111,13 @@ func (c *Cache) Acquire(t *task.T, h *Handle) (disk.File, error) {
 		c.open++
 		evicted := c.evict()
 		c.mu.Unlock()
-		// The caller has its file, whatever becomes of others': see release.
+		// A failure to close evicted files does not affect the caller (see Release).
 		_ = c.closeAll(t, evicted)
 		return f, nil
 	}
 }
 
-// Release ends the use that acquire began.
+// Release undoes one Acquire.
 func (c *Cache) Release(t *task.T, h *Handle) {
 	if h.addRefs(-1, 2) {
 		return
@@ -160,7 +159,7 @@ func (c *Cache) Sync(t *task.T, h *Handle) error {
 	return c.With(t, h, func(f disk.File) error { return f.Sync(t) })
 }
 
-// SyncUncached is sync through a descriptor of its own.
+// SyncUncached is like Sync, but opens a separate descriptor.
 func (c *Cache) SyncUncached(t *task.T, h *Handle) error { return Sync(t, c.disk, h.path) }
 
 // ReadWhole reads a small file without creating it.
@@ -171,7 +170,7 @@ func (c *Cache) ReadWhole(t *task.T, h *Handle) ([]byte, error) {
 	return Read(t, c.disk, path)
 }
 
-// CreateAs creates a file that nobody else knows yet, with a suffix added to its name, and acquires it.
+// CreateAs creates and acquires a file, with suffix added to its name. The handle must not be shared yet.
 func (c *Cache) CreateAs(t *task.T, h *Handle, suffix string) error {
 	mode := h.mode
 	h.path, h.mode = h.path+suffix, disk.CreateNew
@@ -182,7 +181,7 @@ func (c *Cache) CreateAs(t *task.T, h *Handle, suffix string) error {
 	return nil
 }
 
-// Retire keeps later opens from creating the file anew, and returns its path.
+// Retire keeps later opens from recreating the file, and returns its path.
 func (c *Cache) Retire(h *Handle) string {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -223,8 +222,8 @@ func (c *Cache) Drop(t *task.T, h *Handle) error {
 	return c.closeAll(t, closing)
 }
 
-// Close closes all files that are idle, those of deleted segments among them, which no log
-// lists any more. One in use is closed by its last user, and nothing is opened again.
+// Close closes all idle files, including those of deleted segments. A file in use is closed by its last user.
+// No file can be opened afterwards.
 func (c *Cache) Close(t *task.T) error {
 	c.mu.Lock()
 	c.closed = true
@@ -257,7 +256,7 @@ func (c *Cache) SetMode(t *task.T, h *Handle, mode disk.Mode) error {
 	return c.closeAll(t, closing)
 }
 
-// Rename renames the file and remembers where it went.
+// Rename renames the file and updates its handle.
 func (c *Cache) Rename(t *task.T, h *Handle, to string) error {
 	c.mu.Lock()
 	from := h.path
@@ -273,10 +272,11 @@ func (c *Cache) Rename(t *task.T, h *Handle, to string) error {
 	return err
 }
 
-// evictTries bounds how many files are looked at for one that is not being sent.
+// evictTries limits how many files one eviction examines.
 const evictTries = 8
 
-// evict takes idle files out until the bound holds. Its caller holds the lock and closes.
+// evict removes idle files above the limit from the cache. The caller holds mu, and must close the returned
+// files.
 func (c *Cache) evict() []disk.File { return c.evictTo(c.limit, evictTries) }
 
 func (c *Cache) evictTo(limit, tries int) []disk.File {
@@ -325,7 +325,7 @@ func (c *Cache) CloseIdle(t *task.T) {
 	c.mu.Lock()
 	closing := c.evictTo(0, c.idles)
 	c.mu.Unlock()
-	_ = c.closeAll(t, closing) // see release
+	_ = c.closeAll(t, closing) // see Release
 }
 
 // MaySend reports whether the file may stay open for a fetch response. One fetch can name more

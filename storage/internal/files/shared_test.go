@@ -46,8 +46,8 @@ func TestFileStaysOpenForConcurrentUsers(t *testing.T) {
 	}
 }
 
-// BenchmarkSerialSealedSegment is what a fetch from a segment that is not pinned does under the cache's
-// lock: it probes the page cache, finds its batch and pins a range.
+// BenchmarkSerialSealedSegment measures the cache locking of a fetch from an unpinned segment, which probes
+// the page cache, finds its batch and pins a range.
 func BenchmarkSerialSealedSegment(b *testing.B) {
 	rt, c := live.New(live.Options{}), new(Cache)
 	c.Init(rt, osfs.New(osfs.Options{}), 1000, 2000)

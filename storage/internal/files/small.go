@@ -60,7 +60,7 @@ func Touch(t *task.T, d disk.Disk, path string) error {
 	return f.Close(t)
 }
 
-// Sync makes a file durable that is not open.
+// Sync opens, syncs and closes a file.
 func Sync(t *task.T, d disk.Disk, path string) error {
 	f, err := d.Open(t, path, disk.Write)
 	if err != nil {
@@ -103,7 +103,7 @@ const ChunkBytes = 512 << 10
 // Chunk collects consecutive bytes for one write.
 type Chunk struct {
 	Buf []byte
-	At  int64 // where buf belongs
+	At  int64 // file position of Buf
 }
 
 // Flush writes the bytes and empties buf.

@@ -1,5 +1,5 @@
-// Package layout names the files and folders of a log directory, and tells them from those of others.
-// It does no I/O.
+// Package layout names the files and folders of a log directory, and distinguishes them from foreign ones. It
+// does no I/O.
 package layout
 
 import (
@@ -36,7 +36,7 @@ const (
 	StrayDirSuffix  = "-stray"
 )
 
-// LockFile is Kafka's, so that the JVM's broker and this one exclude each other.
+// LockFile has the same name as in Kafka, so that Kafka and Seedlog exclude each other.
 const LockFile = ".lock"
 
 // SummariesFile, in a partition's folder, holds the summaries of its segments. Records are appended,
@@ -52,7 +52,7 @@ const NewLogMarker = "recovery-point-pending"
 // GapMarker is an empty file in the folder of a log that may have gaps between its offsets above the recovery point.
 const GapMarker = "offset-gaps-pending"
 
-// RemoteLogFile is in the folder of a log that has left segments to the object store.
+// RemoteLogFile is in the folder of a log that has evicted segments to the object store.
 const RemoteLogFile = "remote-log-checkpoint"
 
 // RemoteCacheDir, in a log directory, holds downloaded parts of remote segments. Kafka skips the name too.
@@ -118,7 +118,7 @@ func IsLogFile(in disk.Info) bool {
 		return false
 	}
 	name, deleted := strings.CutSuffix(in.Name, DeletedSuffix)
-	if deleted { // it may have a number before that
+	if deleted { // a number may precede the suffix
 		name = strings.TrimSuffix(strings.TrimRight(name, "0123456789"), ".")
 	}
 	if n := strings.TrimSuffix(name, ".tmp"); n == checkpoint.PartitionMetadataFile || n == checkpoint.LeaderEpochFile || n == SummariesFile ||
@@ -132,7 +132,7 @@ func IsLogFile(in disk.Info) bool {
 	})
 }
 
-// LogFiles removes the files of others from a listing.
+// LogFiles filters a listing down to the files that belong to a log.
 func LogFiles(list []disk.Info) []disk.Info {
 	return slices.DeleteFunc(list, func(in disk.Info) bool { return !IsLogFile(in) })
 }
@@ -155,8 +155,8 @@ func ParseLogDir(name string) (topic string, partition int32, ok bool) {
 	return name[:i], int32(p), true
 }
 
-// ParseAnyDir splits the name of a log's directory, or of a copy's. What is -stray waits for an
-// operator: it is neither.
+// ParseAnyDir parses the folder name of a log or a future log. It rejects -stray folders, which are left to an
+// operator.
 func ParseAnyDir(name string) (topic string, partition int32, future, ok bool) {
 	if stem, is := cutUniqueSuffix(name, FutureDirSuffix); is {
 		topic, partition, ok = ParseLogDir(stem)

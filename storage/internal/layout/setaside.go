@@ -13,7 +13,7 @@ const DamagedSuffix = ".damaged"
 
 func isNumber(s string) bool { return s != "" && strings.Trim(s, "0123456789") == "" }
 
-// IsDamagedBackup reports whether a file is such a backup.
+// IsDamagedBackup reports whether a file is a segment's backup from an offline repair.
 func IsDamagedBackup(in disk.Info) bool {
 	rest, ok := strings.CutSuffix(in.Name, DamagedSuffix)
 	base, time, _ := strings.Cut(rest, LogSuffix+".")

@@ -15,11 +15,11 @@ import (
 // ErrInterrupted reports that the log was truncated, moved, closed or reconfigured since a snapshot.
 var ErrInterrupted = errors.New("the log changed during the operation")
 
-// Log is a log as background work sees it. Appends and reads go on during that work.
+// Log is the part of a log that background work uses. Appends and reads continue during that work.
 type Log interface {
 	// Snapshot describes the log now. It does not wait.
 	Snapshot() Snapshot
-	// Err is nil while the log is open to this work.
+	// Err returns nil while the log is available for this work.
 	Err() error
 	// Exclusive calls fn while nothing else changes the log. fn may call only Snapshot and Err.
 	Exclusive(t *task.T, fn func() error) error
@@ -40,10 +40,10 @@ type Log interface {
 type Replacement interface {
 	// Add appends one whole batch.
 	Add(t *task.T, batch []byte) error
-	// Written is the bytes that it takes on the disk.
+	// Written returns the number of bytes written so far.
 	Written() int64
-	// Commit makes it durable, with its transaction index, and swaps it in. allowed may be nil; otherwise it
-	// is the last check. A failure during the swap takes the log offline; an earlier one changes nothing.
+	// Commit syncs the segment and its transaction index, and swaps it in. allowed, if not nil, can cancel the
+	// swap at the last moment. A failure during the swap takes the log offline. An earlier one changes nothing.
 	Commit(t *task.T, aborted []index.Txn, allowed func() bool) error
 	// Close removes its files unless it was committed.
 	Close(t *task.T)
@@ -52,7 +52,7 @@ type Replacement interface {
 // Move is a planned move of the log start offset.
 type Move struct {
 	From, To, Cuts int64
-	DeletedBytes   int64 // of segments that a full disk has deleted at once
+	DeletedBytes   int64 // size of the segments that were deleted at once because the disk is full
 }
 
 // Snapshot is a log at one instant.
@@ -63,7 +63,7 @@ type Snapshot struct {
 	Settings folder.Settings
 
 	LogStart, LastStable, HighWatermark, SyncedEnd, LogEnd, Next int64
-	// Unloaded says that the log is offline because its recovery met damage. SyncedEnd is its recovery point.
+	// Unloaded means that the log is offline because its recovery met damage. SyncedEnd is its recovery point.
 	Unloaded bool
 
 	// Generation changes when segments leave the log or their batches move.
@@ -75,7 +75,7 @@ type Snapshot struct {
 	Progress
 }
 
-// Progress is what a log remembers for retention and compaction.
+// Progress is the state that retention and compaction keep between runs.
 type Progress struct {
 	// CleanerOffset is the offset below which no key occurs twice.
 	CleanerOffset int64
@@ -92,7 +92,7 @@ func (v *Snapshot) Exact() bool {
 	return v.Settings.ExactRetention && v.Settings.Delete && v.Settings.RetentionMs >= 0
 }
 
-// Uncut returns ErrInterrupted if the log is out of service, or was cut since a snapshot had these cuts.
+// Uncut returns ErrInterrupted if the log is out of service, or if its Snapshot.Cuts no longer equals cuts.
 func Uncut(l Log, cuts int64) error {
 	if err := l.Err(); err != nil {
 		return errors.Join(ErrInterrupted, err)
@@ -108,13 +108,13 @@ func ChangedSince(l Log, v *Snapshot) bool {
 	return Uncut(l, v.Cuts) != nil || l.Snapshot().Generation != v.Generation
 }
 
-// OldestRecord remembers the timestamp of the record that holds exact retention at a log start offset.
+// OldestRecord caches the timestamp of the unexpired record at which exact retention last stopped.
 type OldestRecord struct {
 	Start, Generation, TimestampMs int64
 }
 
-// RollsAt reports whether the active segment is rolled when the log starts at the offset, so that
-// it can be deleted: at once if all of it lies below, or later under exact retention.
+// RollsAt reports whether raising the log start to start requires rolling the active segment. The roll lets
+// the segment be deleted: at once if all its records are below start, or later under exact retention.
 func (v *Snapshot) RollsAt(start int64) bool {
 	return start > v.Segments[len(v.Segments)-1].Base && (start == v.LogEnd || v.Exact())
 }

@@ -1,8 +1,8 @@
 // Package read finds batches in a log's segments: by offset, by time, and without the empty ones.
 //
-// A read is cold if its bytes are not in the page cache. Cold reads are verified, since the device
-// may have damaged them. They also read ahead, drop the pages behind them, and yield to readers at
-// the tail. Other reads go to sendfile unseen, unless a client repeats them.
+// A read is cold if its bytes are not in the page cache. Cold reads are verified, since the device may have
+// damaged the data. They also read ahead, drop the pages that they have passed, and yield to readers at the
+// log end. Other reads are sent unverified, unless a client repeats them.
 package read
 
 import (
@@ -24,17 +24,17 @@ const (
 	spareBuffersMax = 8
 )
 
-// Reader serves the reads of one log directory that look at the batches. It paces the cold ones.
+// Reader verifies and scans batches for the reads of one log directory, and throttles cold reads.
 type Reader struct {
 	coldPercent time.Duration
 
 	turn      task.Gate
-	notBefore clock.Instant // under turn
+	notBefore clock.Instant // earliest start of the next throttled read; guarded by turn
 	tailUntil task.Int64    // a clock.Instant
 
 	bytes, delayNanos task.Int64
 
-	mu           *task.Mutex // the directory's; guards what follows
+	mu           *task.Mutex // the directory's; guards the fields below
 	spareBuffers [][]byte
 }
 
@@ -49,16 +49,17 @@ func (r *Reader) ColdTotals() (bytes int64, delay time.Duration) {
 	return r.bytes.Load(), time.Duration(r.delayNanos.Load())
 }
 
-// NoteTail makes cold reads yield for a while. It seldom writes, because all cores share the value.
+// NoteTail records a read at the log end, which makes cold reads yield for a while. It updates the value at
+// most once a millisecond, because all cores share it.
 func (r *Reader) NoteTail(now clock.Instant) {
 	if until := now.Add(tailActiveFor); until.Sub(clock.Instant(r.tailUntil.Load())) >= time.Millisecond {
 		r.tailUntil.Store(int64(until))
 	}
 }
 
-// Span is where a read lies in a segment.
+// Span is the position of a read in a segment.
 type Span struct {
-	Pos, Size int64 // of its first batch; size is 0 if there is none
+	Pos, Size int64 // position and size of the first batch; Size is 0 if there is none
 	Limit     int64 // the position that it must not pass
 }
 

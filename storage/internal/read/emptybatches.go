@@ -21,7 +21,8 @@ const (
 	hopBytes = 8 << 10
 )
 
-// hidden reports whether consumers are not sent the batch. Damage must not pass for an empty batch.
+// hidden reports whether the batch is withheld from consumers. It checks the CRC, so that a damaged batch is
+// not mistaken for an empty one.
 func hidden(t *task.T, sc *segment.Scanner, b *segment.Batch, bound int64) (bool, error) {
 	if !b.IsEmpty() || b.NextOffset() >= bound {
 		return false, nil
@@ -41,7 +42,7 @@ func SkipHidden(t *task.T, f *folder.Folder, s *segment.Segment, at Span, offset
 		return b.End() < at.Pos+n, nil
 	})
 	if next > offset {
-		return next, nil // the read from there meets the error again
+		return next, nil // the next read reports any error
 	}
 	return offset, f.Suspect(s, offset, err)
 }
@@ -64,7 +65,7 @@ func (r *Reader) ScanVisible(t *task.T, s *segment.Segment, at Span, end, bound 
 	return visible, err
 }
 
-// appendVisible continues the spans after a batch of the size.
+// appendVisible extends visible with the batches that begin below end. size is the size of the previous batch.
 func appendVisible(t *task.T, visible []VisibleSpan, sc *segment.Scanner, size, end, bound int64) ([]VisibleSpan, error) {
 	for sc.Position() < end {
 		if sc.SetChunk(int(min(segment.ReplayChunk, end-sc.Position()+record.HeaderSize))); size >= hopBytes {

@@ -7,7 +7,7 @@ import (
 	"seedlog/storage/record"
 )
 
-// InflatedMaxBytes bounds the work that one batch may cost a look-up by time.
+// InflatedMaxBytes limits the uncompressed size of a batch in a lookup by timestamp.
 const InflatedMaxBytes = 1 << 30
 
 // TimeOffset is a record found by time. Each field is -1 if it is unknown.
@@ -53,13 +53,13 @@ func Newest(t *task.T, f *folder.Folder, segs []*segment.Segment, start int64) (
 	}
 	found, err := searchTime(t, f, best, max(start, best.Base), bestTs)
 	if err == nil && found.Offset < 0 {
-		// The segment's largest lies below the log start, or was compacted away: look at what is left.
+		// The record with that timestamp was deleted or compacted away. Scan the remaining ones.
 		return scanMax(t, f, segs, start)
 	}
 	return found, err
 }
 
-// NoTime is "nothing found".
+// NoTime returns the result of a search that found nothing.
 func NoTime() TimeOffset { return TimeOffset{Timestamp: -1, Offset: -1, LeaderEpoch: -1} }
 
 // searchTime finds the first record at or above offset from with a timestamp at or above ts.
@@ -109,7 +109,7 @@ func SearchRecords(f *folder.Folder, b *segment.Batch, whole []byte, from, ts in
 	return out, err
 }
 
-// searchLegacy looks into a message of magic 0 or 1 and what it wraps.
+// searchLegacy is SearchRecords for a message of magic 0 or 1.
 func searchLegacy(whole []byte, from, ts int64) (TimeOffset, error) {
 	m, err := record.ParseMessage(whole)
 	if err != nil {
@@ -127,8 +127,8 @@ func searchLegacy(whole []byte, from, ts int64) (TimeOffset, error) {
 	return NoTime(), nil
 }
 
-// scanMax walks all batches from start on for the largest timestamp. The batch that the start
-// cuts through is looked into, for its largest may lie below.
+// scanMax scans all batches from start on for the largest timestamp. It reads the records of the batch that
+// contains start, because that batch's largest timestamp may belong to a deleted record.
 func scanMax(t *task.T, f *folder.Folder, segs []*segment.Segment, start int64) (TimeOffset, error) {
 	best, bestTs := -1, int64(record.NoTimestamp)
 	for i, s := range segs {

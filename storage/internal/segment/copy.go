@@ -11,8 +11,8 @@ import (
 // BadBlockBytes is the unit in which a disk fails to read.
 const BadBlockBytes = 4 << 10
 
-// CopyTo writes and syncs a new file with the .log's bytes from a position on. A block that fails so many
-// reads becomes zeros.
+// CopyTo copies the .log from pos on into a new file, and syncs it. A block that is still unreadable after the
+// given number of reads is written as zeros.
 func (s *Segment) CopyTo(t *task.T, d disk.Disk, to string, pos int64, reads int) error {
 	return s.WithLog(t, func(f disk.File) error {
 		return files.WriteNew(t, d, to, func(emit func([]byte) error) error {

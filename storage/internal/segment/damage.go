@@ -7,7 +7,7 @@ import (
 	"seedlog/disk"
 )
 
-// ErrCorrupt says that bytes that were durable are damaged.
+// ErrCorrupt means that bytes that were durable are damaged.
 var ErrCorrupt = errors.New("log is corrupt")
 
 // ErrOutdated is the cause of a hole whose batches are intact, but may hold what compaction has removed since.
@@ -16,20 +16,20 @@ var ErrOutdated = errors.New("the segment's size has changed since the last comp
 // Range is the offsets [From, To).
 type Range struct{ From, To int64 }
 
-// Hole is damage with its place in a segment.
+// Hole is a damaged part of a segment, with its offsets and file positions.
 type Hole struct {
 	Range
 	Pos, End int64
 	Epoch    int32 // of the batch before it, or 0
-	// Open says that the hole reaches the recovery point of an unloaded log, so its size is unknown.
+	// Open means that the hole reaches the recovery point of an unloaded log, so its size is unknown.
 	Open bool
-	// Missing says that the segment has no bytes, and perhaps no file. end is the size that it had, or 0.
+	// Missing means that the segment has no bytes, and perhaps no file. End is then its former size, or 0.
 	Missing bool
 	Dense   bool // the log is known never to have been compacted
 	Cause   error
 }
 
-// integrity is what is known about damage in a segment. Guarded by its mu.
+// integrity records the known and suspected damage of a segment. The segment's mu guards it.
 type integrity struct {
 	holes     []Hole // in order; copied on write
 	suspected bool
@@ -56,7 +56,7 @@ func (h *Hole) Writable() bool { return !h.Missing && !h.Outdated() && !errors.I
 // Outdated reports whether the hole is an old copy of its segment.
 func (h *Hole) Outdated() bool { return errors.Is(h.Cause, ErrOutdated) }
 
-// Suspect notes that a read of the offset met damage, and reports whether that is news.
+// Suspect records that a read at offset found damage. It reports whether the segment was not suspected before.
 func (s *Segment) Suspect(offset int64) (first bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -72,7 +72,8 @@ func (s *Segment) Suspected() bool {
 	return s.suspected
 }
 
-// Surveyed replaces a suspicion by the holes that were found. It returns the offset that raised it.
+// Surveyed stores the holes that a survey found and clears the suspicion. It returns the offset of the read
+// that failed.
 func (s *Segment) Surveyed(holes []Hole) (failedAt int64) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -80,7 +81,7 @@ func (s *Segment) Surveyed(holes []Hole) (failedAt int64) {
 	return failedAt
 }
 
-// SetHoles sets the known holes. Before it is shared.
+// SetHoles sets the known holes. The segment must not be shared yet.
 func (s *Segment) SetHoles(holes []Hole) { s.holes = holes }
 
 // Filled forgets the hole at the position. The segment stays suspected until a survey confirms that.
@@ -91,7 +92,7 @@ func (s *Segment) Filled(pos int64) {
 	s.suspected = true
 }
 
-// ForgetHoles asks for a new survey.
+// ForgetHoles drops the known holes and marks the segment as suspected, so that it is surveyed again.
 func (s *Segment) ForgetHoles() {
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -21,7 +21,8 @@ type Draft struct {
 	buf      []byte          // the end of the segment, not yet written
 }
 
-// NewDraft describes a replacement of old in their folder. admit is asked before n more bytes are written.
+// NewDraft returns a draft that will replace the old segments in dir. admit is called before n more bytes are
+// written, and may reject them.
 func NewDraft(rt task.Runtime, dir string, old []*Segment, indexBytes, intervalBytes int32, admit func(t *task.T, held, n int64) error) *Draft {
 	s := New(rt, old[0].files, dir, old[0].Base, indexBytes)
 	s.BeginIndexing()
@@ -29,12 +30,12 @@ func NewDraft(rt task.Runtime, dir string, old []*Segment, indexBytes, intervalB
 	return &Draft{seg: s, interval: intervalBytes, admit: admit}
 }
 
-// Create makes the .log and the offset and time index.
+// Create creates the .log and the offset and time indexes.
 func (d *Draft) Create(t *task.T) error {
 	return d.createFiles(t, &d.seg.log, &d.seg.offsetsFile, &d.seg.timesFile)
 }
 
-// CreateTxns makes the transaction index, which is needed only if there are aborted transactions.
+// CreateTxns creates the transaction index, which is needed only if there are aborted transactions.
 func (d *Draft) CreateTxns(t *task.T) error { return d.createFiles(t, &d.seg.txns.h) }
 
 func (d *Draft) createFiles(t *task.T, handles ...*files.Handle) error {
@@ -123,13 +124,14 @@ func (d *Draft) rename(t *task.T, handles []*files.Handle, from, to string) erro
 	return nil
 }
 
-// Succeed returns the new segment, with the age of the last one that it replaces. Under the Gate.
+// Succeed returns the new segment, with the age of the last one that it replaces. The caller holds the log's Gate.
 func (d *Draft) Succeed(last *Segment) *Segment {
 	d.seg.createdMs = last.createdMs
 	return d.seg
 }
 
-// Release lets go of the files and returns their paths. It closes a segment that was not published.
+// Release releases the draft's files. If the segment was not published, Release closes it and returns the
+// paths to remove.
 func (d *Draft) Release(t *task.T, published bool) (paths []string) {
 	for _, h := range d.created {
 		if d.seg.files.Release(t, h); !published {

@@ -9,8 +9,8 @@ import (
 	"seedlog/storage/record"
 )
 
-// Load brings the tables of a sealed segment into memory; lost or damaged ones are rebuilt
-// from the log, in memory only, for a reader may be doing it. rebuilt tells that.
+// Load reads the indexes of a sealed segment. It rebuilds missing or damaged ones from the .log, and reports
+// whether it did. It writes no files, because readers call it without the Gate.
 func (s *Segment) Load(t *task.T, intervalBytes int32) (rebuilt bool, err error) {
 	s.mu.Lock()
 	loaded, stored := s.offsets.loaded && s.times.loaded, s.summary
@@ -20,7 +20,7 @@ func (s *Segment) Load(t *task.T, intervalBytes int32) (rebuilt bool, err error)
 	}
 	offsets, times, err := s.readTables(t)
 	if last, _ := lastTime(&times); err == nil && stored.Bytes > 0 && last.Timestamp != stored.maxTs {
-		err = index.ErrDamaged // retention would go by a wrong time
+		err = index.ErrDamaged // retention would use a wrong timestamp
 	}
 	if errors.Is(err, index.ErrDamaged) || errors.Is(err, disk.ErrNotExist) {
 		shadow, err := s.Rebuild(t, intervalBytes)
@@ -40,7 +40,7 @@ func (s *Segment) Load(t *task.T, intervalBytes int32) (rebuilt bool, err error)
 	return rebuilt, nil
 }
 
-// setTables gives a sealed segment its indexes. Under s.mu.
+// setTables gives a sealed segment its indexes. The caller holds s.mu.
 func (s *Segment) setTables(offsets, times index.Table) {
 	s.offsets.Table, s.times.Table = offsets, times
 	s.offsets.loaded, s.times.loaded = true, true
@@ -62,7 +62,7 @@ func lastTime(times *index.Table) (index.Time, bool) {
 	return index.TimeAt(b, (n-1)%times.PerPage()), true
 }
 
-// lastOffsetEntry is the last entry of the offset index. Under s.mu.
+// lastOffsetEntry is the last entry of the offset index. The caller holds s.mu.
 func (s *Segment) lastOffsetEntry() (index.Offset, bool) {
 	n := s.offsets.Len()
 	if n == 0 {
@@ -91,7 +91,7 @@ func (s *Segment) readTables(t *task.T) (offsets, times index.Table, err error) 
 	return offsets, times, err
 }
 
-// Shadow returns a segment that only has empty tables, in which those of s can be made anew.
+// Shadow returns a segment with empty indexes and no files, in which the indexes of s can be rebuilt.
 func (s *Segment) Shadow(t *task.T) *Segment {
 	shadow := &Segment{Base: s.Base, maxTs: record.NoTimestamp, rollTs: record.NoTimestamp, lastIndexTs: record.NoTimestamp}
 	shadow.mu.Init(t.Runtime(), "storage.segment.rebuild")
@@ -102,7 +102,7 @@ func (s *Segment) Shadow(t *task.T) *Segment {
 	return shadow
 }
 
-// Rebuild fills a shadow by walking the batches' headers.
+// Rebuild returns a shadow segment with indexes built from the batch headers.
 func (s *Segment) Rebuild(t *task.T, intervalBytes int32) (*Segment, error) {
 	shadow := s.Shadow(t)
 	err := ExtentOf([]*Segment{s}, 0).WalkTrusting(t, 0, func(_ *Scanner, b *Batch) (bool, error) {
@@ -113,8 +113,8 @@ func (s *Segment) Rebuild(t *task.T, intervalBytes int32) (*Segment, error) {
 	return shadow, err
 }
 
-// CompleteIndexes loads the offset and time index of a sealed segment, or replaces them by the
-// shadow's if they lack something. It calls before first, and reports whether it replaced them.
+// CompleteIndexes loads the offset and time indexes of a sealed segment. If they are incomplete, it calls
+// before and replaces them with the shadow's. It reports whether it replaced them.
 func (s *Segment) CompleteIndexes(t *task.T, shadow *Segment, before func() error) (replaced bool, err error) {
 	shadow.noteTime(true)
 	offsets, times, err := s.readTables(t)
@@ -147,15 +147,16 @@ func (s *Segment) saveTables(t *task.T) error {
 	return s.times.save(t, s.files, &s.mu)
 }
 
-// EmptyIndexes truncates the offset and time index, if it can, after their sync has failed. The next start would
+// EmptyIndexes truncates the offset and time index, if it can, after their sync has failed. The next startup would
 // otherwise find them complete in the page cache, and not write them again.
 func (s *Segment) EmptyIndexes(t *task.T) {
 	for _, x := range []*indexFile{&s.offsets, &s.times} {
-		_ = x.remake(t, s.files, func(f disk.File) error { return f.Truncate(t, 0) })
+		_ = x.createAndChange(t, s.files, func(f disk.File) error { return f.Truncate(t, 0) })
 	}
 }
 
-// BeginIndexing ignores the index files: the caller notes every batch. Before it is shared.
+// BeginIndexing ignores the index files. The caller must then call Note for every batch. The segment must not be shared
+// yet.
 func (s *Segment) BeginIndexing() {
 	s.offsets.loaded, s.times.loaded, s.maxKnown, s.sinceIndex = true, true, true, 0
 }
@@ -163,12 +164,12 @@ func (s *Segment) BeginIndexing() {
 // FinishIndexing writes the offset and the time index of the batches that were noted.
 func (s *Segment) FinishIndexing(t *task.T) error {
 	s.mu.Lock()
-	s.noteTime(true) // as a stop would have, and Kafka does
+	s.noteTime(true) // the final entry, which a clean shutdown and Kafka's recovery also add
 	s.mu.Unlock()
 	return s.saveTables(t)
 }
 
-// StoreRebuilt writes and syncs the indexes that Load has rebuilt. Before it is shared.
+// StoreRebuilt writes and syncs the indexes that Load has rebuilt. The segment must not be shared yet.
 func (s *Segment) StoreRebuilt(t *task.T) error {
 	for _, x := range []*indexFile{&s.offsets, &s.times} {
 		if err := x.save(t, s.files, &s.mu); err != nil {
@@ -189,7 +190,7 @@ func (s *Segment) LastIndexed() int64 {
 	return s.Base + int64(e.Rel)
 }
 
-// Resume sets up what appending to a trusted last segment continues from.
+// Resume restores the state that appends need, for a last segment whose indexes are loaded and trusted.
 func (s *Segment) Resume(t *task.T) error {
 	s.mu.Lock()
 	e, ok := s.lastOffsetEntry()
@@ -206,8 +207,8 @@ func (s *Segment) Resume(t *task.T) error {
 	})
 }
 
-// IndexEntries returns the offset and the time index as look-ups see them, from memory and from the files.
-// It is for checks. Under the Gate.
+// IndexEntries returns the offset and the time index as lookups see them, from memory and from the files. It is for
+// checks. The caller holds the log's Gate.
 func (s *Segment) IndexEntries(t *task.T) (offsets, times []byte, err error) {
 	if offsets, err = s.offsets.entries(t, s.files); err == nil {
 		times, err = s.times.entries(t, s.files)

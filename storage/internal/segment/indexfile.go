@@ -11,15 +11,14 @@ import (
 	"seedlog/storage/internal/files"
 )
 
-// indexFile is one index of a segment: the table in memory and the file. The table is
-// guarded by the segment's Mutex; who changes it, or writes the file, holds the log's Gate,
-// so that under the Gate the table may be read without the Mutex.
+// indexFile is one index of a segment, with its in-memory table and its file. Changing the table requires both
+// the segment's mutex and the log's Gate, so either is enough to read it. Writing the file requires the Gate.
 type indexFile struct {
 	index.Table
 	h       *files.Handle
 	entry   int   // bytes of an entry
-	active  bool  // the file is at its full size, and lacks the table's end
-	loaded  bool  // the table has what the file has
+	active  bool  // the file is preallocated, and may lack the latest entries
+	loaded  bool  // the table covers all entries in the file
 	maxSize int64 // of the file while active: a whole number of entries
 }
 
@@ -32,15 +31,15 @@ func (x *indexFile) init(h *files.Handle, entry int, maxBytes int32) {
 // maxEntries is how many entries the index may have.
 func (x *indexFile) maxEntries() int { return int(x.maxSize) / x.entry }
 
-// bytes is the size of what the table has.
+// bytes returns the total size of the entries.
 func (x *indexFile) bytes() int64 { return int64(x.Len()) * int64(x.entry) }
 
-// activate makes the file ready for appending, sparse at its full size. Its content is the
-// table's.
+// activate prepares the file for appends by extending it sparsely to its maximum size. It keeps the table's
+// written entries.
 func (x *indexFile) activate(t *task.T, c *files.Cache) error {
 	x.active, x.loaded = true, true
-	return x.remake(t, c, func(f disk.File) error {
-		// Cutting to the content first lets what lies behind it read as zeros.
+	return x.createAndChange(t, c, func(f disk.File) error {
+		// Truncate first, so that everything after the entries reads as zeros.
 		written := x.bytes()
 		if b, off := x.Unwritten(true); len(b) > 0 {
 			written = off
@@ -55,9 +54,9 @@ func (x *indexFile) activate(t *task.T, c *files.Cache) error {
 	})
 }
 
-// remake opens the file, which is made if there is none, and changes it. After that it exists:
-// a late reader must not bring it back to life.
-func (x *indexFile) remake(t *task.T, c *files.Cache, change func(f disk.File) error) error {
+// createAndChange calls change with the file, creating it if necessary. Later opens do not create it, so a
+// late reader cannot recreate a deleted index.
+func (x *indexFile) createAndChange(t *task.T, c *files.Cache, change func(f disk.File) error) error {
 	if err := c.SetMode(t, x.h, disk.Create); err != nil {
 		return err
 	}
@@ -68,8 +67,8 @@ func (x *indexFile) remake(t *task.T, c *files.Cache, change func(f disk.File) e
 	return err
 }
 
-// write writes what the file lacks: full pages, or all. Descriptors are borrowed for it, for
-// thousands of logs write an index page now and then.
+// write writes the unwritten entries, or only full pages of them unless all is set. It borrows a descriptor
+// from the cache, because thousands of logs each write an index page only occasionally.
 func (x *indexFile) write(t *task.T, c *files.Cache, mu *task.Mutex, all bool) error {
 	b, off := x.Unwritten(all)
 	if len(b) == 0 {
@@ -88,7 +87,7 @@ func (x *indexFile) write(t *task.T, c *files.Cache, mu *task.Mutex, all bool) e
 	return nil
 }
 
-// seal writes everything and trims the file to it.
+// seal writes all entries and trims the file to their size.
 func (x *indexFile) seal(t *task.T, c *files.Cache, mu *task.Mutex) error {
 	if !x.active {
 		return nil
@@ -100,16 +99,17 @@ func (x *indexFile) seal(t *task.T, c *files.Cache, mu *task.Mutex) error {
 	return c.With(t, x.h, func(f disk.File) error { return f.Truncate(t, x.bytes()) })
 }
 
-// save makes the table the content of the file of a sealed segment. It keeps what was read from the file.
+// save writes the table to the file of a sealed segment. Entries that were read from the file are not
+// rewritten.
 func (x *indexFile) save(t *task.T, c *files.Cache, mu *task.Mutex) error {
 	x.active, x.loaded = true, true
-	if err := x.remake(t, c, func(f disk.File) error { return f.Truncate(t, x.WrittenBytes()) }); err != nil {
+	if err := x.createAndChange(t, c, func(f disk.File) error { return f.Truncate(t, x.WrittenBytes()) }); err != nil {
 		return err
 	}
 	return x.seal(t, c, mu)
 }
 
-// read reads page p from the file into buf.
+// read reads n bytes at off into buf.
 func (x *indexFile) read(t *task.T, c *files.Cache, off int64, n int, buf []byte) ([]byte, error) {
 	f, err := c.Acquire(t, x.h)
 	if err != nil {

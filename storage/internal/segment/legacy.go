@@ -75,7 +75,7 @@ func innerRecords(whole []byte) []record.Record {
 	return records
 }
 
-// Widen reads b if Batch.Widen needs that.
+// Widen reads a message of magic 0 or 1 and applies Batch.Widen to it. It leaves other batches unchanged.
 func (s *Scanner) Widen(t *task.T, b *Batch) error {
 	if b.Magic >= record.MagicV2 {
 		return nil
@@ -110,7 +110,7 @@ func (v *verifier) verifyLegacy(t *task.T, sc *Scanner, b Batch) error {
 		return fmt.Errorf("%w at position %d: offset %d where %d is next", ErrBadBatch, b.Pos, b.BaseOffset, v.Next)
 	}
 	if b.BaseOffset > v.Next && v.Next < v.Point && !v.holeAt(b.End()) {
-		// An offset that grew overlaps the following batch or passes the recovery point, and a true gap does not.
+		// Unlike a true gap, an offset that damage has raised overlaps the next batch or passes the recovery point.
 		next, err := sc.FirstOffsetAt(t, b.End())
 		if err != nil && !errors.Is(err, ErrBadBatch) {
 			return err

@@ -5,8 +5,8 @@ import (
 	"seedlog/storage/index"
 )
 
-// Floor is the position of the last indexed batch whose last offset is at or below offset,
-// or 0: the first batch that reaches offset begins there or behind. buf is for a page.
+// Floor returns the position of the last indexed batch whose last offset is at or below offset, or 0. A scan
+// for offset can start there. buf is scratch space for an index page.
 func (s *Segment) Floor(t *task.T, offset int64, buf *[]byte) (int64, error) {
 	rel := offset - s.Base
 	if rel < 0 {
@@ -33,13 +33,13 @@ func (s *Segment) Floor(t *task.T, offset int64, buf *[]byte) (int64, error) {
 	*buf = page
 	i := index.FloorOffset(page, want)
 	if i < 0 {
-		return 0, nil // a truncation came between; the caller looks again
+		return 0, nil // the segment was truncated meanwhile; the caller retries
 	}
 	return int64(index.OffsetAt(page, i).Position), nil
 }
 
-// Above is an offset that the batches below position do not pass: the last offset of the
-// first indexed batch at or behind position, or none.
+// Above returns an upper bound for the offsets stored before position: the last offset of the first indexed
+// batch at or after it. If there is no such batch, it returns none.
 func (s *Segment) Above(t *task.T, position int64, none int64, buf *[]byte) (int64, error) {
 	s.mu.Lock()
 	p := s.offsets.FloorPage(func(key int64) bool { return key&(1<<32-1) < position })

@@ -5,12 +5,12 @@ type byteSpan struct{ from, to int64 }
 
 func (s byteSpan) covers(o byteSpan) bool { return s.from <= o.from && o.to <= s.to }
 
-// NonEmptySpans are parts of a segment that are known to have no empty batch. They are sent without
-// a look at their headers. Guarded by the log's mu.
+// NonEmptySpans are parts of a segment that are known to have no empty batch, so they can be sent without
+// scanning their headers. The log's mu guards them.
 type NonEmptySpans struct {
 	appended byteSpan
 	scanned  [3]byteSpan
-	oldest   uint8 // in scanned
+	oldest   uint8 // index of the entry in scanned to replace next
 }
 
 // Covers reports whether the positions [from, to) are known to have no empty batch.
@@ -19,7 +19,7 @@ func (k *NonEmptySpans) Covers(from, to int64) bool {
 	return k.appended.covers(s) || k.scanned[0].covers(s) || k.scanned[1].covers(s) || k.scanned[2].covers(s)
 }
 
-// NoteAppend records a new batch. After a truncation it may lie where another one was.
+// NoteAppend records a new batch. After a truncation, it may reuse the position of a removed batch.
 func (k *NonEmptySpans) NoteAppend(b *Batch) {
 	switch {
 	case b.IsEmpty():

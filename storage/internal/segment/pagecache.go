@@ -16,13 +16,15 @@ const (
 	// folioBytes is the largest unit of the page cache. Only whole ones can be dropped.
 	folioBytes = 2 << 20
 
-	// A read of the same offset is a repetition from repeatAfter on. Earlier ones are other consumers.
+	// repeatAfter is the delay after which a second read of an offset counts as a client's retry. Earlier reads
+	// are assumed to come from other consumers.
 	repeatAfter = 200 * time.Millisecond
 	// repeatSampleFor is how long an offset is watched before another may take its slot.
 	repeatSampleFor = 3 * time.Second
 )
 
-// readHistory is what a segment remembers of its readers. Guarded by its mu.
+// readHistory tracks a segment's recent cold reads and a sample of the offsets read. The segment's mu guards
+// it.
 type readHistory struct {
 	coldBelow int64 // a position
 	coldUntil clock.Instant
@@ -32,7 +34,7 @@ type readHistory struct {
 	}
 }
 
-// Cached reports whether a part of the .log is in the page cache, or that cannot be known.
+// Cached reports whether a part of the .log is in the page cache. It returns true if that is unknown.
 func (s *Segment) Cached(t *task.T, pos, n int64) bool {
 	cached := true
 	if n = min(n, s.Size()-pos); n > 0 {
@@ -45,8 +47,8 @@ func (s *Segment) Cached(t *task.T, pos, n int64) bool {
 	return cached
 }
 
-// IsCold reports whether a read is cold. So is one that an earlier cold read has read ahead for,
-// unless it is at the tail.
+// IsCold reports whether a read misses the page cache. Unless tail is set, data that an earlier cold read
+// prefetched also counts as cold.
 func (s *Segment) IsCold(t *task.T, pos, n int64, tail bool) bool {
 	cached := s.Cached(t, pos, n)
 	if tail {

@@ -9,14 +9,14 @@ import (
 	"seedlog/storage/index"
 )
 
-// Prefix describes the batches of a segment up to some instant, and its indexes then. With it, recovery
-// continues behind those batches without reading them. It is stored field by field.
+// Prefix describes the first batches of a segment and their index entries, so that recovery can resume after
+// them without reading them. Its fields are part of a file format.
 type Prefix struct {
 	ID
 	TailCRC              uint32 // see [Segment.TailCRC]
 	Offsets, Times, Txns IndexPrefix
 
-	// What Note continues from.
+	// The state that Segment.Note needs to continue indexing.
 	MaxTimestamp, MaxTimestampOffset, FirstTimestamp, SinceIndexBytes int64
 }
 
@@ -29,8 +29,8 @@ type IndexPrefix struct {
 // tailBytes is how much of a prefix its TailCRC covers.
 const tailBytes = 4096
 
-// Prefix describes the active segment, which ends at the offset, in the epoch. It leaves TailCRC to the
-// caller, who need not hold the Gate for that. Its indexes must be in memory. Under the Gate.
+// Prefix describes the active segment, given its end offset and last leader epoch. The indexes must be loaded. It leaves
+// TailCRC unset, because that can be computed without the Gate. The caller holds the log's Gate.
 func (s *Segment) Prefix(end int64, epoch int32) Prefix {
 	s.mu.Lock()
 	aborted := s.txns.list
@@ -44,8 +44,8 @@ func (s *Segment) Prefix(end int64, epoch int32) Prefix {
 	return p
 }
 
-// TailCRC is the CRC-32C of the last bytes before a position. It tells a prefix from other batches of the
-// same size.
+// TailCRC returns the CRC-32C of the last bytes before pos. It distinguishes a prefix from other batches of
+// the same total size.
 func (s *Segment) TailCRC(t *task.T, pos int64) (crc uint32, err error) {
 	err = s.WithLog(t, func(f disk.File) error {
 		sc, n := NewScanner(f, 0, pos, 0, nil), min(pos, tailBytes)
@@ -56,8 +56,8 @@ func (s *Segment) TailCRC(t *task.T, pos int64) (crc uint32, err error) {
 	return crc, err
 }
 
-// ResumeIndexing is BeginIndexing for the batches behind a prefix. It returns false, and changes nothing,
-// if the index files do not begin as the prefix says. Before it is shared.
+// ResumeIndexing is BeginIndexing for the batches after a prefix. It returns false, and changes nothing, if the index
+// files do not match the prefix. The segment must not be shared yet.
 func (s *Segment) ResumeIndexing(t *task.T, p *Prefix) (bool, error) {
 	offsets, err1 := s.offsets.readPrefix(t, s, p.Offsets, func(b []byte) int64 { return offsetKey(index.OffsetAt(b, 0)) })
 	times, err2 := s.times.readPrefix(t, s, p.Times, func(b []byte) int64 { return index.TimeAt(b, 0).Timestamp })

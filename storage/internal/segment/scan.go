@@ -12,15 +12,14 @@ import (
 	"seedlog/storage/record"
 )
 
-// ErrBadBatch says that the bytes at a position are no whole batch with a right CRC.
+// ErrBadBatch means that the bytes at a position are not a whole batch with a valid CRC.
 var ErrBadBatch = errors.New("no valid batch")
 
-// castagnoli is a constant table.
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
 // Batch is one batch, or one legacy message (set), found in a segment.
 type Batch struct {
-	record.Header       // of magic 2; of older ones the fields that they have
+	record.Header       // for magic 0 and 1, only the fields that those formats have
 	Pos           int64 // in the segment
 	Bytes         int64
 }
@@ -28,7 +27,7 @@ type Batch struct {
 // End is the position after the batch.
 func (b *Batch) End() int64 { return b.Pos + b.Bytes }
 
-// Scanner walks the batches of a file upwards. It reads headers, and more only when asked.
+// Scanner iterates over the batches of a file. It reads whole batches only on request.
 type Scanner struct {
 	file  disk.File
 	pos   int64 // of the next batch
@@ -38,7 +37,7 @@ type Scanner struct {
 	at    int64 // file position of buf[0]
 }
 
-// Chunks: a look-up reads about the distance of two index entries, a replay more.
+// Read sizes for a Scanner. LookupChunk is about the distance between two index entries.
 const (
 	LookupChunk = 4096 + 1024
 	ReplayChunk = 64 << 10
@@ -64,8 +63,8 @@ func (s *Scanner) Buffer() []byte { return s.buf }
 // Source is the file that is read.
 func (s *Scanner) Source() disk.File { return s.file }
 
-// Next finds the batch at s.pos and moves behind it. ok is false at the end of the file. An
-// error that is ErrBadBatch tells of the bytes, every other of the disk.
+// Next returns the batch at the current position and advances past it. ok is false at the end of the file. The
+// error is ErrBadBatch for invalid data. Any other error comes from the disk.
 func (s *Scanner) Next(t *task.T) (b Batch, ok bool, err error) {
 	left := s.limit - s.pos
 	if left <= 0 {
@@ -114,12 +113,12 @@ func ParseBatch(head []byte) (Batch, error) {
 	return b, nil
 }
 
-// Where a legacy message has its CRC, what the CRC begins to cover, and its timestamp.
+// Positions in a legacy message of its CRC, the first byte that the CRC covers, and its timestamp.
 const (
 	legacyCRCAt       = 12
 	legacyCheckedAt   = 16
 	legacyTimestampAt = 18
-	checkedAt         = 21 // of magic 2
+	checkedAt         = 21 // first byte that the CRC covers in magic 2
 )
 
 // Check compares the CRC of b, reading all of it, in pieces if it is large.
@@ -173,7 +172,7 @@ func (s *Scanner) Peek(t *task.T, pos int64, n int) ([]byte, error) {
 	return nil, err
 }
 
-// Verified is bytes for a batch whose CRC must be right.
+// Verified is like Bytes, but also checks the CRC.
 func (s *Scanner) Verified(t *task.T, b *Batch) ([]byte, error) {
 	if b.Bytes > verifyFirstBytes {
 		if err := s.Check(t, b); err != nil {

@@ -54,10 +54,10 @@ func EndOf(t *task.T, d disk.Disk, path string, base int64) (int64, error) {
 	}
 }
 
-// Tail is what follows the last intact batch of a segment.
+// Tail describes the data after the last intact batch of a segment.
 type Tail struct {
 	Offset, Pos int64
-	WholeBatch  bool // it begins with a batch that has all its bytes, but wrong ones
+	WholeBatch  bool // the tail starts with a batch that is complete but corrupt
 }
 
 // FindTail finds the last intact batch. After a bad one it tries every position.

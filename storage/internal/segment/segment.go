@@ -20,9 +20,9 @@ type Segment struct {
 
 	log  files.Handle
 	size task.Int64    // of the whole batches that readers may see
-	file *files.Active // nil unless active. Gate
+	file *files.Active // nil unless active; guarded by the log's Gate
 
-	mu          task.Mutex // guards what follows
+	mu          task.Mutex // guards the fields below
 	offsetsFile files.Handle
 	timesFile   files.Handle
 	offsets     indexFile
@@ -40,9 +40,9 @@ type Segment struct {
 	// NonEmpty is guarded by the mutex of the log.
 	NonEmpty NonEmptySpans
 
-	// Owned by whoever holds the log's Gate.
+	// Guarded by the log's Gate.
 	rollTs      int64 // largest timestamp of the first batch, -1 if unknown
-	foundMs     int64 // the modification time of the first foundBytes
+	foundMs     int64 // modification time of the .log at loading, when it had foundBytes
 	foundBytes  task.Int64
 	createdMs   int64
 	sinceIndex  int64 // bytes appended since the last index entry's batch began
@@ -50,7 +50,7 @@ type Segment struct {
 	untouched   bool  // see Untouched
 }
 
-// New describes the segment of the base offset; no file is touched.
+// New returns the segment with the given base offset in dir. It does no I/O.
 func New(rt task.Runtime, c *files.Cache, dir string, base int64, indexBytes int32) *Segment {
 	s := &Segment{Base: base, files: c, maxTs: record.NoTimestamp, rollTs: record.NoTimestamp, lastIndexTs: record.NoTimestamp}
 	s.mu.Init(rt, "storage.segment")
@@ -63,15 +63,16 @@ func New(rt task.Runtime, c *files.Cache, dir string, base int64, indexBytes int
 	return s
 }
 
-// Found sets the size and the modification time of an existing .log. Before it is shared.
+// Found sets the size and the modification time of an existing .log. The segment must not be shared yet.
 func (s *Segment) Found(in disk.Info) {
 	s.SetSize(in.Size)
 	s.createdMs, s.foundMs = in.ModMillis, in.ModMillis
 	s.foundBytes.Store(in.Size)
 }
 
-// AppendedBy returns a time by which a batch had been appended: the modification time that the .log was found
-// with, or nowMs. The batch's timestamp only counts if it is later.
+// AppendedBy returns an upper bound for the time at which b was appended. For a batch found at loading, that
+// is the later of the file's modification time and the batch's timestamp, capped at nowMs. For any other it is
+// nowMs.
 func (s *Segment) AppendedBy(b *Batch, nowMs int64) int64 {
 	if b.End() > s.foundBytes.Load() || s.foundMs <= 0 {
 		return nowMs
@@ -82,7 +83,7 @@ func (s *Segment) AppendedBy(b *Batch, nowMs int64) int64 {
 // Size is the bytes of the whole batches that readers may see.
 func (s *Segment) Size() int64 { return s.size.Load() }
 
-// SetSize changes what readers may see. Under the Gate.
+// SetSize sets the number of bytes that readers may see. The caller holds the log's Gate.
 func (s *Segment) SetSize(n int64) {
 	if n < s.foundBytes.Load() {
 		s.foundBytes.Store(n)
@@ -90,7 +91,7 @@ func (s *Segment) SetSize(n int64) {
 	s.size.Store(n)
 }
 
-// Appender is the .log of an active segment, or nil. Under the Gate.
+// Appender is the .log of an active segment, or nil. The caller holds the log's Gate.
 func (s *Segment) Appender() *files.Active { return s.file }
 
 // WithLog calls fn with the .log open.
@@ -101,8 +102,8 @@ func (s *Segment) WithLog(t *task.T, fn func(f disk.File) error) error {
 // MaySend reports whether the .log may stay open for a fetch response.
 func (s *Segment) MaySend(t *task.T) bool { return s.files.MaySend(t, &s.log) }
 
-// AgeMs compares a batch's timestamp with the segment's first one, or, where there is none, the clock
-// with the time when the segment was begun. Under the Gate.
+// AgeMs returns the time from the segment's first batch to timestamp. If either timestamp is missing, it returns the
+// time since the segment was created. The caller holds the log's Gate.
 func (s *Segment) AgeMs(timestamp, nowMs int64) int64 {
 	if s.rollTs >= 0 && timestamp >= 0 {
 		return timestamp - s.rollTs
@@ -117,7 +118,7 @@ func (s *Segment) MaxTimestamp() int64 {
 	return s.maxTs
 }
 
-// IndexesDirty reports whether the index files lack entries. Under the Gate.
+// IndexesDirty reports whether the index files lack entries. The caller holds the log's Gate.
 func (s *Segment) IndexesDirty() bool { return s.offsets.Dirty() || s.times.Dirty() }
 
 // SyncLog makes the batches durable.
@@ -131,7 +132,7 @@ func (s *Segment) SyncIndexes(t *task.T) error {
 	return s.files.Sync(t, &s.timesFile)
 }
 
-// Activate opens the segment's files for appending. With create the .log is made anew.
+// Activate opens the segment's files for appending. With create, it creates or empties the .log.
 func (s *Segment) Activate(t *task.T, create bool) error {
 	s.untouched = false
 	if create {
@@ -163,7 +164,7 @@ func (s *Segment) Activate(t *task.T, create bool) error {
 	return s.times.activate(t, s.files)
 }
 
-// Note records a batch that was written, or found while rebuilding. Under the Gate.
+// Note records a batch that was written, or found while rebuilding. The caller holds the log's Gate.
 func (s *Segment) Note(b *Batch, intervalBytes int32) {
 	last := b.LastOffset()
 	s.untouched = false
@@ -185,8 +186,8 @@ func (s *Segment) Note(b *Batch, intervalBytes int32) {
 	s.mu.Unlock()
 }
 
-// noteTime adds a time entry if the largest timestamp grew. A full index takes one more
-// entry when the segment is sealed. Under the Gate and s.mu.
+// noteTime adds a time entry if the largest timestamp grew. A full index takes one more entry when the segment is
+// sealed. The caller holds the log's Gate and s.mu.
 func (s *Segment) noteTime(sealing bool) {
 	if s.maxTs <= s.lastIndexTs || !sealing && s.times.Len() >= s.times.maxEntries()-1 {
 		return
@@ -205,25 +206,25 @@ func (s *Segment) Full() bool {
 	return s.FullAt(&f)
 }
 
-// FullAt is full for indexes of that fill.
+// FullAt reports whether the indexes would be full at fill f.
 func (s *Segment) FullAt(f *Fill) bool {
 	return f.offsets >= s.offsets.maxEntries() || f.times >= s.times.maxEntries()-1
 }
 
-// Fill is how many entries a segment's indexes have, and what decides on the next one. It
-// foretells what [Segment.Note] makes of batches that are not written yet.
+// Fill tracks how full a segment's indexes are. It predicts the entries that [Segment.Note] will add for
+// batches that are not written yet.
 type Fill struct {
 	offsets, times     int
 	sinceIndex         int64
 	maxTs, lastIndexTs int64
 }
 
-// Fill is that of what was noted. Under the Gate, which all who note hold.
+// Fill returns the current fill of the indexes. The caller holds the log's Gate.
 func (s *Segment) Fill() Fill {
 	return Fill{s.offsets.Len(), s.times.Len(), s.sinceIndex, s.maxTs, s.lastIndexTs}
 }
 
-// NewFill is an empty segment's.
+// NewFill returns the fill of an empty segment.
 func NewFill() Fill { return Fill{maxTs: -1, lastIndexTs: -1} }
 
 // Note counts a batch.
@@ -245,7 +246,8 @@ func (s *Segment) Fits(offset int64) bool {
 	return offset >= s.Base && offset-s.Base <= math.MaxInt32
 }
 
-// WriteIndexes writes full pages of both indexes, or all that is missing. Under the Gate.
+// WriteIndexes writes the unwritten entries of both indexes, or only full pages of them unless all is set. The caller
+// holds the log's Gate.
 func (s *Segment) WriteIndexes(t *task.T, all bool) error {
 	if err := s.offsets.write(t, s.files, &s.mu, all); err != nil {
 		return err
@@ -253,8 +255,7 @@ func (s *Segment) WriteIndexes(t *task.T, all bool) error {
 	return s.times.write(t, s.files, &s.mu, all)
 }
 
-// Seal ends appending: the last time entry, index tails written, files trimmed. Under the
-// Gate.
+// Seal adds the final time index entry, writes both indexes and trims their files. The caller holds the log's Gate.
 func (s *Segment) Seal(t *task.T) error {
 	s.mu.Lock()
 	s.noteTime(true)
@@ -265,7 +266,7 @@ func (s *Segment) Seal(t *task.T) error {
 	return s.times.seal(t, s.files, &s.mu)
 }
 
-// Unpin lets go of the .log's descriptor.
+// Unpin releases the descriptor that appends keep open.
 func (s *Segment) Unpin(t *task.T) {
 	if s.file != nil {
 		f := s.file
@@ -279,7 +280,7 @@ func (s *Segment) Handles() []*files.Handle {
 	return []*files.Handle{&s.log, &s.offsetsFile, &s.timesFile, &s.txns.h}
 }
 
-// Close gives all descriptors back.
+// Close closes the segment's files.
 func (s *Segment) Close(t *task.T) error {
 	s.Unpin(t)
 	var first error

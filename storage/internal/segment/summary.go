@@ -9,9 +9,9 @@ import (
 	"seedlog/storage/index"
 )
 
-// Summary describes a segment and its indexes once they are durable. Kafka's files cannot tell a lost
-// .txnindex from a segment without aborts, or a truncated index from a whole one. With a summary, a
-// start can tell them apart without reading the segment.
+// Summary describes a segment and its indexes once they are durable. In Kafka's files, a lost .txnindex looks
+// like a segment without aborts, and a truncated index like a complete one. A summary lets recovery
+// distinguish them without reading the segment.
 type Summary struct {
 	ID
 	indexSizes
@@ -19,12 +19,12 @@ type Summary struct {
 	maxTs   int64
 }
 
-// ID tells the batches of a segment from others that had its name before a truncation or a
+// ID distinguishes a segment's contents from those that had the same base offset before a truncation or
 // compaction.
 type ID struct {
 	Base, End int64
 	Bytes     int64
-	Epoch     int32 // of the offset before end
+	Epoch     int32 // leader epoch of offset End-1
 }
 
 // indexSizes are the bytes of the index files.
@@ -58,7 +58,7 @@ func ParseSummaries(b []byte) map[int64]Summary {
 	return out
 }
 
-// Summarize describes a segment that ends at the offset, in the epoch. Its indexes must be in memory.
+// Summarize describes the segment, given its end offset and last leader epoch. The indexes must be loaded.
 func (s *Segment) Summarize(end int64, epoch int32) Summary {
 	m := Summary{ID: ID{s.Base, end, s.Size(), epoch}}
 	s.mu.Lock()
@@ -87,7 +87,7 @@ func (s *Segment) UpdateSummary(m Summary) bool {
 	return true
 }
 
-// WithdrawSummary forgets the summary for good, and reports whether there was one.
+// WithdrawSummary drops the summary and prevents new ones. It reports whether there was one.
 func (s *Segment) WithdrawSummary() (had bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -96,8 +96,8 @@ func (s *Segment) WithdrawSummary() (had bool) {
 	return had
 }
 
-// TrustSummary reports whether index files of these sizes agree with a summary. If so, it has loaded
-// the aborted transactions. Before it is shared.
+// TrustSummary reports whether index files of these sizes agree with a summary. If so, it has loaded the aborted
+// transactions. The segment must not be shared yet.
 func (s *Segment) TrustSummary(t *task.T, m Summary, offsets, times, txns int64) (bool, error) {
 	if m.indexSizes != (indexSizes{offsets, times, txns}) {
 		return false, nil
@@ -117,7 +117,7 @@ func (s *Segment) TrustSummary(t *task.T, m Summary, offsets, times, txns int64)
 	return true, nil
 }
 
-// WithoutIndexes returns the summary with index sizes that no files have.
+// WithoutIndexes returns the summary with invalid index sizes, so that no index files match it.
 func (m Summary) WithoutIndexes() Summary {
 	m.indexSizes = indexSizes{-1, -1, -1}
 	return m

@@ -6,8 +6,8 @@ import (
 	"seedlog/storage/record"
 )
 
-// Truncate cuts the segment to size, which is a batch's beginning, and makes it the active
-// one. Under the Gate.
+// Truncate cuts the segment to size, which is a batch's beginning, and makes it the active one. The caller holds the
+// log's Gate.
 func (s *Segment) Truncate(t *task.T, size int64, intervalBytes int32) error {
 	if s.file == nil {
 		f, err := s.files.Activate(t, &s.log)
@@ -28,7 +28,7 @@ func (s *Segment) Truncate(t *task.T, size int64, intervalBytes int32) error {
 // reindex rebuilds the indexes of a segment from its batches, for appending.
 func (s *Segment) reindex(t *task.T, intervalBytes int32) error {
 	s.mu.Lock()
-	s.integrity = integrity{} // the log has verified what stays
+	s.integrity = integrity{} // the log has verified the remaining batches
 	s.offsets.Table.Init(index.OffsetEntrySize)
 	s.times.Table.Init(index.TimeEntrySize)
 	s.offsets.loaded, s.times.loaded, s.maxKnown = true, true, true

@@ -19,7 +19,7 @@ type txnFile struct {
 	loaded bool
 }
 
-// add appends e to the file and then to the list. Under the Gate.
+// add appends e to the file and then to the list. The caller holds the log's Gate.
 func (x *txnFile) add(t *task.T, c *files.Cache, mu *task.Mutex, e index.Txn) error {
 	err := c.With(t, &x.h, func(f disk.File) error {
 		var b [index.TxnEntrySize]byte
@@ -35,11 +35,11 @@ func (x *txnFile) add(t *task.T, c *files.Cache, mu *task.Mutex, e index.Txn) er
 	return nil
 }
 
-// reset removes everything from the n-th entry on. Under the Gate.
+// reset removes everything from the n-th entry on. The caller holds the log's Gate.
 func (x *txnFile) reset(t *task.T, c *files.Cache, mu *task.Mutex, n int) error {
 	mu.Lock()
 	had := len(x.list)
-	x.list = slices.Clip(x.list[:min(n, had)]) // readers may have the rest
+	x.list = slices.Clip(x.list[:min(n, had)]) // readers may still use the removed entries
 	x.loaded = true
 	mu.Unlock()
 	return c.With(t, &x.h, func(f disk.File) error { return f.Truncate(t, int64(n*index.TxnEntrySize)) })
@@ -95,13 +95,13 @@ func TxnEntry(done producer.Completed) index.Txn {
 	}
 }
 
-// AddTxn appends to a transaction index that is loaded. Under the Gate.
+// AddTxn appends to a transaction index that is loaded. The caller holds the log's Gate.
 func (s *Segment) AddTxn(t *task.T, e index.Txn) error { return s.txns.add(t, s.files, &s.mu, e) }
 
-// SetTxns sets the aborted transactions in memory. Before it is shared.
+// SetTxns sets the aborted transactions in memory. The segment must not be shared yet.
 func (s *Segment) SetTxns(list []index.Txn) { s.txns.list, s.txns.loaded = list, true }
 
-// StoreTxns writes and syncs the whole transaction index. Before it is shared.
+// StoreTxns writes and syncs the whole transaction index. The segment must not be shared yet.
 func (s *Segment) StoreTxns(t *task.T) error {
 	return s.files.With(t, &s.txns.h, func(f disk.File) error {
 		if err := f.Truncate(t, 0); err != nil {

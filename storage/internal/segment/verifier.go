@@ -14,8 +14,8 @@ import (
 	"seedlog/storage/record"
 )
 
-// Extent is a segment at one instant, with what its batches must agree with. A batch's CRC covers
-// neither its offset, its length nor its leader epoch.
+// Extent is a snapshot of a segment, with the bounds and epochs that its batches must match. These checks are
+// needed because a batch's CRC does not cover its offset, length or leader epoch.
 type Extent struct {
 	Segment *Segment
 	Size    int64
@@ -46,8 +46,8 @@ func IsDamage(err error) bool {
 type verifier struct {
 	*Extent
 	Next int64 // the offset after the previous batch
-	// unlisted is an epoch that consecutive batches have against the epoch cache, or -1. The cache
-	// is wrong then, not the batches.
+	// unlisted is an epoch on which consecutive batches agree although the epoch cache differs, or -1. The cache
+	// is then assumed to be wrong.
 	unlisted int32
 }
 
@@ -89,7 +89,7 @@ func (v *verifier) VerifyHeader(t *task.T, sc *Scanner, b *Batch) error {
 	otherEpoch := listed >= 0 && b.LeaderEpoch != listed && b.LeaderEpoch != epoch.None && b.LeaderEpoch != v.unlisted
 	gap := b.BaseOffset > v.Next && v.Next < v.Point
 	if (gap || otherEpoch) && b.End()+record.LogOverhead+4 <= sc.limit && !v.holeAt(b.End()) {
-		// The following batch decides. An offset that grew overlaps it, and a true gap does not.
+		// Check against the next batch. Unlike a true gap, an offset that damage has raised overlaps it.
 		head, err := sc.Peek(t, b.End(), record.LogOverhead+4)
 		if err != nil {
 			return err
@@ -97,7 +97,7 @@ func (v *verifier) VerifyHeader(t *task.T, sc *Scanner, b *Batch) error {
 		offset, e := BaseOffsetOf(head), int32(binary.BigEndian.Uint32(head[record.LogOverhead:]))
 		overlaps := v.Next < offset && offset < b.NextOffset()
 		follows := offset >= b.NextOffset() && offset < v.End && v.Segment.Fits(offset)
-		if gap && (overlaps || !follows && b.NextOffset() < v.Point) { // above the point it may be torn
+		if gap && (overlaps || !follows && b.NextOffset() < v.Point) { // above the recovery point, the next batch may be torn
 			return fmt.Errorf("%w at position %d: offset %d is followed by %d", ErrBadBatch, b.Pos, b.LastOffset(), offset)
 		}
 		if otherEpoch && e == b.LeaderEpoch && e != v.Epochs.EpochFor(offset) {
@@ -115,7 +115,7 @@ func (x *Extent) holeAt(pos int64) bool {
 	return slices.ContainsFunc(x.Holes, func(h Hole) bool { return h.Pos == pos })
 }
 
-// Visitor is called for a batch, and returns whether to go on.
+// Visitor is called for a batch, and returns whether to continue.
 type Visitor func(sc *Scanner, b *Batch) (bool, error)
 
 // Walk verifies and visits the batches that reach the offset. buf is memory to reuse.
@@ -125,7 +125,7 @@ func (x *Extent) Walk(t *task.T, offset int64, buf *[]byte, visit Visitor) error
 		return err
 	}
 	v := x.Verifier(x.Segment.Base)
-	indexed := pos > 0 // the index says that the first batch lies below the offset
+	indexed := pos > 0 // according to the index, the first batch ends below offset
 	for _, h := range x.Holes {
 		if h.To <= offset && h.End > pos {
 			pos, v.Next, indexed = h.End, h.To, false
@@ -149,7 +149,7 @@ func (x *Extent) Walk(t *task.T, offset int64, buf *[]byte, visit Visitor) error
 				if b.LeaderEpoch != x.Epochs.EpochFor(b.LastOffset()) {
 					v.unlisted = b.LeaderEpoch
 				}
-				if b.Bytes > ReplayChunk { // too large to read for nothing
+				if b.Bytes > ReplayChunk { // not worth verifying, since it is skipped
 					continue
 				}
 				err = sc.Check(t, &b)
@@ -164,7 +164,7 @@ func (x *Extent) Walk(t *task.T, offset int64, buf *[]byte, visit Visitor) error
 	})
 }
 
-// WalkTrusting is segment.walk, but verifies the batches unless they are in the page cache.
+// WalkTrusting is like Segment.Walk, but verifies the batches unless they are in the page cache.
 func (x Extent) WalkTrusting(t *task.T, pos int64, visit Visitor) error {
 	cached, v := x.Segment.Cached(t, pos, x.Size-pos), x.Verifier(x.Segment.Base)
 	return x.Segment.Walk(t, pos, x.Size, ReplayChunk, func(sc *Scanner, b *Batch) (bool, error) {

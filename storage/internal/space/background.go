@@ -15,8 +15,8 @@ func (g *Guard) AdmitCopy(t *task.T, n int64) error {
 	return g.admitBackground(t, n, func(r room) bool { return r.ample(n) })
 }
 
-// AdmitTemporary returns ErrFull unless a job that has written held bytes may write n more, into a file
-// that lets it delete others. With n = 0 it tells whether the job may keep them.
+// AdmitTemporary returns ErrFull unless a job that has written held bytes may write n more. It is for files
+// that will allow others to be deleted. With n = 0 it checks whether the job may keep the held bytes.
 func (g *Guard) AdmitTemporary(t *task.T, held, n int64) error {
 	return g.admitBackground(t, n, func(r room) bool { return r.fitsTemporary(held, n, g.Full()) })
 }

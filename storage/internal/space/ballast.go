@@ -18,7 +18,7 @@ const (
 	BallastInodes = 32
 	// probeFile exists while the directory finds out whether it can write.
 	probeFile = BallastFile + "-probe"
-	// ReleaseAttempts bounds how often one call that releases space is made.
+	// ReleaseAttempts limits the attempts of a call that frees space.
 	ReleaseAttempts = 4
 )
 
@@ -81,7 +81,7 @@ func (g *Guard) fillBallast(t *task.T, path string, from, to int64) error {
 // withProbe calls fn while a new file of n bytes exists, or returns why there is no room for one.
 func (g *Guard) withProbe(t *task.T, n int64, fn func() error) error {
 	path := g.path + "/" + probeFile
-	defer g.removeBallast(t, path) // or else the next probe does
+	defer g.removeBallast(t, path) // after a failure, the next probe removes it
 	if err := g.fillBallast(t, path, 0, min(n, g.fileSizeLimit())); err != nil {
 		return err
 	}
@@ -109,7 +109,7 @@ func (g *Guard) restoreBallast(t *task.T) error {
 	if err != nil {
 		return err
 	}
-	want := min(g.cfg.BallastBytes, max(usage.Total/1024, 1<<20), usage.Total/32, g.fileSizeLimit()) // a small disk spares less
+	want := min(g.cfg.BallastBytes, max(usage.Total/1024, 1<<20), usage.Total/32, g.fileSizeLimit()) // a small disk gets a smaller ballast
 	size, err := g.ballastSize(t)
 	if err == nil && size < want && usage.Free >= 2*(want-size) {
 		err = g.fillBallast(t, g.path+"/"+BallastFile, size, want)
@@ -139,9 +139,9 @@ func (g *Guard) restoreInodeBallast(t *task.T) error {
 	return nil
 }
 
-// ShrinkBallast releases up to n bytes, and with inode also one of those. It reports whether it
-// released anything. The rest is kept, because the process that filled the disk would take it.
-// If there is no space to truncate the file, all of it is released.
+// ShrinkBallast frees up to n bytes, and one inode if inode is set. It reports whether it freed anything. It
+// keeps the rest, which the process that filled the disk would otherwise take. If there is no space even to
+// truncate the file, it removes the file.
 func (g *Guard) ShrinkBallast(t *task.T, n int64, inode bool) bool {
 	g.gate.Enter(t)
 	defer g.gate.Leave(t)
@@ -150,7 +150,7 @@ func (g *Guard) ShrinkBallast(t *task.T, n int64, inode bool) bool {
 	n = min(n, size)
 	path := g.path + "/" + BallastFile
 	if err != nil || n == 0 {
-		return released || inode && err == nil && g.removeBallast(t, path) == nil // its last inode
+		return released || inode && err == nil && g.removeBallast(t, path) == nil // the empty file still holds an inode
 	}
 	err = retryRelease(func() error {
 		return g.changeBallast(t, path, func(f disk.File) error { return f.Truncate(t, size-n) })
@@ -176,8 +176,8 @@ func (g *Guard) releaseInodes(t *task.T, n int) bool {
 	return left < n
 }
 
-// ReleaseBallast removes the whole ballast. That happens when a full disk takes the directory
-// offline; a host may do it earlier. The next start creates it again if there is space.
+// ReleaseBallast removes the whole ballast. That happens when a full disk takes the directory offline; a host may do it
+// earlier. The next startup creates it again if there is space.
 func (g *Guard) ReleaseBallast(t *task.T) error {
 	defer g.holdSpace(t)()
 	g.releaseInodes(t, BallastInodes)
@@ -197,8 +197,8 @@ func (g *Guard) ReleaseBallast(t *task.T) error {
 // ballastStep is the number of logs by which the ballast grows at a time.
 const ballastStep = 32
 
-// growBallast extends the ballast to cover the logs, if that leaves ample room after a write of n
-// bytes. It returns the bytes that it took. Under gate.
+// growBallast extends the ballast to cover the logs, if that leaves ample room after a write of n bytes. It returns the
+// bytes that it took. The caller holds gate.
 func (g *Guard) growBallast(t *task.T, r room, n int64) int64 {
 	steps := g.owner.LogCount() / ballastStep
 	if steps == 0 || g.cfg.BallastBytes <= 0 || g.Full() || !r.ample(n) {

@@ -25,7 +25,7 @@ const (
 	inodeWait, inodePause = time.Second, 2 * time.Millisecond
 )
 
-// retry runs a call that needs n bytes of space until it succeeds or fails for good.
+// retry repeats a call that needs n bytes of space until it succeeds or fails permanently.
 func (g *Guard) retry(t *task.T, n int64, call func() error) error {
 	var pause, waited time.Duration
 	for {
@@ -45,7 +45,7 @@ func (g *Guard) retry(t *task.T, n int64, call func() error) error {
 	}
 }
 
-// makeRoom reports whether a call that needs n bytes failed for lack of room, and some was made.
+// makeRoom tries to free n bytes if err is a lack of space, and reports whether it freed any.
 func (g *Guard) makeRoom(t *task.T, n int64, err error) bool {
 	if errors.Is(err, disk.ErrFileTooLarge) || !g.OutOfSpace(t, n, err) {
 		return false
@@ -72,7 +72,7 @@ func (g *Guard) retryCreate(t *task.T, call func() error) (err error) {
 			}
 			return nil
 		})
-		// Replacing a checkpoint gives an inode back, so one is enough for tasks that take turns.
+		// Each replaced checkpoint frees an inode, so keep waiting while other tasks make progress.
 		if n := g.renames.Load(); n != renames {
 			waited, renames = 0, n
 		}

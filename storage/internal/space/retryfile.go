@@ -11,9 +11,8 @@ import (
 
 // retryFile is a file of a retryDisk. A write is repeated whole, so a partial one leaves no trace.
 //
-// Some file systems, such as NFS, report a lack of space only from a sync or a close. What was
-// written is in doubt then. A checkpoint is written again, but a log's files take the directory
-// offline, and the next start verifies them.
+// Some file systems, such as NFS, report a lack of space only from a sync or a close. What was written is in doubt then.
+// A checkpoint is written again, but a log's files take the directory offline, and the next startup verifies them.
 type retryFile struct {
 	disk.File
 	guard    *Guard

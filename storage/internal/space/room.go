@@ -13,7 +13,7 @@ const (
 	filesPerRoll = 5
 	// filesPerLog is the inodes of a new log, with those that are temporary.
 	filesPerLog = 8
-	// reserveFiles is the inodes that producers leave, besides two for each log.
+	// reserveFiles is the number of inodes that producers must leave free, in addition to two for each log.
 	reserveFiles = 1024
 	// unlimited stands for an amount that the file system does not report.
 	unlimited = 1 << 60
@@ -22,13 +22,13 @@ const (
 // level is how much of a resource is free, and how much of that producers must leave.
 type level struct{ free, reserve int64 }
 
-// spare is what producers may use.
+// spare returns the amount that producers may use.
 func (l level) spare() int64 { return l.free - l.reserve }
 
 // room is one measurement of a directory's file system.
 type room struct{ bytes, files level }
 
-// ample reports whether producers have another reserve's worth of everything after n bytes.
+// ample reports whether twice the reserve of bytes and inodes stays free after writing n bytes.
 func (r room) ample(n int64) bool {
 	return r.bytes.spare()-n >= r.bytes.reserve && r.files.spare() >= r.files.reserve
 }
@@ -63,7 +63,7 @@ func (r room) shortage() error {
 	return fmt.Errorf("%w: %d bytes are free and %d are reserved", disk.ErrNoSpace, r.bytes.free, r.bytes.reserve)
 }
 
-// readRoom measures the file system. Under gate.
+// readRoom measures the file system. The caller holds gate.
 func (g *Guard) readRoom(t *task.T) (room, error) {
 	bytes, err := g.rawDisk.Usage(t, g.path)
 	if err != nil {
@@ -77,7 +77,7 @@ func (g *Guard) readRoom(t *task.T) (room, error) {
 		return room{}, err
 	}
 	if files.Total <= 0 || files.Free == 0 && g.withProbe(t, 0, func() error { return nil }) == nil {
-		files = disk.Usage{Total: unlimited, Free: unlimited} // some always report that none is free
+		files = disk.Usage{Total: unlimited, Free: unlimited} // some file systems always report no free inodes
 	}
 	g.fileMax.Store(g.fileSizeLimit())
 	logs := g.owner.LogCount()

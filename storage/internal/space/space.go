@@ -27,7 +27,7 @@ const (
 	spaceCheckInterval = 500 * time.Millisecond
 	// BlockBytes is what a write may occupy beyond its length.
 	BlockBytes = 4 << 10
-	// LogOverheadBytes covers the small files of one log, which a creation or a clean stop writes.
+	// LogOverheadBytes covers the small files of one log, which a creation or a clean shutdown writes.
 	LogOverheadBytes = 4 * BlockBytes
 	// probeBytes is how much must fit before a directory is written to again.
 	probeBytes = 1 << 20
@@ -45,7 +45,7 @@ type Owner interface {
 	// Fail takes the directory offline.
 	Fail(t *task.T, err error)
 
-	// The others report what has happened. They must not wait.
+	// The remaining methods report events. They must not block.
 	BecameFull(t *task.T, cause error)
 	BecameWritable(freeBytes int64)
 	BallastReleased(bytes int64)
@@ -66,17 +66,17 @@ type Guard struct {
 
 	gate    task.Gate  // orders measurements and changes of the ballast
 	expires task.Int64 // the clock.Instant of the next measurement
-	// What may be used before the next measurement.
+	// The budgets that may be used up before the next measurement.
 	_                  task.Padding // every append changes budget, and only reads the other fields
 	budget, background task.Int64   // bytes, by appends and by background work
 	files              task.Int64
 	_                  task.Padding
 
 	wanted    task.Int64 // while full, the size of the write that was refused first; otherwise 0
-	exhausted task.Int64 // what failed calls lacked: noBlocks and noInodes
+	exhausted task.Int64 // the resources that failed calls lacked, as bits noBlocks and noInodes
 	inUse     task.Int64 // 1 once the directory has logs: see BeginUse
 	fileMax   task.Int64 // the limit of a file's size, or 0 before the first measurement
-	renames   task.Int64 // counts them: see retryCreate
+	renames   task.Int64 // number of renames so far: see retryCreate
 }
 
 const (
@@ -109,7 +109,7 @@ func (g *Guard) Open(t *task.T, hasLogs bool) error {
 // Full reports whether producers' appends are refused.
 func (g *Guard) Full() bool { return g.wanted.Load() > 0 }
 
-// Exhausted reports whether calls have failed for lack of room, and none has returned since.
+// Exhausted reports whether a call has failed for lack of space, and no space has become free since.
 func (g *Guard) Exhausted() bool { return g.exhausted.Load() != 0 }
 
 // Admit returns ErrFull unless n more bytes may be written. Writes with priority may use half of
@@ -192,7 +192,7 @@ func (g *Guard) measure(t *task.T, n int64) (room, error) {
 	return r, nil
 }
 
-// markFull starts to refuse producers after a write of n bytes did not fit. Under gate.
+// markFull starts to refuse producers after a write of n bytes did not fit. The caller holds gate.
 func (g *Guard) markFull(t *task.T, n int64, cause error) {
 	if g.Full() {
 		return
@@ -202,8 +202,8 @@ func (g *Guard) markFull(t *task.T, n int64, cause error) {
 	g.owner.BecameFull(t, cause)
 }
 
-// holdSpace enters space.gate, unless t holds it. That is so when a change of the ballast has to wait
-// for a descriptor, and one of the idle files that it closes reports a lack of space.
+// holdSpace enters the gate unless t already holds it. That happens when a change of the ballast closes idle
+// files to get a descriptor, and a close reports a lack of space.
 func (g *Guard) holdSpace(t *task.T) (leave func()) {
 	if g.gate.Held(t) {
 		return func() {}
@@ -229,9 +229,9 @@ func (g *Guard) OutOfSpace(t *task.T, n int64, err error) bool {
 }
 
 // Recheck measures the free space, so that a full directory can resume.
-func (g *Guard) Recheck(t *task.T) { _, _ = g.measure(t, 0) } // tried again when that is due
+func (g *Guard) Recheck(t *task.T) { _, _ = g.measure(t, 0) } // housekeeping retries after an error
 
-// Due is when housekeeping looks at the free space again.
+// Due returns when housekeeping must next measure the free space.
 func (g *Guard) Due() clock.Instant {
 	if !g.Full() {
 		return clock.Never

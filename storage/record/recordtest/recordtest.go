@@ -1,5 +1,5 @@
-// Package recordtest builds batches and old message sets for tests, at random from the source
-// that it is handed. It never decides whether they are right: that is for the tests.
+// Package recordtest builds batches and legacy message sets for tests, using the caller's random source. It
+// does not validate them.
 package recordtest
 
 import (
@@ -16,7 +16,7 @@ import (
 	"seedlog/storage/record"
 )
 
-// NowMs is the time around which random timestamps lie.
+// NowMs is the center of the random timestamps.
 const NowMs int64 = 1_700_000_000_000
 
 // Records returns n random records: keys and values null, empty or not, some with headers.
@@ -32,7 +32,7 @@ func Records(r *rand.Rand, n int) []record.Record {
 	return list
 }
 
-// Bytes returns nil, nothing, or up to max random bytes that compress somewhat.
+// Bytes returns nil, an empty slice, or up to max compressible random bytes.
 func Bytes(r *rand.Rand, max int) []byte {
 	switch r.IntN(8) {
 	case 0:
@@ -101,7 +101,7 @@ func AppendMessage(dst []byte, magic int8, rec record.Record) []byte {
 
 // AppendWrapper appends a message of magic 0 or 1 that wraps records, compressed with gzip,
 // snappy or lz4: in magic 1 with relative offsets, in magic 0 with absolute ones and, for lz4,
-// the wrong header checksum of the clients of that time. appendTime says LogAppendTime.
+// the wrong header checksum of the clients of that time. appendTime selects LogAppendTime.
 func AppendWrapper(dst []byte, magic int8, codec record.Codec, appendTime bool, timestamp int64, records []record.Record) []byte {
 	var set []byte
 	for i, rec := range records {

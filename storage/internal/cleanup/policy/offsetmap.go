@@ -65,7 +65,7 @@ func (m *OffsetMap) Reset(keys, maxBytes, loadPPM int64, seed uint64) {
 // Len is the number of keys.
 func (m *OffsetMap) Len() int { return m.used }
 
-// lookup is a record's key and offset on their way to the map.
+// lookup is a record's key digest and offset, queued for a map operation.
 type lookup struct {
 	key              digest
 	offset           int64

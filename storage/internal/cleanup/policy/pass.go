@@ -41,13 +41,13 @@ type Pass struct {
 	producers
 	opts   Options
 	latest *OffsetMap
-	epoch  int32 // of the previous batch; no replica can diverge before epoch 0
+	epoch  int32 // leader epoch of the previous batch; starts at 0, below which no replica can diverge
 
 	records  record.Records
 	inflater record.Decompressor
 	builder  *record.Builder
 	group    []lookup
-	keep     []bool // by record of the current batch
+	keep     []bool // whether to keep each record of the current batch
 	out      []byte
 }
 
@@ -83,8 +83,9 @@ func (p *Pass) Index(batch []byte) (more bool, err error) {
 	return true, p.readToEnd(it)
 }
 
-// readToEnd returns the error of a batch whose records are unreadable (see record.ValidateHeader). A deleted
-// batch has none, so DeleteRecords lets compaction go on.
+// readToEnd reads the remaining records, and returns an error if they are unreadable (see
+// record.ValidateHeader). It ignores batches below the log start, so that DeleteRecords can unblock
+// compaction.
 func (p *Pass) readToEnd(it *record.Records) error {
 	for it.Next() {
 	}
@@ -105,17 +106,17 @@ func (p *Pass) nextGroup(it *record.Records) bool {
 	return len(p.group) == lookupGroup
 }
 
-// Filtered is what becomes of a batch.
+// Filtered is the result of filtering one batch.
 type Filtered struct {
 	// Changed is false if the batch stays as it is.
 	Changed bool
-	// Batch replaces a changed batch, and is empty if nothing does. The next call overwrites it.
+	// Batch replaces a changed batch. It is empty if the batch is dropped. The next call overwrites it.
 	Batch []byte
 	// Aborted is the transaction index entry that goes with the batch, or nil.
 	Aborted *index.Txn
 }
 
-// Filter decides what stays of a batch. last says that it ends the segment being written.
+// Filter decides which records of a batch to keep. last means that the batch ends the segment being written.
 func (p *Pass) Filter(batch []byte, last bool) (Filtered, error) {
 	batch, h, err := p.parse(batch)
 	if err != nil {
@@ -145,7 +146,7 @@ func (p *Pass) Filter(batch []byte, last bool) (Filtered, error) {
 		p.out = record.AppendEmptyBatch(p.out[:0], h)
 		return Filtered{Changed: h.Count > 0, Batch: p.out}, nil
 	}
-	// A tombstone's time starts when the values that it deletes are gone.
+	// A tombstone's retention starts only once the values that it deletes are gone.
 	return p.rewrite(&h, batch, kept, tombstones && h.LastOffset() < p.End)
 }
 
@@ -200,8 +201,9 @@ func (p *Pass) filterControl(h *record.Header, batch []byte, boundary bool) (Fil
 	return p.rewrite(h, batch, 1, true)
 }
 
-// expired is false above the cleaner offset, where a batch that was copied from another replica may have a delete
-// horizon already. A follower could otherwise read a value and miss its tombstone within one pass.
+// expired reports whether the batch's delete horizon has passed. It is false above the cleaner offset, where a
+// batch copied from another replica may already have a horizon. Otherwise one pass could remove a value and
+// its tombstone, and a follower could read the value but miss the tombstone.
 func (p *Pass) expired(h *record.Header) bool {
 	horizon, ok := h.DeleteHorizonMs()
 	return ok && horizon <= p.opts.NowMs && !p.opts.KeepExpired && h.LastOffset() < p.opts.From
@@ -281,7 +283,7 @@ func (p *Pass) convert(message []byte) ([]byte, error) {
 		return nil, err
 	}
 	for len(records) > 1 && records[0].Offset < p.opts.LogStart {
-		records = records[1:] // they may lie below the segment's base offset
+		records = records[1:] // they may be below the segment's base offset
 	}
 	o := record.NewOptions(records[0].Offset)
 	o.Codec, o.TimestampType, o.LogAppendTimeMs = m.Codec, m.Type, m.Timestamp

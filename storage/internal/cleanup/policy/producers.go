@@ -9,7 +9,7 @@ import (
 	"seedlog/storage/record"
 )
 
-// producers is what a pass knows of producers and their transactions.
+// producers tracks producers and their transactions during a pass.
 type producers struct {
 	aborted []index.Txn            // ascending by producer and marker offset
 	recent  map[int64]bool         // last offsets of the batches that hold a producer's sequences
@@ -59,8 +59,8 @@ func (p *Pass) KeepProducers(entries []producer.Entry) {
 	}
 }
 
-// AtSnapshot tells the pass that a producer snapshot stays in front of the next batch. The
-// transactions that are open in it keep their markers, or a replay from it would never end them.
+// AtSnapshot registers a producer snapshot that precedes the next batch. Transactions that are open in it keep
+// their markers, or a replay from the snapshot would never end them.
 func (p *Pass) AtSnapshot(entries []producer.Entry) {
 	for i := range entries {
 		if entries[i].TxnFirstOffset != producer.None {

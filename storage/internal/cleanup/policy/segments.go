@@ -32,7 +32,7 @@ func (r Retention) Deletes(s Segment, logBytes, highWatermark, nowMs int64) bool
 	return r.Bytes >= 0 && logBytes-s.Size >= r.Bytes || r.Expired(s.NewestMs, nowMs)
 }
 
-// Backlog is the work that compaction has in a log.
+// Backlog measures the compacted and the uncompacted part of a log.
 type Backlog struct {
 	CleanBytes, DirtyBytes int64
 	// End is the first uncleanable offset, which is a segment's base. It is 0 if nothing is cleanable.

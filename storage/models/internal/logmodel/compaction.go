@@ -111,7 +111,7 @@ type keyedWrite struct {
 	Producer int64
 	Keys     []int // negative for a tombstone
 	Snappy   bool
-	End      int // of the transaction: 1 commits, 2 aborts
+	End      int // 1 commits the transaction, 2 aborts it
 	NewEpoch bool
 }
 
@@ -122,7 +122,7 @@ type keyedRound struct {
 	PowerLoss              bool
 }
 
-// keyedModel is a log that is never compacted.
+// keyedModel is the expected contents of the log, without compaction.
 type keyedModel struct {
 	m         *machine
 	cfg       storage.Config

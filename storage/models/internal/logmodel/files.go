@@ -9,8 +9,8 @@ import (
 	"seedlog/storage/record"
 )
 
-// verifyFiles reads the disk behind the log's back. The segments hold exactly the batches, what was synced is
-// durable, and no file describes offsets above the log end.
+// verifyFiles reads the disk directly. It checks that the segments hold exactly the expected batches, that
+// synced data is durable, and that no file describes offsets above the log end.
 func (m *spec) verifyFiles() {
 	rest := m.live()
 	for _, in := range m.mc.d.List(logFolder) {

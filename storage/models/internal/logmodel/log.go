@@ -33,7 +33,7 @@ type spec struct {
 	seq     map[int64]int32
 	r       *rand.Rand
 	cfg     storage.Config
-	synced  int64 // what the calls so far have promised to be durable
+	synced  int64 // the offset below which records must be durable
 	mc      *machine
 }
 
@@ -41,7 +41,7 @@ func (m *spec) String() string {
 	return fmt.Sprintf("model [%d, %d) hw %d epoch %d, %d batches", m.start, m.end, m.hw, m.epoch, len(m.batches))
 }
 
-// bound is a batch's first offset, or the end.
+// bound returns the base offset of a random batch, or the log end.
 func (m *spec) bound() int64 {
 	i := m.r.IntN(len(m.batches) + 1)
 	if i == len(m.batches) {
@@ -66,7 +66,7 @@ func (m *spec) cut(end int64) {
 	m.forgetProducers()
 }
 
-// forgetProducers makes the model's sequences those of the batches that are left.
+// forgetProducers recomputes the producers' sequences from the remaining batches.
 func (m *spec) forgetProducers() {
 	m.seq = map[int64]int32{}
 	for _, b := range m.batches {
@@ -90,8 +90,8 @@ func (m *spec) live() []batch {
 	return m.batches[i:]
 }
 
-// numbers compares the offsets.
-func (m *spec) numbers(l *storage.Log, after string) {
+// verifyOffsets compares the log's offsets with the model's.
+func (m *spec) verifyOffsets(l *storage.Log, after string) {
 	o := l.Offsets()
 	if o.LogStart != m.start || o.LogEnd != m.end || o.HighWatermark != m.hw {
 		failf("after %s: %+v, %v", after, o, m)

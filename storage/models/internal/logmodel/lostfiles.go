@@ -44,7 +44,7 @@ func baseOffset(name string) int64 {
 
 func isLog(path string) bool { return strings.HasSuffix(path, layout.LogSuffix) }
 
-// isDerived reports whether a file of a log directory holds nothing but what follows from the batches.
+// isDerived reports whether a file of a log directory can be rebuilt from the batches.
 func isDerived(name string) bool {
 	return !isLog(name) && name != checkpoint.PartitionMetadataFile && name != layout.LockFile && !strings.HasSuffix(name, layout.DeletedSuffix)
 }
@@ -98,8 +98,8 @@ func (m *machine) loseAll() {
 	}
 }
 
-// compactAsKafka removes from the sealed segments what Kafka's cleaner would not have kept of what ours
-// did: empty batches, and markers without data. Only the last batch below the offset must stay.
+// compactAsKafka removes from the sealed segments the batches that Seedlog's cleaner keeps but Kafka's does
+// not: empty batches, and markers without data. It keeps the last batch below the offset.
 func (m *machine) compactAsKafka(below int64) {
 	segments := m.segmentBytes()
 	names := slices.Sorted(maps.Keys(segments))
@@ -131,7 +131,7 @@ type lossRound struct {
 	RecoveryCrash int
 }
 
-// served is what a log shows to clients and other replicas.
+// served is the state of a log that clients and other replicas can observe.
 type served struct {
 	start, stable int64
 	committed     []keyed

@@ -37,7 +37,7 @@ func newMachine(t *model.T) *machine {
 	return m
 }
 
-// boot runs main in a new process, and then kills that.
+// boot runs main in a new simulated process, and then kills the process.
 func (m *machine) boot(main func(t *task.T, env storage.Env)) {
 	m.boots++
 	m.t.Logf("start process %d, trace %016x", m.boots, m.trace.Hash())

@@ -12,7 +12,7 @@ import (
 	"seedlog/storage/record"
 )
 
-// process is the log between a start and a stop.
+// process is the log during one simulated process.
 type process struct {
 	*spec
 	t *task.T
@@ -44,14 +44,14 @@ func (p process) actions() map[string]model.Action {
 
 func (p process) checkStep() {
 	p.mc.t.Logf("  %v", p.spec)
-	p.numbers(p.l, "the step")
+	p.verifyOffsets(p.l, "the step")
 	p.verifyFiles()
 	if p.r.IntN(4) == 0 {
 		p.verify(p.t, p.l)
 	}
 }
 
-// stop prepares the end of the process, and reports whether the power goes with it.
+// stop prepares the end of the process, and reports whether a power loss follows.
 func (p process) stop() (powerLoss bool) {
 	p.mc.t.Logf("stop")
 	powerLoss = p.mc.t.OneIn(2, "power loss")
@@ -84,7 +84,7 @@ func (p process) forgetIfEmpty() {
 
 const firstTxnProducer = 10
 
-// append writes a few batches of a producer, or of none for -1, that share one sync.
+// append writes a few batches that share one sync. id is their producer ID, or -1 for none.
 func (p process) append(id int64) {
 	if p.r.IntN(8) == 0 {
 		p.epoch++
@@ -175,7 +175,7 @@ func (p process) sync(offset int64) {
 	p.synced = max(p.synced, offset)
 }
 
-// truncate may name an offset within a batch, which then goes as a whole.
+// truncate truncates to a random offset. A batch that contains the offset is removed whole.
 func (p process) truncate() {
 	at := p.bound() + p.r.Int64N(2)
 	p.mc.t.Logf("  to %d", at)
@@ -250,7 +250,7 @@ func (m *spec) newBatch(edit func(o *record.Options)) []byte {
 	})
 }
 
-// batchOf builds a batch of n records of size bytes of value.
+// batchOf builds a batch of n records whose values have size bytes.
 func batchOf(n, size int, ts int64, edit func(o *record.Options)) []byte {
 	o := record.NewOptions(0)
 	if edit != nil {

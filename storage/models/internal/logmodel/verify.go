@@ -12,7 +12,7 @@ import (
 
 // verify compares everything that can be read.
 func (m *spec) verify(t *task.T, l *storage.Log) {
-	m.numbers(l, "verify")
+	m.verifyOffsets(l, "verify")
 	var want []byte
 	for _, b := range m.live() {
 		want = append(want, b.bytes...)
@@ -26,7 +26,7 @@ func (m *spec) verify(t *task.T, l *storage.Log) {
 	m.verifyProducers(l)
 }
 
-// verifyRead reads somewhere and compares, with the bound and the aborted transactions.
+// verifyRead checks a read at a random offset, including its bound and its aborted transactions.
 func (m *spec) verifyRead(t *task.T, l *storage.Log) {
 	at := m.start + m.r.Int64N(m.end-m.start+1)
 	limit := int32(m.r.IntN(2000))
@@ -94,8 +94,7 @@ func (m *spec) begins(got storage.AbortedTxn, want index.Txn) bool {
 	})
 }
 
-// stable is the last stable offset and the aborted transactions, from the batches. Where
-// the start of the log is gone, so are transactions that began there.
+// stable computes the last stable offset and the aborted transactions from the given batches alone.
 func (m *spec) stable(batches []batch) (lso int64, aborted []index.Txn) {
 	lso = m.hw
 	first := map[int64]int64{}
@@ -133,7 +132,7 @@ func controlType(b []byte) record.ControlType {
 	return must(record.ParseControlKey(it.Record().Key))
 }
 
-// verifyTime compares look-ups by time with a walk.
+// verifyTime compares lookups by timestamp with a scan of all records.
 func (m *spec) verifyTime(t *task.T, l *storage.Log) {
 	ts := m.ts - int64(m.r.IntN(20000)) + 2000
 	want, wantMax := storage.TimeOffset{Timestamp: -1, Offset: -1, LeaderEpoch: -1}, storage.TimeOffset{Timestamp: -1, Offset: -1, LeaderEpoch: -1}

@@ -54,7 +54,7 @@ func (m *machine) append() {
 	}
 	n := model.Range[int32](m.t, "n", 1, 3)
 	if epoch, batches := m.epoch(a.ProducerID); model.Range(m.t, "good", 0, 2) > 0 && epoch >= 0 {
-		a.Epoch, a.FirstSeq = epoch, 0 // most of the time what comes next
+		a.Epoch, a.FirstSeq = epoch, 0 // usually send the expected next batch
 		if len(batches) > 0 {
 			a.FirstSeq = addSequence(batches[len(batches)-1].LastSeq, 1)
 		}

@@ -47,7 +47,7 @@ func (m *spec) epoch(pid int64) (epoch int16, batches []*producer.Append) {
 	return epoch, batches
 }
 
-// check says what a client append must be told.
+// check returns the expected result of a client's append.
 func (m *spec) check(a *producer.Append) (dup *producer.Append, err error) {
 	epoch, batches := m.epoch(a.ProducerID)
 	if len(m.of(a.ProducerID)) == 0 {

@@ -13,7 +13,7 @@ import (
 	"seedlog/storage/record"
 )
 
-// A file that is being renamed can be opened all the time, wherever it lies.
+// A file can be opened at any time during its rename.
 func TestOpenDuringARename(t *testing.T) {
 	for seed := range uint64(100) {
 		m := newMachine(t, seed)
@@ -39,8 +39,7 @@ func TestOpenDuringARename(t *testing.T) {
 	}
 }
 
-// Syncs go on while a log is emptied, cut and trimmed, and files are unlinked at once: what is
-// gone needs no sync, and takes nothing offline.
+// A sync that races with truncations and deletions must not take the log offline because a file was removed.
 func TestSyncDuringTruncations(t *testing.T) {
 	for seed := range uint64(40) {
 		m := newMachine(t, seed)
@@ -105,9 +104,9 @@ func TestTruncationAndFlushDoNotRepeatAFailedSync(t *testing.T) {
 	}
 }
 
-// A new leadership begins where the appends of the one before end, those that are under way as
-// well, and refuses what comes later (I12).
-func TestAnEpochBeginsBehindTheAppendsUnderWay(t *testing.T) {
+// A new epoch starts after the previous epoch's appends, including those in progress. Later appends of the old
+// epoch are rejected (I12).
+func TestAnEpochBeginsAfterAppendsInProgress(t *testing.T) {
 	for seed := range uint64(20) {
 		m := newMachine(t, seed)
 		m.boot(func(tk *task.T, env Env) {

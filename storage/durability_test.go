@@ -9,10 +9,10 @@ import (
 	"seedlog/sim/simdisk"
 )
 
-// Even across a restart, after a failed sync the kernel may hold pages that it takes for clean and
-// that are on no disk. The process that comes next can read them; to sync them again proves
-// nothing. What it says to be synced has to survive a power loss all the same.
-func TestWhatAFailedSyncLeftInTheCacheIsNotTakenForDurable(t *testing.T) {
+// After a failed sync, the kernel may keep pages that are marked clean but were never written. The next
+// process can read them, and syncing them again does nothing. Data that it reports as synced must still
+// survive a power loss.
+func TestCachedPagesOfAFailedSyncDoNotCountAsDurable(t *testing.T) {
 	cached := 0
 	for seed := range uint64(40) {
 		m := newMachine(t, seed)
@@ -23,7 +23,7 @@ func TestWhatAFailedSyncLeftInTheCacheIsNotTakenForDurable(t *testing.T) {
 			check(l.SyncTo(tk, 1))
 			m.d.Arm(&simdisk.Injection{Fault: simdisk.SyncForgets, Match: isLog})
 			var err error
-			for n := 0; err == nil; n++ { // from some seeds on a roll's sync is what fails
+			for n := 0; err == nil; n++ { // with some seeds, the sync of a roll fails
 				if _, err = l.Append(tk, 0, plainBatch(), Client); err == nil && n > int(seed) {
 					err = l.Flush(tk)
 				}
@@ -55,7 +55,7 @@ func TestWhatAFailedSyncLeftInTheCacheIsNotTakenForDurable(t *testing.T) {
 	}
 }
 
-// The log start never goes back for those who saw it: it is durable before it is shown.
+// A new log start is durable before it is visible, so clients never see it go back.
 func TestALogStartIsDurableBeforeItIsSeen(t *testing.T) {
 	moved := 0
 	for seed := range uint64(60) {
@@ -100,9 +100,8 @@ func TestALogStartIsDurableBeforeItIsSeen(t *testing.T) {
 	}
 }
 
-// A follower's log start is as durable as its leader's, whether a segment goes with it or not:
-// its next process begins there, and its epochs do, too. A start that went back would be below
-// the epochs that were dropped with it.
+// A follower's log start survives a crash, whether or not a segment was deleted. Otherwise it could go back to
+// offsets whose epochs were dropped.
 func TestAFollowersLogStartOutlivesAKill(t *testing.T) {
 	for _, power := range []bool{false, true} {
 		m := newMachine(t, 3)
@@ -130,9 +129,9 @@ func TestAFollowersLogStartOutlivesAKill(t *testing.T) {
 	}
 }
 
-// A log that begins anew below its start, for another leader has more, is not emptied by the start
-// that was stored before: a follower that was in sync would come back without what it has.
-func TestALogThatBeginsAnewBelowItsStartOutlivesAKill(t *testing.T) {
+// A log may restart below its old start if a new leader has more records. The old checkpoint must not empty it
+// after a crash, or an in-sync follower would lose records.
+func TestALogRestartedBelowItsStartSurvivesAKill(t *testing.T) {
 	for _, power := range []bool{false, true} {
 		m := newMachine(t, 3)
 		m.boot(func(tk *task.T, env Env) {
@@ -164,8 +163,8 @@ func TestALogThatBeginsAnewBelowItsStartOutlivesAKill(t *testing.T) {
 	}
 }
 
-// The CRC of a batch covers neither its offset nor its epoch. A write that was torn there, at a
-// sector's border, leaves a batch that is sound by itself and does not follow.
+// A batch's CRC covers neither its offset nor its epoch. A write torn in those fields leaves a batch with a
+// valid CRC that does not continue the log.
 func TestATornHeaderEndsTheLog(t *testing.T) {
 	for at, field := range map[int64]string{0: "offset", 12: "epoch"} {
 		m := newMachine(t, 1)

@@ -1,0 +1,275 @@
+package storage
+
+import (
+	"errors"
+
+	"seedlog/clock/task"
+	"seedlog/disk"
+	"seedlog/storage/index"
+	"seedlog/storage/internal/folder"
+	"seedlog/storage/internal/read"
+	"seedlog/storage/internal/segment"
+	"seedlog/storage/record"
+)
+
+// readView is one attempt to read from a snapshot of a log's segments. It belongs to the reading task, and never takes
+// the log's Gate. It pins ranges and caches positions only while the log still has the snapshot's generation.
+// Otherwise the attempt fails, and the caller takes a new snapshot.
+type readView struct {
+	segs       []*segment.Segment
+	generation int64
+	bound      position // where the read stops
+
+	folder   *folder.Folder
+	dir      *task.Published[Dir] // used only by reader
+	metadata bool                 // reads of the metadata log are neither verified nor throttled
+
+	mu      *task.Mutex // the log's; guards the fields below
+	offsets *offsetState
+	cfg     *Config
+}
+
+func newReadView(l *Log, segs []*segment.Segment, generation int64) readView {
+	return readView{
+		segs: segs, generation: generation,
+		folder: &l.folder, dir: &l.dir, metadata: l.topic == MetadataTopic,
+		mu: &l.mu, offsets: &l.offsetState, cfg: &l.cfg,
+	}
+}
+
+// reader returns the reader of the log's current directory.
+func (v *readView) reader() *read.Reader { return &v.dir.Load().reader }
+
+// stale reports whether segments were truncated, removed or replaced since the snapshot.
+func (v *readView) stale() bool {
+	v.mu.Lock()
+	defer v.mu.Unlock()
+	return v.offsets.truncations != v.generation
+}
+
+// errMoved means that the log's generation changed, so the read must be retried.
+var errMoved = errors.New("the log was truncated during the read")
+
+// fetch pins the batches from offset on in f. The offset must be below the bound.
+func (v *readView) fetch(t *task.T, offset, max int64, bound Bound, minOne bool, f *Fetched) error {
+	if err := v.resolve(t, bound, f); err != nil {
+		return err
+	}
+	consumer := !f.copied && bound <= ToLastStable
+	for i := segment.Floor(v.segs, offset); i >= 0 && i < len(v.segs) && offset < v.bound.offset; {
+		s := v.segs[i]
+		limit := v.limit(s)
+		// Kafka's cleaner leaves empty segments below the bound. A bound inside a hole has the hole's start position.
+		if limit <= 0 && s.Base >= v.bound.base && len(s.Holes()) == 0 {
+			return nil
+		}
+		wanted := max
+		if minOne && max <= 0 {
+			wanted = 1
+		}
+		at, err := v.locate(t, s, offset, wanted, bound, f)
+		if err != nil {
+			return err
+		}
+		pos, size, limit := at.Pos, at.Size, at.Limit
+		if size == 0 {
+			i++ // a gap at the segment's end: the next one has the first batch
+			continue
+		}
+		if consumer && size == record.HeaderSize && wanted > 0 {
+			asked := offset
+			if offset, err = read.SkipHidden(t, v.folder, s, at, offset, wanted, v.bound.offset); err != nil {
+				return err
+			} else if offset > asked {
+				continue
+			}
+		}
+		n := min(max, limit-pos)
+		if n < size {
+			f.FirstBatchIncomplete = !minOne
+			if minOne {
+				n = size
+			}
+		}
+		if n <= 0 || !f.copied && !s.MaySend(t) {
+			return nil
+		}
+		if consumer {
+			err = v.pinVisible(t, s, at, offset, n, f)
+		} else {
+			err = v.pin(t, s, pos, n, f)
+		}
+		if err == nil && bound == ToLastStable {
+			return v.collectAborted(t, i, offset, pos+n, f)
+		}
+		return err
+	}
+	return nil
+}
+
+// limit returns the position in s up to which the bound allows reading.
+func (v *readView) limit(s *segment.Segment) int64 {
+	switch {
+	case v.bound.base > s.Base:
+		return s.Size()
+	case v.bound.base == s.Base:
+		return v.bound.pos
+	}
+	return 0
+}
+
+// resolve looks up the file position of the bound if it is unknown, and caches it in the log.
+func (v *readView) resolve(t *task.T, bound Bound, f *Fetched) error {
+	if v.bound.base >= 0 {
+		return nil
+	}
+	p, err := v.locateOnDisk(t, v.bound.offset, &f.scratch)
+	if err != nil {
+		return err
+	}
+	v.bound = p
+	v.mu.Lock()
+	defer v.mu.Unlock()
+	if v.offsets.truncations != v.generation {
+		return errMoved
+	}
+	if v.offsets.hw.offset == p.offset {
+		v.offsets.hw = p
+	}
+	if bound == ToLastStable && v.offsets.lso.offset == p.offset {
+		v.offsets.lso = p
+	}
+	return nil
+}
+
+// locateOnDisk returns the position of the first batch whose last offset is at least offset.
+func (v *readView) locateOnDisk(t *task.T, offset int64, buf *[]byte) (position, error) {
+	segs := v.segs
+	i := segment.Floor(segs, offset)
+	if i < 0 {
+		return position{offset, segs[0].Base, 0}, nil
+	}
+	pos, err := v.reader().PositionOf(t, v.folder, segs[i], offset, buf)
+	return position{offset, segs[i].Base, pos}, err
+}
+
+// locate finds the span of a read of n bytes from offset on. It verifies the batches if they are not in the
+// page cache or may be damaged.
+func (v *readView) locate(t *task.T, s *segment.Segment, offset, n int64, bound Bound, f *Fetched) (at read.Span, err error) {
+	at.Limit = v.limit(s)
+	v.mu.Lock()
+	p, size, tail := v.offsets.recent.findSized(offset)
+	tail = tail && v.offsets.truncations == v.generation && p.base == s.Base && p.pos+size <= at.Limit
+	reach := max(n, size) + int64(v.cfg.IndexIntervalBytes)
+	v.mu.Unlock()
+	if !tail {
+		if p.pos, err = v.folder.IndexedPosition(t, s, offset, &f.scratch); err != nil && !s.Doubtful() {
+			return at, err
+		}
+	}
+	if n > 0 && !v.metadata {
+		now, cold := t.Now(), s.IsCold(t, p.pos, reach, tail)
+		switch {
+		case cold && !segment.NearTail(v.segs, s, p.pos):
+			return v.reader().Cold(t, v.folder, s, offset, n, at.Limit, !f.copied && bound <= ToLastStable)
+		case cold || s.Distrusts(offset, now):
+			return v.reader().Verify(t, v.folder, s, offset, n, at.Limit)
+		case tail:
+			v.reader().NoteTail(now)
+		}
+	}
+	if tail {
+		return read.Span{Pos: p.pos, Size: size, Limit: at.Limit}, nil
+	}
+	b, _, err := s.FindFrom(t, p.pos, offset, at.Limit, &f.scratch)
+	return read.Span{Pos: b.Pos, Size: b.Bytes, Limit: at.Limit}, v.folder.Suspect(s, offset, err)
+}
+
+// pin adds n bytes of s to f. It returns errMoved if the log was truncated since the snapshot, because a
+// truncation invalidates only the ranges that already exist.
+func (v *readView) pin(t *task.T, s *segment.Segment, pos, n int64, f *Fetched) error {
+	var r *disk.Range
+	err := s.WithLog(t, func(file disk.File) error {
+		v.mu.Lock()
+		defer v.mu.Unlock()
+		if v.offsets.truncations != v.generation {
+			return errMoved
+		}
+		r = file.Range(pos, n)
+		return nil
+	})
+	if err != nil {
+		return err
+	}
+	f.Ranges = append(f.Ranges, r)
+	f.Size += n
+	return nil
+}
+
+// pinVisible pins n bytes for a consumer, omitting empty batches. The first batch must be visible. Damage
+// after it shortens the read.
+func (v *readView) pinVisible(t *task.T, s *segment.Segment, at read.Span, offset, n int64, f *Fetched) error {
+	end := at.Pos + n
+	v.mu.Lock()
+	known := s.NonEmpty.Covers(at.Pos, end)
+	v.mu.Unlock()
+	if known || n <= at.Size {
+		return v.pin(t, s, at.Pos, n, f)
+	}
+	visible, err := v.reader().ScanVisible(t, s, at, end, v.bound.offset)
+	_ = v.folder.Suspect(s, offset, err)
+	for _, part := range visible {
+		if err := v.pin(t, s, part.From, min(part.To, end)-part.From, f); err != nil {
+			return err
+		}
+	}
+	v.mu.Lock()
+	defer v.mu.Unlock()
+	if v.offsets.truncations == v.generation && len(visible) == 1 {
+		// The span may end with the empty batch at the bound.
+		s.NonEmpty.NoteScan(at.Pos, visible[0].To-visible[0].EmptyTail)
+	}
+	return nil
+}
+
+// collectAborted adds to f the aborted transactions that overlap the read, which extends from offset to
+// position end of segment i.
+func (v *readView) collectAborted(t *task.T, i int, offset, end int64, f *Fetched) error {
+	upper := v.bound.offset
+	if i+1 < len(v.segs) {
+		upper = min(upper, v.segs[i+1].Base)
+	}
+	above, err := v.segs[i].Above(t, end, upper, &f.scratch)
+	if err != nil {
+		return err
+	}
+	upper = min(upper, above)
+	for _, s := range v.segs[i:] {
+		list, err := s.LoadTxns(t)
+		if err != nil {
+			return err
+		}
+		done := collectTxns(list, offset, upper, f)
+		if done {
+			break
+		}
+	}
+	if v.stale() {
+		return errMoved // the index file may be that of a segment that replaced this one
+	}
+	return nil
+}
+
+// collectTxns adds to f the transactions in list that overlap [offset, upper). It reports whether later
+// segments can be skipped.
+func collectTxns(list []index.Txn, offset, upper int64, f *Fetched) bool {
+	for _, e := range list {
+		if e.LastOffset >= offset && e.FirstOffset < upper {
+			f.Aborted = append(f.Aborted, AbortedTxn{e.ProducerID, e.FirstOffset})
+		}
+		if e.LastStableOffset >= upper {
+			return true
+		}
+	}
+	return false
+}

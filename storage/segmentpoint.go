@@ -1,0 +1,62 @@
+package storage
+
+import (
+	"math"
+
+	"seedlog/clock/task"
+	"seedlog/storage/internal/folder"
+	"seedlog/storage/internal/segment"
+)
+
+// pendingPoint is a segment point that is not durable yet.
+type pendingPoint struct {
+	folder.SegmentPoint
+	seg         *segment.Segment
+	covers      int64 // bytes appended since the previous point
+	indexSync   int64 // ticket for syncer.awaitIndexSync
+	withdrawals int64
+}
+
+// takePoint builds a segment point at the log end, and requests a sync of the active segment's indexes. It returns
+// nil if that segment is empty or its indexes cannot be read or written.
+func (w *writer) takePoint(t *task.T) *pendingPoint {
+	if w.active().Size() == 0 {
+		return nil
+	}
+	s := w.active()
+	if w.folder.Load(t, s) != nil {
+		return nil // a repair will follow
+	}
+	if err := s.WriteIndexes(t, true); err != nil {
+		_ = w.failed(t, err)
+		return nil
+	}
+	p := &pendingPoint{seg: s, withdrawals: w.folder.Withdrawals()}
+	w.mu.Lock()
+	end := w.leo.offset
+	epoch := w.epochs.EpochFor(end - 1)
+	p.HighWatermark, p.Producers = w.hw.offset, w.producers.Encode(end)
+	w.mu.Unlock()
+	p.Prefix = s.Prefix(end, epoch)
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	w.namesDirty = w.namesDirty || p.Txns.Bytes > 0 // the .txnindex may be newer than the last sync of the folder
+	p.indexSync = w.syncer.requestIndexSync()
+	return p
+}
+
+// anyPoint makes withdrawPoint remove the point of any segment.
+const anyPoint = math.MaxInt64
+
+// refusePendingPoints waits for a segment point that is being written, and cancels those not yet stored.
+func (w *writer) refusePendingPoints(t *task.T) {
+	_ = w.folder.WithdrawSegmentPoint(t, -1) // it removes nothing, so it cannot fail
+}
+
+// withdrawPoint is Folder.WithdrawSegmentPoint. An error takes the log offline.
+func (w *writer) withdrawPoint(t *task.T, upTo int64) error {
+	if err := w.folder.WithdrawSegmentPoint(t, upTo); err != nil {
+		return w.failed(t, err)
+	}
+	return nil
+}

@@ -1,0 +1,297 @@
+package storage
+
+import (
+	"cmp"
+	"errors"
+	"slices"
+
+	"seedlog/clock/task"
+	"seedlog/disk"
+	"seedlog/storage/internal/folder"
+	"seedlog/storage/internal/segment"
+)
+
+// syncer runs the syncs of one log, and lets concurrent callers share them (group commit). It never takes the
+// log's Gate, so appends continue during a sync.
+//
+//   - One task syncs at a time. A shared sync or a writeback does not start while a truncation has set pointMax.
+//   - A sync raises the synced end only if the log's generation did not change during it.
+//   - A failed sync takes the log offline and is never retried.
+type syncer struct {
+	owner  syncOwner
+	folder *folder.Folder
+	segs   *task.Published[[]*segment.Segment]
+
+	mu      *task.Mutex   // the log's; guards the fields below
+	offsets *offsetState  // read only
+	service *serviceState // read only
+	state   *syncState
+
+	syncing     bool // a task is syncing or starting a writeback
+	flushing    bool // a task is running flushSealed
+	waiters     []*task.T
+	indexSyncs  indexSyncs
+	onSynced    func(syncedEnd int64)
+	lastFlushMs int64
+}
+
+// syncOwner is the part of a log through which its syncer checks for failures and reports results.
+type syncOwner interface {
+	dirErr() error
+	errLocked() error
+	failed(t *task.T, err error) error
+	observe(e Event)
+}
+
+// indexSyncs numbers the requests to include the active segment's indexes in a sync.
+type indexSyncs struct{ requested, done int64 }
+
+func (x indexSyncs) pending() bool { return x.done < x.requested }
+
+// requestIndexSync makes the next sync include the active segment's indexes. It returns a ticket for awaitIndexSync. The
+// caller holds mu.
+func (s *syncer) requestIndexSync() int64 {
+	s.indexSyncs.requested++
+	return s.indexSyncs.requested
+}
+
+// awaitIndexSync syncs until the request with the given ticket is complete.
+func (s *syncer) awaitIndexSync(t *task.T, ticket int64) error {
+	return s.until(t, func() bool { return s.indexSyncs.done >= ticket })
+}
+
+// awaitSealed syncs until a sealed segment and its derived files are durable.
+func (s *syncer) awaitSealed(t *task.T, seg *segment.Segment) error {
+	return s.until(t, func() bool { return !slices.Contains(s.state.sealedDirty, seg) })
+}
+
+// until syncs, or waits for other tasks' syncs, until done returns true. It calls done with mu held.
+func (s *syncer) until(t *task.T, done func() bool) error {
+	for {
+		if err := s.owner.dirErr(); err != nil {
+			return err
+		}
+		s.mu.Lock()
+		if err := s.owner.errLocked(); err != nil {
+			s.mu.Unlock()
+			return err
+		}
+		if done() {
+			s.mu.Unlock()
+			return nil
+		}
+		if s.syncing || s.state.pointMax != noPointMax {
+			// Wait for the sync or truncation in progress. Truncated data needs no sync.
+			s.waiters = append(s.waiters, t)
+			s.mu.Unlock()
+			s.await(t)
+			continue
+		}
+		s.syncing = true
+		s.mu.Unlock()
+		err := s.syncOnce(t)
+		s.release()
+		if err != nil {
+			return err
+		}
+	}
+}
+
+// exclusive calls sync while no other task syncs, and takes the log offline if it fails. The kernel reports a
+// failure only once, so a second sync of the file would succeed without the lost writes. The caller holds the
+// Gate, so the files still exist even if the log is being deleted.
+func (s *syncer) exclusive(t *task.T, sync func(*task.T) error) error {
+	s.mu.Lock()
+	for s.syncing && s.service.err == nil {
+		s.waiters = append(s.waiters, t)
+		s.mu.Unlock()
+		s.await(t)
+		s.mu.Lock()
+	}
+	if err := s.service.err; err != nil {
+		s.mu.Unlock()
+		return err
+	}
+	s.syncing = true
+	s.mu.Unlock()
+	defer s.release()
+	if err := sync(t); err != nil {
+		return s.owner.failed(t, err)
+	}
+	return nil
+}
+
+// await parks a task in waiters until a sync or truncation ends, or the log goes offline.
+func (s *syncer) await(t *task.T) {
+	t.ParkHard()
+	s.forgetWaiter(t)
+}
+
+// idle reports whether everything is durable and no sync is running or requested. The caller holds mu.
+func (s *syncer) idle() bool {
+	return s.state.synced >= s.offsets.leo.offset && len(s.state.sealedDirty) == 0 && !s.syncing && !s.indexSyncs.pending()
+}
+
+// release lets the next task sync.
+func (s *syncer) release() {
+	s.mu.Lock()
+	s.syncing = false
+	wake := s.takeWaiters()
+	s.mu.Unlock()
+	for _, w := range wake {
+		w.Wake()
+	}
+}
+
+// takeWaiters removes and returns the waiting tasks. The caller holds mu, and wakes them after unlocking it.
+func (s *syncer) takeWaiters() []*task.T {
+	waiters := s.waiters
+	s.waiters = nil
+	return waiters
+}
+
+// wakeWaiters makes all waiting tasks check the log again.
+func (s *syncer) wakeWaiters() {
+	s.mu.Lock()
+	wake := s.takeWaiters()
+	s.mu.Unlock()
+	for _, w := range wake {
+		w.Wake()
+	}
+}
+
+// forgetWaiter removes t from waiters, where a spurious wakeup may have left it.
+func (s *syncer) forgetWaiter(t *task.T) {
+	s.mu.Lock()
+	if i := slices.Index(s.waiters, t); i >= 0 {
+		s.waiters = slices.Delete(s.waiters, i, i+1)
+	}
+	s.mu.Unlock()
+}
+
+// syncOnce syncs everything that is not yet durable. The caller has set syncing.
+func (s *syncer) syncOnce(t *task.T) error {
+	s.mu.Lock()
+	from, to, generation := s.state.synced, s.offsets.leo.offset, s.offsets.truncations
+	names := s.state.namesDirty
+	s.state.namesDirty = false
+	sealed := slices.Clone(s.state.sealedDirty)
+	segs := *s.segs.Load()
+	path := s.folder.HeldPath()
+	indexes := s.indexSyncs
+	s.mu.Unlock()
+
+	summaries := s.folder.SummarizeSealed(segs, sealed, to) // first, so that they describe nothing unsynced
+	err := s.folder.SyncFiles(t, segs, sealed, from, path)
+	if active := segs[len(segs)-1]; err == nil && indexes.pending() {
+		err = cmp.Or(active.SyncIndexes(t), active.SyncTxns(t))
+	}
+	if err == nil && names {
+		err = s.folder.Disk().SyncDir(t, path)
+	}
+	if err == nil {
+		err = s.folder.StoreSummaries(t, summaries)
+	}
+	if n := len(sealed); err == nil && n > 0 && sealed[n-1] == segs[len(segs)-1] { // a clean shutdown
+		err = s.folder.PruneSummaries(t)
+	}
+	s.mu.Lock()
+	removed := generation != s.offsets.truncations || s.service.closed
+	s.state.namesDirty = s.state.namesDirty || names && (err != nil || removed)
+	s.mu.Unlock()
+	if removed && (errors.Is(err, ErrClosed) || errors.Is(err, disk.ErrNotExist)) {
+		return nil // the file was removed meanwhile; the caller retries
+	}
+	if err != nil {
+		return s.owner.failed(t, err)
+	}
+	// If another log took the directory offline meanwhile, nothing more may be acknowledged.
+	if err := s.owner.dirErr(); err != nil {
+		return err
+	}
+	nowMs := t.UnixMilli()
+	s.mu.Lock()
+	if generation != s.offsets.truncations {
+		// The sync may not cover the current contents: a truncated segment may even have been refilled and sealed
+		// again. The caller retries.
+		s.mu.Unlock()
+		return nil
+	}
+	s.state.synced = to
+	s.state.sealedDirty = slices.DeleteFunc(s.state.sealedDirty, func(seg *segment.Segment) bool { return slices.Contains(sealed, seg) })
+	s.indexSyncs.done = indexes.requested
+	s.lastFlushMs = nowMs
+	fn := s.onSynced
+	s.mu.Unlock()
+	if to == from {
+		return nil
+	}
+	s.owner.observe(Event{Kind: LogFlushed, From: from, Offset: to})
+	if fn != nil {
+		fn(to)
+	}
+	return nil
+}
+
+// claimFlush reports whether the caller must start a task for flushSealed, because none is running.
+func (s *syncer) claimFlush() bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	start := !s.flushing
+	s.flushing = true
+	return start
+}
+
+// flushSealed syncs until all sealed segments are durable or the log fails.
+func (s *syncer) flushSealed(t *task.T) {
+	for {
+		s.mu.Lock()
+		if len(s.state.sealedDirty) == 0 || s.owner.errLocked() != nil {
+			s.flushing = false
+			s.mu.Unlock()
+			return
+		}
+		s.mu.Unlock()
+		if err := s.until(t, func() bool { return len(s.state.sealedDirty) == 0 }); err != nil {
+			s.mu.Lock()
+			s.flushing = false
+			s.mu.Unlock()
+			return
+		}
+	}
+}
+
+// startWriteback starts writing a range to the device, unless a sync or truncation is in progress. It excludes
+// syncs and treats an error as a failed sync, because the kernel might not report that error again.
+func (s *syncer) startWriteback(t *task.T, r writtenRange) {
+	if s.owner.dirErr() != nil {
+		return
+	}
+	s.mu.Lock()
+	idle := s.owner.errLocked() == nil && !s.syncing && s.state.pointMax == noPointMax
+	start := idle && s.state.synced < s.offsets.leo.offset && slices.Contains(*s.segs.Load(), r.seg)
+	s.syncing = s.syncing || start
+	s.mu.Unlock()
+	if !start {
+		return
+	}
+	err := r.seg.WithLog(t, func(f disk.File) error { return disk.StartWriteback(t, f, r.from, r.to-r.from) })
+	if err != nil && !errors.Is(err, ErrClosed) && !errors.Is(err, disk.ErrNotExist) { // these two mean that the file was removed meanwhile
+		_ = s.owner.failed(t, err)
+	}
+	s.release()
+}
+
+// recoveryPoint returns the offset from which recovery must verify the log. Below it, batches are durable, and so are
+// the derived files of segments that end at or below it. While the log is open, the point stays one below the end of a
+// non-empty active segment, because that segment may roll before its indexes are synced. The caller holds mu.
+func (s *syncer) recoveryPoint() int64 {
+	at := min(s.state.synced, s.state.pointMax)
+	if !s.service.closed && at == s.offsets.leo.offset && at > s.offsets.leo.base && s.offsets.leo.base >= 0 {
+		at--
+	}
+	for _, seg := range s.state.sealedDirty {
+		at = min(at, seg.Base)
+	}
+	return max(at, 0)
+}

@@ -1,0 +1,164 @@
+package storage
+
+import (
+	"time"
+
+	"seedlog/clock"
+	"seedlog/clock/task"
+	"seedlog/storage/internal/segment"
+)
+
+const (
+	// syncSteps is the number of steps in DirConfig.SyncBytes. A log reports its growth in whole steps, so that
+	// appends seldom take the scheduler's lock, and many slow logs do not cause a burst of small syncs.
+	syncSteps = 128
+	// A round uses one more task for every logsPerSyncer logs, up to syncersMax tasks.
+	syncersMax, logsPerSyncer = 4, 16
+)
+
+// syncScheduler decides when the logs of one directory are synced in the background. It has three queues: syncs by
+// age, syncs by size, and writeback.
+//
+//   - Each queue has at most one task, which runs only while there is work. Idle logs cost nothing.
+//   - mu is never held during a call to a log.
+type syncScheduler struct {
+	group               *task.Group
+	path                string // the directory's, for task names
+	afterMs, afterBytes int64  // DirConfig.SyncMs and DirConfig.SyncBytes
+
+	mu task.Mutex // guards the fields below
+
+	aged    []*backgroundSync
+	agedDue clock.Instant
+	aging   bool // syncAged is running
+
+	grown      []*backgroundSync
+	grownBytes int64
+	draining   bool // syncGrown is running
+
+	writeback []writtenRange
+	pacing    bool // pace is running
+}
+
+// writtenRange is the positions [from, to) of a segment.
+type writtenRange struct {
+	syncer   *syncer
+	seg      *segment.Segment
+	from, to int64
+}
+
+func (s *syncScheduler) init(rt task.Runtime, group *task.Group, path string, cfg DirConfig) {
+	s.group, s.path, s.afterMs, s.afterBytes = group, path, cfg.SyncMs, cfg.SyncBytes
+	s.mu.Init(rt, "storage.Dir")
+}
+
+// step returns the size of a step in bytes, or 0 if syncs by size are disabled.
+func (s *syncScheduler) step() int64 { return (s.afterBytes + syncSteps - 1) / syncSteps }
+
+// addAged queues a log for the next round by age.
+func (s *syncScheduler) addAged(l *backgroundSync, now clock.Instant) {
+	s.mu.Lock()
+	if len(s.aged) == 0 {
+		s.agedDue = now.Add(time.Duration(min(s.afterMs, maxDelayMs/2)) * time.Millisecond)
+	}
+	s.aged = append(s.aged, l)
+	start := !s.aging
+	s.aging = true
+	s.mu.Unlock()
+	if start {
+		s.group.Go("sync by age "+s.path, s.syncAged)
+	}
+}
+
+// addGrown counts n appended bytes. If list is set, it also queues the log for the next round by size.
+func (s *syncScheduler) addGrown(l *backgroundSync, n int64, list bool) {
+	s.mu.Lock()
+	if s.grownBytes += n; list {
+		s.grown = append(s.grown, l)
+	}
+	start := !s.draining && s.grownBytes >= s.afterBytes
+	s.draining = s.draining || start
+	s.mu.Unlock()
+	if start {
+		s.group.Go("sync by size "+s.path, s.syncGrown)
+	}
+}
+
+// syncAged runs rounds by age while logs are written.
+func (s *syncScheduler) syncAged(t *task.T) {
+	for {
+		s.mu.Lock()
+		due, more := s.agedDue, len(s.aged) > 0
+		s.aging = more
+		s.mu.Unlock()
+		if !more || !t.Sleep(due) {
+			return
+		}
+		s.mu.Lock()
+		logs := s.aged
+		s.aged = nil
+		s.mu.Unlock()
+		s.syncRound(t, logs, func(g *growth) { g.byAge = false })
+	}
+}
+
+// syncGrown runs rounds by size until the backlog is below SyncBytes.
+func (s *syncScheduler) syncGrown(t *task.T) {
+	for !t.Stopping() {
+		s.mu.Lock()
+		logs, more := s.grown, s.grownBytes >= s.afterBytes
+		if s.draining = more; more {
+			s.grown, s.grownBytes = nil, 0
+		}
+		s.mu.Unlock()
+		if !more {
+			return
+		}
+		s.syncRound(t, logs, func(g *growth) { g.bySize = false })
+	}
+}
+
+// syncRound syncs the logs. unlist marks a log as dequeued, so that its next append queues it again.
+func (s *syncScheduler) syncRound(t *task.T, logs []*backgroundSync, unlist func(*growth)) {
+	n := min(1+len(logs)/logsPerSyncer, syncersMax)
+	share := func(t *task.T, first int) {
+		for i := first; i < len(logs) && !t.Stopping(); i += n {
+			logs[i].run(t, s, unlist)
+		}
+	}
+	others := s.group.Sub("sync " + s.path)
+	for first := 1; first < n; first++ {
+		others.Go("sync "+s.path, func(t *task.T) { share(t, first) })
+	}
+	share(t, 0)
+	others.Wait(t)
+	others.Stop()
+}
+
+// addWriteback queues a range for writeback.
+func (s *syncScheduler) addWriteback(r writtenRange) {
+	s.mu.Lock()
+	s.writeback = append(s.writeback, r)
+	start := !s.pacing
+	s.pacing = true
+	s.mu.Unlock()
+	if start {
+		s.group.Go("writeback "+s.path, s.pace)
+	}
+}
+
+// pace starts the writeback of the listed ranges until there are none.
+func (s *syncScheduler) pace(t *task.T) {
+	for !t.Stopping() {
+		s.mu.Lock()
+		ranges := s.writeback
+		s.writeback, s.pacing = nil, len(ranges) > 0
+		s.mu.Unlock()
+		if len(ranges) == 0 {
+			return
+		}
+		for _, r := range ranges {
+			r.syncer.startWriteback(t, r)
+		}
+	}
+}

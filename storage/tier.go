@@ -1,0 +1,113 @@
+package storage
+
+import (
+	"seedlog/clock/task"
+	"seedlog/storage/internal/folder"
+	"seedlog/storage/internal/segment"
+)
+
+// tier tracks which offsets of a log exist only in the remote log, and in which generation of it. It removes no
+// segments itself.
+//
+//   - An eviction is durable before it is visible in evicted.
+//   - When the settings abandon the remote log, the log start rises to the local start.
+type tier struct {
+	owner  tierOwner
+	folder *folder.Folder
+	segs   *task.Published[[]*segment.Segment]
+
+	mu      *task.Mutex   // the log's; guards the fields below
+	offsets *offsetState  // only start is used
+	service *serviceState // read only
+
+	evicted folder.Eviction // changing it also requires the log's Gate
+	forgot  bool            // forgetRemote has raised the log start, but epochs and producers are not updated yet
+}
+
+// tierOwner is the part of a log that its tier uses.
+type tierOwner interface {
+	checkpointStart(t *task.T) error
+	failed(t *task.T, err error) error
+}
+
+// localStart returns the first offset in the local segments that may be read. The caller holds mu.
+func (r *tier) localStart() int64 {
+	if segs := *r.segs.Load(); len(segs) > 0 {
+		return max(r.offsets.start, segs[0].Base)
+	}
+	return r.offsets.start
+}
+
+func (r *tier) hasEvicted() bool {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return r.evicted.Happened && r.evicted.Holds(r.service.cfg.settings())
+}
+
+func (r *tier) evictedBelow() int64 {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if !r.evicted.Holds(r.service.cfg.settings()) {
+		return 0
+	}
+	return r.evicted.Below
+}
+
+// forgetRemote raises the log start to the local start. It needs no checkpoint: recovery concludes the same from the
+// settings. The caller holds mu.
+func (r *tier) forgetRemote() {
+	if local := r.localStart(); !r.service.unloaded && r.offsets.start < local {
+		r.offsets.start, r.forgot = local, true
+	}
+}
+
+// hasForgotten reports whether forgetRemote has raised the log start since the last takeForgotten.
+func (r *tier) hasForgotten() bool {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return r.forgot
+}
+
+// takeForgotten is like hasForgotten, but also returns the log start and clears the flag.
+func (r *tier) takeForgotten() (start int64, ok bool) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	ok, r.forgot = r.forgot, false
+	return r.offsets.start, ok
+}
+
+// storeEviction durably records that the segments below an offset are evicted, because a power loss may bring back any
+// of their files. The caller holds the log's Gate.
+func (r *tier) storeEviction(t *task.T, generation, below int64) error {
+	if r.evicted.Happened && r.evicted.Generation != generation { // so far only the old record implies the raised log start
+		if err := r.owner.checkpointStart(t); err != nil {
+			return r.owner.failed(t, err)
+		}
+	}
+	e := folder.Eviction{Happened: true, Generation: generation, Below: below}
+	if err := r.folder.WriteEviction(t, e); err != nil {
+		return r.owner.failed(t, err)
+	}
+	r.mu.Lock()
+	r.evicted = e
+	r.mu.Unlock()
+	return nil
+}
+
+// withdrawEviction resets the evicted offset before the log restarts, possibly below it. The caller holds the log's
+// Gate.
+func (r *tier) withdrawEviction(t *task.T) error {
+	if r.evicted.Below == 0 {
+		return nil
+	}
+	return r.storeEviction(t, r.evicted.Generation, 0)
+}
+
+// checkGeneration calls forgetRemote if SetConfig abandoned the remote log while the local start was being raised.
+func (r *tier) checkGeneration() {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if !r.evicted.Holds(r.service.cfg.settings()) {
+		r.forgetRemote()
+	}
+}
