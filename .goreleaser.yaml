@@ -12,7 +12,7 @@ builds:
 # The manual links to the workflows.
 archives:
   - wrap_in_directory: true
-    files: [LICENSE, README.md, CHANGELOG.md, CONTRIBUTING.md, docs, deploy, .github/workflows]
+    files: [LICENSE, README.md, CHANGELOG.md, CONTRIBUTING.md, SECURITY.md, docs, deploy, .github/workflows]
 
 nfpms:
   - formats: [deb]
