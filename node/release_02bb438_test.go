@@ -19,11 +19,12 @@ import (
 	"github.com/twmb/franz-go/pkg/sasl/scram"
 )
 
-// The contents that the archives in secondData have in addition to those in releaseData.
-// TestWriteSecondReleaseData produces them.
+// The contents that the archives in secondData and thirdData have in addition to those in releaseData.
+// writeExtendedRelease produces them.
 const (
-	secondData = "../testdata/release-02bb438"
-	secondPort = 25510 // the first of two ports per node
+	secondData = "../testdata/release-02bb438" // 0.2.0
+	thirdData  = "../testdata/release-917d19a" // 0.3.0
+	secondPort = 25510                         // the first of two ports per node
 
 	// The topic "prices" is compacted. Round r writes priceOf(key, r) for each key.
 	priceKeys, priceRounds = 5, 12
@@ -64,11 +65,15 @@ func secondSettings() map[string]string {
 
 func priceOf(key string, round int) string { return fmt.Sprintf("%s costs %040d", key, round) }
 
-// Each test opens the data and checks it. It then adds records, commits the open transaction, restarts
-// and checks again.
-func TestOpensDataOfTheSecondRelease(t *testing.T) {
+func TestOpensDataOfTheSecondRelease(t *testing.T) { testExtendedRelease(t, secondData) }
+
+func TestOpensDataOfTheThirdRelease(t *testing.T) { testExtendedRelease(t, thirdData) }
+
+// testExtendedRelease opens each archive in folder and checks its contents. It then adds records,
+// commits the open transaction, restarts the nodes and checks again.
+func testExtendedRelease(t *testing.T, folder string) {
 	open := func(t *testing.T, name string) (dir string, settings map[string]string) {
-		dir, settings = unpackRelease(t, secondData, name), secondSettings()
+		dir, settings = unpackRelease(t, folder, name), secondSettings()
 		written, err := os.ReadFile(filepath.Join(dir, "written-at"))
 		requireNoError(t, err, os.Remove(filepath.Join(dir, "written-at")))
 		settings[wallClock] = string(written) // or the transaction would have timed out

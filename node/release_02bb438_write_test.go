@@ -14,17 +14,33 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-var secondBinary = flag.String("second-release-binary", "", "regenerate "+secondData+" with this seedlog binary")
+var (
+	secondBinary = flag.String("second-release-binary", "", "regenerate "+secondData+" with this seedlog binary")
+	thirdBinary  = flag.String("third-release-binary", "", "regenerate "+thirdData+" with this seedlog binary")
+)
 
 func TestWriteSecondReleaseData(t *testing.T) {
 	if *secondBinary == "" {
 		t.Skip("regenerates test data; needs -second-release-binary")
 	}
+	writeExtendedRelease(t, *secondBinary, secondData)
+}
+
+func TestWriteThirdReleaseData(t *testing.T) {
+	if *thirdBinary == "" {
+		t.Skip("regenerates test data; needs -third-release-binary")
+	}
+	writeExtendedRelease(t, *thirdBinary, thirdData)
+}
+
+// writeExtendedRelease is like writeRelease, and also stores users, ACLs, a compacted topic,
+// transactions and group members.
+func writeExtendedRelease(t *testing.T, binary, folder string) {
 	settings := []string{"transaction.state.log.num.partitions=2", "log.cleaner.backoff.ms=100", "log.segment.delete.delay.ms=0"}
 	for name, value := range secondSettings() {
 		settings = append(settings, name+"="+value)
 	}
-	writeRelease(t, *secondBinary, secondData, secondPort, settings, func(dir, addr string, nodes int16) {
+	writeRelease(t, binary, folder, secondPort, settings, func(dir, addr string, nodes int16) {
 		connect := func(opts ...kgo.Opt) *kgo.Client {
 			client, err := kgo.NewClient(append(opts, kgo.SeedBrokers(addr), kgo.MetadataMinAge(50*time.Millisecond))...)
 			requireNoError(t, err)
