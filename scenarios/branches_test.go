@@ -1,6 +1,7 @@
 package scenarios_test
 
 import (
+	"os"
 	"slices"
 	"testing"
 	"time"
@@ -50,7 +51,11 @@ func TestInvalidBranchesAreRefused(t *testing.T) {
 
 // Shrinking starts from this: a reduction that keeps every part is the run itself.
 func TestAReductionWithAllPartsRepeatsTheRun(t *testing.T) {
-	for seed := range uint64(4) {
+	seeds := uint64(1)
+	if os.Getenv("SEEDLOG_FULL") != "" {
+		seeds = 4
+	}
+	for seed := range seeds {
 		o := scenarios.Options{Scenario: scenarios.ClusterOfThree, Seed: seed, Ops: 100}
 		whole := execute(t, o)
 		o.Reduction = &scenarios.Reduction{Length: whole.SafetyLength, Windows: whole.Activity}

@@ -7,6 +7,7 @@ import (
 	"os"
 	"os/exec"
 	"runtime"
+	"runtime/debug"
 	"sync"
 	"testing"
 
@@ -15,20 +16,52 @@ import (
 )
 
 var (
-	seed     = flag.Uint64("seed", 0, "run this seed only")
-	scenario = flag.String("scenario", "", "scenario to run (default: swarm with -seed, otherwise all)")
-	file     = flag.String("replay", "", "replay file of campaign shrink; a relative path starts at the repository's root")
-	ops      = flag.Int("ops", 0, "client operations of the run with -seed")
-	branches = flag.String("branches", "", "branches of the run with -seed, as a guided campaign prints them")
-	schedule = flag.Uint64("schedule", 0, "run the faults of -seed under another schedule")
-	events   = flag.String("events", "", "file to write every event of the run to")
-	told     = flag.String("transcript", "", "file to write the faults, requests, responses and node events of the run to")
-	seeds    = flag.Int("seeds", 150, "how many swarm seeds to run if no seed is given")
-	clusters = flag.Int("clusters", 60, "how many cluster seeds to run if no seed is given")
+	seed       = flag.Uint64("seed", 0, "run this seed only")
+	scenario   = flag.String("scenario", "", "scenario to run (default: swarm with -seed, otherwise all)")
+	replayPath = flag.String("replay", "", "replay file of campaign shrink; a relative path starts at the repository's root")
+	ops        = flag.Int("ops", 0, "client operations of the run with -seed")
+	branches   = flag.String("branches", "", "branches of the run with -seed, as a guided campaign prints them")
+	schedule   = flag.Uint64("schedule", 0, "run the faults of -seed under another schedule")
+	events     = flag.String("events", "", "file to write every event of the run to")
+	transcript = flag.String("transcript", "", "file to write the faults, requests, responses and node events of the run to")
+	seeds      = flag.Int("seeds", testSize(10, 150), "how many swarm seeds to run if no seed is given")
+	clusters   = flag.Int("clusters", testSize(4, 60), "how many cluster seeds to run if no seed is given")
 )
 
-// TestSim is the front door: with -seed or -replay it replays one run, else it runs some seeds of
-// each random scenario and every scripted one.
+func TestMain(m *testing.M) {
+	// A run allocates mostly short-lived objects, so a larger heap saves most of the garbage collector's time.
+	if os.Getenv("GOGC") == "" {
+		debug.SetGCPercent(400)
+	}
+	m.Run()
+}
+
+// testSize returns full if SEEDLOG_FULL is set, as it is in .ci/run, and quick otherwise.
+func testSize(quick, full int) int {
+	if os.Getenv("SEEDLOG_FULL") != "" {
+		return full
+	}
+	return quick
+}
+
+// seedCount returns the number of seeds that TestSim runs of the named scenario.
+func seedCount(name string) int {
+	switch name {
+	case scenarios.Swarm:
+		return *seeds
+	case scenarios.Cluster:
+		return *clusters
+	case scenarios.ClusterOfThree, scenarios.ClusterOfOne:
+		return (*clusters + 9) / 10
+	}
+	if scenarios.IsRandom(name) {
+		return testSize(1, 4)
+	}
+	return 1
+}
+
+// TestSim replays the run that -seed or -replay selects. Without these flags, it runs every
+// scripted scenario and some seeds of each random scenario.
 func TestSim(t *testing.T) {
 	given := make(map[string]bool)
 	flag.Visit(func(f *flag.Flag) { given[f.Name] = true })
@@ -46,25 +79,16 @@ func TestSim(t *testing.T) {
 	case given["events"] || given["transcript"] || given["ops"] || given["branches"] || given["schedule"]:
 		t.Fatal("-events, -transcript, -ops, -branches and -schedule need -seed")
 	}
-	var todo []scenarios.Options
+	var runs []scenarios.Options
 	for _, s := range scenarios.All() {
-		n := 1
-		if scenarios.IsRandom(s.Name) {
-			n = 4
+		if *scenario != "" && *scenario != s.Name {
+			continue
 		}
-		switch s.Name {
-		case scenarios.Swarm:
-			n = *seeds
-		case scenarios.Cluster:
-			n = *clusters
-		case scenarios.ClusterOfThree, scenarios.ClusterOfOne:
-			n = *clusters / 10
-		}
-		for i := 1; i <= n && (*scenario == "" || *scenario == s.Name); i++ {
-			todo = append(todo, scenarios.Options{Seed: uint64(i), Scenario: s.Name})
+		for i := range seedCount(s.Name) {
+			runs = append(runs, scenarios.Options{Seed: uint64(i + 1), Scenario: s.Name})
 		}
 	}
-	parallel(todo, func(o scenarios.Options) {
+	parallel(runs, func(o scenarios.Options) {
 		r, err := scenarios.Execute(o)
 		if err != nil {
 			t.Error(err)
@@ -76,7 +100,7 @@ func TestSim(t *testing.T) {
 
 func replayFile(t *testing.T) {
 	t.Chdir("..")
-	run, err := scenarios.ReadReplay(*file)
+	run, err := scenarios.ReadReplay(*replayPath)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -84,18 +108,18 @@ func replayFile(t *testing.T) {
 		replay(t, run)
 		return
 	}
-	if *events != "" || *told != "" {
+	if *events != "" || *transcript != "" {
 		t.Fatal("-events and -transcript do not work with a mutant")
 	}
 	// The mutant has to be compiled in.
-	cmd := exec.Command("go", "run", "./cmd/campaign", "replay", "-replay", *file)
+	cmd := exec.Command("go", "run", "./cmd/campaign", "replay", "-replay", *replayPath)
 	cmd.Stdout, cmd.Stderr = os.Stdout, os.Stderr
 	if err := cmd.Run(); err != nil {
 		t.Fatal(err)
 	}
 }
 
-// replay runs the one seed, and writes its trace if asked to.
+// replay executes one run, prints its report, and writes the files that -events and -transcript name.
 func replay(t *testing.T, run scenarios.Replay) {
 	o := run.Options()
 	if *events != "" {
@@ -111,8 +135,8 @@ func replay(t *testing.T, run scenarios.Replay) {
 	if scenarios.IsModel(o.Scenario) {
 		o.Transcript = os.Stdout
 	}
-	if *told != "" {
-		f, err := os.Create(*told)
+	if *transcript != "" {
+		f, err := os.Create(*transcript)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -131,8 +155,8 @@ func replay(t *testing.T, run scenarios.Replay) {
 	}
 }
 
-// parallel runs fn for every run, one on each processor.
-func parallel(todo []scenarios.Options, fn func(scenarios.Options)) {
+// parallel calls fn for each run, on GOMAXPROCS goroutines.
+func parallel(runs []scenarios.Options, fn func(scenarios.Options)) {
 	next := make(chan scenarios.Options)
 	var wg sync.WaitGroup
 	for range runtime.GOMAXPROCS(0) {
@@ -144,7 +168,7 @@ func parallel(todo []scenarios.Options, fn func(scenarios.Options)) {
 			}
 		}()
 	}
-	for _, o := range todo {
+	for _, o := range runs {
 		next <- o
 	}
 	close(next)

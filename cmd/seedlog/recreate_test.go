@@ -18,14 +18,11 @@ import (
 	"seedlog/cmd/seedlog/internal/cluster"
 )
 
-// recreations is how often each of four topics is created and deleted.
-const recreations = 50
-
 // Topics are created, written to and deleted 200 times while the nodes are killed in turn. Afterwards no node
 // may have a directory or an open file of these topics.
 func TestRecreatedTopicsLeaveNothing(t *testing.T) {
 	if testing.Short() {
-		t.Skip("200 topics take seconds: not with -short")
+		t.Skip("recreating topics takes seconds: not with -short")
 	}
 	d := startDev(t, 3, "50ms", "broker.session.timeout.ms=1500", "broker.heartbeat.interval.ms=200", "log.segment.delete.delay.ms=50")
 	d.await("healthy", func(h cluster.Health) bool { return h.Healthy })
@@ -35,6 +32,11 @@ func TestRecreatedTopicsLeaveNothing(t *testing.T) {
 	}
 	defer cl.Close()
 	const topics = 4
+	recreations := 10 // how often each topic is created and deleted
+	if os.Getenv("SEEDLOG_FULL") != "" {
+		recreations = 50
+	}
+	killEvery := topics * recreations * 3 / 10
 	failed := make(chan error, topics)
 	done := make(chan int, topics*recreations)
 	for i := range topics {
@@ -50,8 +52,8 @@ func TestRecreatedTopicsLeaveNothing(t *testing.T) {
 		}()
 	}
 	for n := range topics * recreations {
-		if n%60 == 30 {
-			d.kill(1 + n/60) // kills each node once
+		if n%killEvery == killEvery/2 {
+			d.kill(1 + n/killEvery) // kills each node once
 		}
 		select {
 		case err := <-failed:

@@ -117,11 +117,11 @@ func TestFiveThousandIdleConnectionsAreCheap(t *testing.T) {
 // Partitions that were created and deleted leave no descriptor, no memory and no directory.
 func TestDeletedPartitionsLeaveNothing(t *testing.T) {
 	t.Parallel()
-	partitions := int32(500)
+	partitions := int32(100)
 	if os.Getenv("SEEDLOG_LONG") != "" {
 		partitions = 10_000
-	} else {
-		t.Log("with 500 partitions; SEEDLOG_LONG=1 takes 10,000")
+	} else if os.Getenv("SEEDLOG_FULL") != "" {
+		partitions = 500
 	}
 	b, c := runningBroker(t, "log.segment.delete.delay.ms=500")
 	before, descriptors := resources(t, b)

@@ -3,6 +3,7 @@ package api
 import (
 	"bytes"
 	"encoding/binary"
+	"os"
 	"runtime"
 	"testing"
 
@@ -40,7 +41,11 @@ func TestDecodingTakesNoMoreThanIsReserved(t *testing.T) {
 			continue // Produce and Fetch have their own decoders
 		}
 		worst, at := 0.0, int16(0)
-		for version := e.min; version <= e.max; version++ {
+		first := e.max
+		if os.Getenv("SEEDLOG_FULL") != "" {
+			first = e.min
+		}
+		for version := first; version <= e.max; version++ {
 			if version > e.min+1 && version < e.max && version != e.flexible {
 				continue // these versions add no arrays
 			}

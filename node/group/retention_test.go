@@ -21,9 +21,7 @@ func TestLongGroupIDsAreSweptInSmallBatches(t *testing.T) {
 		cfg := DefaultConfig()
 		cfg.OffsetsRetentionMs = time.Hour.Milliseconds()
 		h := newHost(t, cfg, 1)
-		for p := range int32(40) {
-			h.do(Commit{Ticket: h.ticket("commit"), Req: commitOf(strings.Repeat("g", textMax), "t", p)})
-		}
+		h.commitMany(strings.Repeat("g", textMax), "t", 40)
 		largest := 0
 		h.onFx = func(fx Effects) {
 			bytes := 0

@@ -3,6 +3,7 @@ package quorum_test
 import (
 	"fmt"
 	"math/rand/v2"
+	"os"
 	"testing"
 	"time"
 
@@ -15,7 +16,11 @@ import (
 // half-open connections and pauses, and heals them: all members agree on every committed
 // offset, an epoch has one leader, nothing that was acknowledged is lost (I9, I31, I35).
 func TestNoHistoryOfFaultsSplitsTheQuorum(t *testing.T) {
-	seeds := uint64(50)
+	full := os.Getenv("SEEDLOG_FULL") != ""
+	seeds := uint64(4)
+	if full {
+		seeds = 50
+	}
 	counts := map[string]int{}
 	for seed := range seeds {
 		t.Run(fmt.Sprint("seed", seed), func(t *testing.T) {
@@ -23,6 +28,9 @@ func TestNoHistoryOfFaultsSplitsTheQuorum(t *testing.T) {
 				counts[name] += n
 			}
 		})
+	}
+	if !full {
+		return // a few seeds may miss some of the events below
 	}
 	for _, name := range []string{
 		"quorum-quorum-lost", "metadata-log-truncated", "metadata-snapshot-installed", "quorum-voter-added", "quorum-voter-removed",

@@ -2,6 +2,7 @@ package scaling
 
 import (
 	"maps"
+	"os"
 	"slices"
 	"testing"
 
@@ -62,12 +63,21 @@ func costs(t *testing.T, s size) map[string]cost {
 	return all
 }
 
+// growthFactor returns the factor by which the test enlarges dimension d. Partitions are the most
+// expensive to add, so they grow tenfold only if SEEDLOG_FULL is set.
+func growthFactor(d dimension) int {
+	if d == partitions && os.Getenv("SEEDLOG_FULL") == "" {
+		return 3
+	}
+	return 10
+}
+
 func TestCostsGrowOnlyWithTheWork(t *testing.T) {
 	base := costs(t, baseSize())
 	for _, d := range slices.Sorted(maps.Keys(baseSize())) {
 		t.Run(string(d), func(t *testing.T) {
 			s := baseSize()
-			s[d] *= 10
+			s[d] *= growthFactor(d)
 			grown := costs(t, s)
 			for _, r := range rows() {
 				compare(t, r, d, base[r.name], grown[r.name])
@@ -78,11 +88,11 @@ func TestCostsGrowOnlyWithTheWork(t *testing.T) {
 
 func compare(t *testing.T, r row, d dimension, small, large cost) {
 	t.Logf("%s: %v, then %v", r.name, small, large)
-	// Proportional work costs ten times as much, a little more with longer names and slices that
-	// double. Quadratic work costs up to a hundred times as much.
+	// Proportional work grows by the growth factor, and a little more with longer names and slices that
+	// double. Quadratic work grows by up to the square of the factor.
 	percent := int64(125)
 	if slices.Contains(r.grows, d) {
-		percent = 1400
+		percent = 140 * int64(growthFactor(d))
 	}
 	for _, m := range []struct {
 		unit                string
@@ -95,7 +105,7 @@ func compare(t *testing.T, r row, d dimension, small, large cost) {
 		{"allocated bytes", small.allocatedBytes, large.allocatedBytes, 48<<10 + small.allocatedBytes/4},
 	} {
 		if limit := m.small*percent/100 + m.noise; m.large > limit {
-			t.Errorf("%s: %d %s become %d with ten times the %s; the limit is %d", r.name, m.small, m.unit, m.large, d, limit)
+			t.Errorf("%s: %d %s become %d with %d times the %s; the limit is %d", r.name, m.small, m.unit, m.large, growthFactor(d), d, limit)
 		}
 	}
 }
