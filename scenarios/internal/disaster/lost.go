@@ -83,7 +83,8 @@ func (d *drill) expectKept(m *machine, disk files) {
 		if retired || f.topic == (meta.UUID{}) || f.topic == quorum.ClusterMetadataID() || image.TopicByID(f.topic) != nil {
 			continue
 		}
-		if len(f.batches) > 0 {
+		// A power loss can bring back segments below the stored log start offset. The next start removes them.
+		if len(f.batches) > 0 && f.last().Last >= f.start {
 			d.kept = append(d.kept, keptFolder{m, f.path, f.last().Raw})
 		}
 	}
