@@ -9,6 +9,7 @@ import (
 	"seedlog/disk"
 	"seedlog/storage/internal/layout"
 	"seedlog/storage/internal/recovery"
+	"seedlog/storage/internal/segment"
 )
 
 // Load recovers the logs in the directory, num.recovery.threads.per.data.dir at a time, and returns them
@@ -221,6 +222,14 @@ func (l *Log) load(t *task.T, s recovery.Stored, files []disk.Info, onSegment fu
 	log := recovery.Log{
 		Name: l.Name(), Folder: &l.folder, Settings: l.cfg.settings(), Files: files, EpochsFrom: l.epochsFrom, OnSegment: onSegment,
 		Snapshotted: l.topic == MetadataTopic,
+		SetAside: func(t *task.T, s *segment.Segment, r segment.Range, pos int64) error {
+			if _, err := l.folder.BeginSetAside(t, l.Dir().retiredPath(l, layout.StrayDirSuffix), l.id, s, r.From, pos); err != nil {
+				return err
+			}
+			l.folder.EndSetAside()
+			l.observe(Event{Kind: RecordsSetAside, From: r.From, Offset: r.To, Bytes: s.Size() - pos})
+			return nil
+		},
 		OnCut: func(offset, bytes int64, why error) {
 			l.observe(Event{Kind: LogCut, Offset: offset, Bytes: bytes, Err: why})
 		},

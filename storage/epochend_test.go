@@ -19,6 +19,7 @@ func TestATruncationToTheLogStartKeepsOnlyWhatALeaderCanConfirm(t *testing.T) {
 			if stale { // a clean start reads no batch that could confirm the file
 				check(l.Dir().CloseClean(tk, 1))
 				m.d.WriteFile(epochs, before)
+				removeDeleted(m, l.Path())
 			} else {
 				check(l.Dir().Close(tk))
 			}

@@ -150,7 +150,7 @@ func (w *writer) takeSegments(f *writer, path string) (gone []*segment.Segment) 
 	defer w.mu.Unlock()
 	gone = *w.segs.Load()
 	w.dir.Store(f.Dir())
-	w.folder.Replaced(path)
+	w.folder.Replaced(&f.folder, path)
 	w.marked, w.tier.evicted = marked, f.tier.evicted
 	w.cleanupState = cleanupState{cuts: w.cuts + 1} // the copy may be less compacted
 	w.segs.Store(&segs)

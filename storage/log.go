@@ -314,7 +314,7 @@ func (w *writer) assignEpoch(t *task.T, e int32, offset int64) error {
 
 // storeEpochs writes the cache's file and then publishes the cache.
 func (w *writer) storeEpochs(t *task.T, next epoch.Cache) error {
-	if err := folder.WriteEpochs(t, w.env.Disk, w.folder.HeldPath(), &next); err != nil {
+	if err := w.folder.Epochs.Write(t, &next); err != nil {
 		return w.failed(t, err)
 	}
 	w.epochDeferred = false

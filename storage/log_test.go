@@ -208,7 +208,7 @@ func TestLateUnlinkingSparesTheSuccessor(t *testing.T) {
 		}
 		infos := must(l.env.Disk.ReadDir(tk, l.Path()))
 		for _, in := range infos {
-			if bytes.HasSuffix([]byte(in.Name), []byte(layout.DeletedSuffix)) {
+			if stem, _ := layout.ParseGeneration(in.Name); stem == "" && strings.HasSuffix(in.Name, layout.DeletedSuffix) {
 				panic("not unlinked: " + in.Name)
 			}
 		}

@@ -42,6 +42,15 @@ func mixedFolder(t *testing.T, prefix string, expire, clean bool) *machine {
 	return m
 }
 
+// removeDeleted removes the files that a start of Kafka or of an earlier release removes.
+func removeDeleted(m *machine, folder string) {
+	for _, in := range m.d.List(folder) {
+		if strings.HasSuffix(in.Name, ".deleted") {
+			m.d.RemoveFile(folder + "/" + in.Name)
+		}
+	}
+}
+
 func loadMixed(t *task.T, env Env, replicated bool) *Log {
 	d := openDir(t, env, lossDir)
 	if replicated {
@@ -83,11 +92,7 @@ func TestAChangedSegmentIsAccepted(t *testing.T) {
 		"by a sole replica": func(_ *machine, t *task.T, env Env) { check(loadMixed(t, env, false).Err()) },
 		"by log repair":     func(_ *machine, t *task.T, env Env) { must(Salvage(t, env, lossFolder, false)) },
 		"after a start of Kafka": func(m *machine, _ *task.T, _ Env) {
-			for _, in := range m.d.List(lossFolder) {
-				if strings.HasSuffix(in.Name, ".deleted") {
-					m.d.RemoveFile(lossFolder + "/" + in.Name)
-				}
-			}
+			removeDeleted(m, lossFolder)
 		},
 	} {
 		m := mixedFolder(t, layout.FileName(0, ""), true, true)

@@ -163,15 +163,17 @@ const announcedMax = 16
 // announce stores a manifest that fits the log both before and after the swap. The caller holds the log's Gate.
 func (r *replacement) announce(t *task.T) error {
 	v := logView{r.l}.Snapshot()
+	end := v.Segments[segment.Floor(v.Segments, r.old[0].Base)+len(r.old)].Base
+	replaced := folder.Version{Base: r.old[0].Base, End: end, Bytes: r.draft.Written()}
+	v.Folder.Manifest.NoteEnd(replaced, r.draft.Next())
 	switch long := len(v.Segments) > announcedMax; {
 	case !v.Folder.Manifest.Exists() && (long || !v.Settings.Compact):
 		return nil
 	case long:
 		return v.Folder.Manifest.Remove(t)
 	}
-	end := v.Segments[segment.Floor(v.Segments, r.old[0].Base)+len(r.old)].Base
 	list := folder.Versions(v.Segments, max(end, min(v.HighWatermark, v.SyncedEnd)))
-	return v.Folder.Manifest.Store(t, append(list, folder.Version{Base: r.old[0].Base, End: end, Bytes: r.draft.Written()}))
+	return v.Folder.Manifest.Store(t, append(list, replaced))
 }
 
 // retire shows readers the new segment and deletes the old ones. Ranges that are being sent keep their files. The caller

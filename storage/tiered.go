@@ -245,7 +245,7 @@ func (w *writer) replaceHistory(t *task.T, epochs *epoch.Cache, state *producer.
 	if err := w.env.Disk.SyncDir(t, w.folder.HeldPath()); err != nil {
 		return err
 	}
-	if err := folder.WriteEpochs(t, w.env.Disk, w.folder.HeldPath(), epochs); err != nil {
+	if err := w.folder.Epochs.Write(t, epochs); err != nil {
 		return err
 	}
 	return w.folder.ReplaceSnapshot(t, state.End(), state.FullSnapshot())

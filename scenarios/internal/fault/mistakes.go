@@ -55,6 +55,10 @@ func (m *mistake) Inject(p *Plan, rng *rand.Rand) (fired, effective bool) {
 		return false, false
 	}
 	v, wait := &volume{r: p.Run, s: s, rng: rng}, harness.LogUniform(rng, 300*time.Millisecond, 2*time.Second)
+	if m.needsCopy && rng.IntN(3) == 0 {
+		m.applyAfterTruncation(p, v)
+		return false, false
+	}
 	if m.needsCopy {
 		v.old, wait = s.Disk.Backup(dataDir), 3*wait
 	} else if rng.IntN(2) == 0 {
@@ -67,13 +71,40 @@ func (m *mistake) Inject(p *Plan, rng *rand.Rand) (fired, effective bool) {
 	case 1, 2:
 		p.After(wait-200*time.Millisecond, other.Stop)
 	}
-	p.After(wait, func() {
-		if p.Run.BlackBox.Intact() && rng.IntN(3) > 0 {
-			s.Stop()
-		}
-		m.applyWhenStopped(p, v, s.Boots)
-	})
+	p.After(wait, func() { m.stopAndApply(p, v) })
 	return false, false
+}
+
+// applyAfterTruncation takes the old copy while the node has records that it will truncate.
+func (m *mistake) applyAfterTruncation(p *Plan, v *volume) {
+	s, rng := v.s, v.rng
+	p.promote(s)
+	p.After(200*time.Millisecond, func() {
+		cutOff := harness.LogUniform(rng, 200*time.Millisecond, time.Second)
+		for _, o := range p.Run.Servers {
+			if o != s {
+				p.Run.World.Net.RefuseFor(o.Name, s.Name, cutOff)
+				p.Run.World.Net.ResetAll(o.Name, s.Name)
+			}
+		}
+		p.After(cutOff-time.Millisecond, func() {
+			if !s.Ready() || !p.Run.BlackBox.Intact() {
+				return
+			}
+			v.old = s.Disk.Backup(dataDir)
+			p.Crash(s, false)
+			p.on(func(x signal) bool { return x.machine == s.Name && x.name == "log-truncated" }, func(signal) {
+				p.After(harness.LogUniform(rng, 100*time.Millisecond, 3*time.Second), func() { m.stopAndApply(p, v) })
+			})
+		})
+	})
+}
+
+func (m *mistake) stopAndApply(p *Plan, v *volume) {
+	if p.Run.BlackBox.Intact() && v.rng.IntN(3) > 0 {
+		v.s.Stop()
+	}
+	m.applyWhenStopped(p, v, v.s.Boots)
 }
 
 func (m *mistake) applyWhenStopped(p *Plan, v *volume, boots int) {

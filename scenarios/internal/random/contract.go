@@ -57,7 +57,7 @@ func drawApps(rng *rand.Rand) (s apps.Spec, favorites []string) {
 			[]string{"removed-snapshots", "removed-folder", "empty-volume", "leader-flips"}
 	case 1:
 		return apps.Spec{Events: true, Deleter: true, Recreator: coin(), Producers: 2},
-			[]string{"removed-derived-files", "removed-snapshots", "old-volume", "removed-segments"}
+			[]string{"removed-derived-files", "removed-snapshots", "old-volume", "removed-segments", "copied-over", "old-segment"}
 	case 2:
 		return apps.Spec{Table: true, Producers: 1 + rng.IntN(2), Transactions: rng.IntN(3) / 2},
 			[]string{"old-volume", "old-folder", "removed-segments", "copied-over", "old-segment"}

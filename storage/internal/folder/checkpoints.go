@@ -41,8 +41,8 @@ func WriteFirstMetadata(t *task.T, dk disk.Disk, dir string, id [16]byte) error 
 	return dk.Rename(t, path+".tmp", path)
 }
 
-// ReadEpochs reads the leader-epoch checkpoint in a log's directory.
-func ReadEpochs(t *task.T, dk disk.Disk, dir string) (epoch.Cache, error) {
+// readEpochs reads the leader-epoch checkpoint in a log's directory.
+func readEpochs(t *task.T, dk disk.Disk, dir string) (epoch.Cache, error) {
 	list, err := checkpoint.ReadEpochs(t, dk, dir+"/"+checkpoint.LeaderEpochFile)
 	if err != nil {
 		return epoch.Cache{}, err
@@ -54,8 +54,8 @@ func ReadEpochs(t *task.T, dk disk.Disk, dir string) (epoch.Cache, error) {
 	return epoch.FromEntries(entries)
 }
 
-// WriteEpochs replaces the leader-epoch checkpoint in a log's directory.
-func WriteEpochs(t *task.T, dk disk.Disk, dir string, c *epoch.Cache) error {
+// writeEpochs replaces the leader-epoch checkpoint in a log's directory.
+func writeEpochs(t *task.T, dk disk.Disk, dir string, c *epoch.Cache) error {
 	entries := c.Entries()
 	list := make([]checkpoint.Epoch, len(entries))
 	for i, e := range entries {

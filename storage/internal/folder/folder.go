@@ -9,6 +9,7 @@ import (
 	"seedlog/clock/task"
 	"seedlog/disk"
 	"seedlog/storage/internal/files"
+	"seedlog/storage/internal/layout"
 	"seedlog/storage/internal/segment"
 	"seedlog/storage/internal/space"
 	"seedlog/storage/record"
@@ -56,6 +57,7 @@ type Folder struct {
 	// HasPeers says that the partition had other replicas when the log was loaded. It is set before that.
 	HasPeers bool
 	Manifest Manifest
+	Epochs   Epochs
 
 	rt    task.Runtime
 	disk  disk.Disk
@@ -80,7 +82,8 @@ type Folder struct {
 // with the log's segments.
 func (f *Folder) Init(rt task.Runtime, d disk.Disk, path string, mu *task.Mutex, owner Owner) {
 	f.rt, f.disk, f.path, f.mu, f.owner = rt, d, path, mu, owner
-	f.Manifest.f = f
+	f.Manifest.files = generations{f: f, stem: layout.ManifestStem}
+	f.Epochs.files = generations{f: f, stem: layout.EpochCopyStem}
 	f.summarizing.Init(rt, "storage.Log.summarizing")
 }
 
@@ -107,8 +110,9 @@ func (f *Folder) HeldPath() string { return f.path }
 func (f *Folder) Renamed(path string) { f.path = path }
 
 // Replaced notes that another folder holds the log from now on. Under the Gate and the mutex.
-func (f *Folder) Replaced(path string) {
-	f.path, f.snapshotList, f.Manifest = path, nil, Manifest{f: f}
+func (f *Folder) Replaced(by *Folder, path string) {
+	f.path, f.snapshotList, f.Manifest, f.Epochs = path, nil, by.Manifest, by.Epochs
+	f.Manifest.files.f, f.Epochs.files.f = f, f
 }
 
 // AdmitTemporary is [space.Guard.AdmitTemporary] for the folder's log directory.

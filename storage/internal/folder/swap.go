@@ -26,9 +26,9 @@ func FinishSwaps(t *task.T, d disk.Disk, dir string, infos []disk.Info) (changed
 	}
 	var incomplete, obsolete, logs, indexes []string
 	for _, in := range infos {
-		_, manifest := layout.ManifestGeneration(in.Name)
+		stem, _ := layout.ParseGeneration(in.Name)
 		switch base := layout.SegmentFileBase(in.Name, layout.SwapSuffix); {
-		case manifest:
+		case stem != "":
 		case strings.HasSuffix(in.Name, layout.DeletedSuffix) && !strings.HasSuffix(in.Name, ".checkpoint"+layout.DeletedSuffix),
 			strings.HasSuffix(in.Name, layout.CleanedSuffix):
 			obsolete = append(obsolete, in.Name)

@@ -83,19 +83,28 @@ func OffsetName(name, suffix string) (int64, bool) {
 	return o, err == nil && o >= 0
 }
 
-// ManifestName names a compacted log's list of its segments. Kafka and earlier releases do not maintain that list, so it has
-// a name that they delete at their start. The generation keeps a copy of an older folder from overwriting it.
-func ManifestName(generation int64) string {
-	return checkpoint.PartitionMetadataFile + "." + FileName(generation, DeletedSuffix)
+// The stems of the files that have generations.
+const (
+	ManifestStem  = checkpoint.PartitionMetadataFile
+	EpochCopyStem = checkpoint.LeaderEpochFile
+)
+
+// GenerationName names a file that Kafka and earlier releases do not maintain. They delete it at their start because
+// of its suffix. The number keeps a copy of an older folder from overwriting it.
+func GenerationName(stem string, number int64) string {
+	return stem + "." + FileName(number, DeletedSuffix)
 }
 
-// ManifestGeneration parses a ManifestName.
-func ManifestGeneration(name string) (int64, bool) {
-	rest, ok := strings.CutPrefix(name, checkpoint.PartitionMetadataFile+".")
-	if !ok {
-		return 0, false
+// ParseGeneration parses a GenerationName. The stem is "" for any other name.
+func ParseGeneration(name string) (stem string, number int64) {
+	for _, stem := range [...]string{ManifestStem, EpochCopyStem} {
+		if rest, ok := strings.CutPrefix(name, stem+"."); ok {
+			if number, ok := OffsetName(rest, DeletedSuffix); ok {
+				return stem, number
+			}
+		}
 	}
-	return OffsetName(rest, DeletedSuffix)
+	return "", 0
 }
 
 // SegmentFileBase is the base offset of a segment's file that has the extra suffix, or -1.

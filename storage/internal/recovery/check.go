@@ -70,6 +70,9 @@ func (p *loading) check(t *task.T, i int) error {
 		} else if err := p.checkTailHeader(t, i, sc, b); err != nil {
 			return false, err
 		}
+		if err := p.checkTruncated(s, b); err != nil {
+			return false, err
+		}
 		epoch = max(epoch, b.LeaderEpoch)
 		if b.NextOffset() > p.Point {
 			if err := w.add(t, sc, b); err != nil {

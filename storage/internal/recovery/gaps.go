@@ -123,16 +123,15 @@ func (p *loading) missingAfter(t *task.T, i int, end int64) (bases []int64, dens
 // the summaries are lost, or something shows that Kafka's cleaner did not leave it.
 func (p *loading) doubtsGap(t *task.T, s *segment.Segment, end, next int64) (bool, error) {
 	if p.Folder.Manifest.Exists() {
-		return !p.manifest.has(folder.Version{Base: s.Base, End: next, Bytes: s.Size()}), nil
+		return !p.manifest.has(folder.Version{Base: s.Base, End: next, Bytes: s.Size()}) || p.endsEarly(s, next), nil
 	}
 	if p.adopted() {
 		return p.ownFiles, nil
 	}
-	ranLast := p.ranLast()
-	if m, ok := p.summaryOfSize(s); ok && m.End == end && (next > p.Cleaned || ranLast) {
+	if m, ok := p.summaryOfSize(s); ok && m.End == end && (next > p.Cleaned || p.ranLast()) {
 		return true, nil // the summaries are as old as the segment
 	}
-	if active, err := p.copiedWhileActive(t, s); active || err != nil || !ranLast && p.Settings.Compact || s.Base < p.Cleaned {
+	if active, err := p.copiedWhileActive(t, s); active || err != nil || s.Base < p.Cleaned {
 		return active, err
 	}
 	compacted, err := p.showsCompaction(t)
@@ -193,7 +192,7 @@ func lastIndexed(b []byte, suffix string) (rel int32, ok bool) {
 // summaryOfSize returns the stored summary of a segment, and whether the .log still has its size.
 func (p *loading) summaryOfSize(s *segment.Segment) (segment.Summary, bool) {
 	m, ok := p.summaries[s.Base]
-	return m, ok && m.Bytes == s.Size()
+	return m, ok && m.Bytes == s.Size() && !p.endsEarly(s, m.End)
 }
 
 // summarizedAfter returns the base offsets of the segments that the summaries place between segment i,

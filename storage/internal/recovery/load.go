@@ -11,7 +11,6 @@ import (
 
 	"seedlog/clock/task"
 	"seedlog/disk"
-	"seedlog/storage/checkpoint"
 	"seedlog/storage/destroy"
 	"seedlog/storage/epoch"
 	"seedlog/storage/internal/folder"
@@ -48,6 +47,8 @@ type Log struct {
 	// OnSegment may be nil. OnCut is told of each removal of bytes from an offset on.
 	OnSegment func()
 	OnCut     func(offset, bytes int64, why error)
+	// SetAside durably copies a segment's batches from a position on to a -stray folder.
+	SetAside func(t *task.T, s *segment.Segment, offsets segment.Range, pos int64) error
 }
 
 // Loaded is the state of a log after loading. After ErrCorrupt, the offsets [End, Point) are damaged.
@@ -77,6 +78,7 @@ type loading struct {
 	// startConfirmed is set once a batch has shown the epoch of the record below the log start.
 	startConfirmed bool
 	epochsStale    bool               // a batch has corrected the stored epochs
+	rewriteEpochs  bool               // the checkpoint and its copy differ
 	cut            bool               // a tail was removed
 	fresh          bool               // there was no segment: the one there is now is new, and empty
 	txnsLost       []*segment.Segment // their transaction indexes are to be rebuilt
@@ -100,6 +102,16 @@ func newLoading(log Log, s Stored) *loading {
 func Load(t *task.T, log Log, s Stored, publish func(Loaded)) (Loaded, error) {
 	p := newLoading(log, s)
 	err := p.load(t)
+	if errors.Is(err, segment.ErrCorrupt) {
+		found, failed := p.setAsideTruncated(t)
+		if found && failed == nil {
+			_ = p.close(t) // every change is synced
+			log.Files = nil
+			return Load(t, log, s, publish)
+		} else if failed != nil {
+			err = fmt.Errorf("%w; truncated records cannot be set aside: %v", err, failed)
+		}
+	}
 	if err == nil {
 		err = p.settleManifest(t)
 	}
@@ -191,7 +203,7 @@ func (p *loading) close(t *task.T) error {
 
 // list describes the files of the log.
 func (p *loading) list(infos []disk.Info) {
-	p.sizes = map[string]int64{}
+	p.Files, p.sizes = infos, map[string]int64{}
 	for _, in := range infos {
 		p.sizes[in.Name] = in.Size
 		p.ownFiles = p.ownFiles || in.Name == layout.SegmentPointFile || strings.HasSuffix(in.Name, layout.ProducersSuffix)
@@ -236,23 +248,13 @@ func (p *loading) dropBelowStart(t *task.T) error {
 	return nil
 }
 
-// readEpochs reads the leader-epoch checkpoint. A lost, empty or damaged one is rebuilt from the
-// batches, which knows less than the file did.
+// readEpochs reads the stored leader epochs. Lost or damaged ones are rebuilt from the batches, which do not
+// show epochs without records.
 func (p *loading) readEpochs(t *task.T) error {
-	if p.sizes[checkpoint.LeaderEpochFile] == 0 {
-		p.noEpochs = true
-		return nil
-	}
-	c, err := folder.ReadEpochs(t, p.Folder.Disk(), p.Folder.HeldPath())
-	switch {
-	case errors.Is(err, disk.ErrNotExist), errors.Is(err, epoch.ErrDamaged), errors.Is(err, checkpoint.ErrDamaged):
-		p.noEpochs = true
-		err = nil
-	case err != nil:
-		return err
-	}
-	p.Epochs = c
-	return nil
+	p.Folder.Epochs.NoCopy = p.Snapshotted
+	c, found, rewrite, err := p.Folder.Epochs.Read(t, p.Files)
+	p.Epochs, p.noEpochs, p.rewriteEpochs = c, !found, rewrite
+	return err
 }
 
 // verify finds the end of the log. What was cleanly closed is believed; of the rest,
@@ -260,6 +262,9 @@ func (p *loading) readEpochs(t *task.T) error {
 // and cut at the first bad batch at or above the recovery point.
 func (p *loading) verify(t *task.T) error {
 	if err := p.checkOutdated(t); err != nil {
+		return err
+	}
+	if err := p.checkTruncationPoints(t); err != nil {
 		return err
 	}
 	for i := 0; i < len(p.Segments); i++ {
@@ -321,8 +326,9 @@ func (p *loading) trust(t *task.T, i int) error {
 		return err
 	}
 	p.End = s.Base
+	var final segment.Batch
 	err = s.Walk(t, pos, s.Size(), segment.ReplayChunk, func(_ *segment.Scanner, b *segment.Batch) (bool, error) {
-		p.End = b.NextOffset()
+		p.End, final = b.NextOffset(), *b
 		return true, nil
 	})
 	if err != nil || p.End != p.Point { // a clean stop left the recovery point at the end
@@ -335,6 +341,9 @@ func (p *loading) trust(t *task.T, i int) error {
 	}
 	if err != nil {
 		return p.badTrusted(s, err)
+	}
+	if err := p.checkTruncated(s, &final); err != nil {
+		return err
 	}
 	return s.Resume(t)
 }
@@ -399,10 +408,10 @@ func (p *loading) finishEpochs(t *task.T) error {
 	if p.noEpochs && p.Epochs.Len() == 0 {
 		return nil // a log without epochs needs no file
 	}
-	if !p.noEpochs && !p.cut && slices.Equal(before, p.Epochs.Entries()) && (p.Clean || p.unwritten()) {
+	if !p.noEpochs && !p.rewriteEpochs && !p.cut && slices.Equal(before, p.Epochs.Entries()) && (p.Clean || p.unwritten()) {
 		return nil
 	}
-	if err := folder.WriteEpochs(t, p.Folder.Disk(), p.Folder.HeldPath(), &p.Epochs); err != nil {
+	if err := p.Folder.Epochs.Write(t, &p.Epochs); err != nil {
 		return err
 	}
 	return nil

@@ -5,7 +5,6 @@ import (
 
 	"seedlog/clock/task"
 	"seedlog/storage/epoch"
-	"seedlog/storage/internal/folder"
 	"seedlog/storage/internal/segment"
 )
 
@@ -33,7 +32,7 @@ func (p *loading) rebuildEpochs(t *task.T) error {
 		return nil
 	}
 	p.noEpochs = false // Survey and Repair need the file to find the batch and to accept its copy
-	return folder.WriteEpochs(t, p.Folder.Disk(), p.Folder.HeldPath(), &p.Epochs)
+	return p.Folder.Epochs.Write(t, &p.Epochs)
 }
 
 // epochRebuilder fills a cache from consecutive batches. No CRC covers their epochs, so it leaves out one

@@ -5,7 +5,6 @@ import (
 
 	"seedlog/clock/task"
 	"seedlog/storage/epoch"
-	"seedlog/storage/internal/folder"
 	"seedlog/storage/internal/segment"
 )
 
@@ -38,7 +37,7 @@ func (p *loading) correctEpochs(t *task.T) error {
 				return false, err
 			}
 			confirm(b.LeaderEpoch)
-			if listed := p.Epochs.EpochFor(b.BaseOffset); listed >= 0 && b.LeaderEpoch > listed {
+			if listed := p.Epochs.EpochFor(b.BaseOffset); listed >= 0 && b.LeaderEpoch > listed && !p.wasTruncated(b) {
 				pending = epoch.Entry{Epoch: b.LeaderEpoch, Start: b.BaseOffset}
 			}
 			return true, nil
@@ -57,7 +56,7 @@ func (p *loading) correctEpochs(t *task.T) error {
 		return nil
 	}
 	p.epochsStale = true
-	return folder.WriteEpochs(t, p.Folder.Disk(), p.Folder.HeldPath(), &p.Epochs)
+	return p.Folder.Epochs.Write(t, &p.Epochs)
 }
 
 // insertEpoch adds an entry, and keeps the later ones that fit it.

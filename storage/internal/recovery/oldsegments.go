@@ -14,30 +14,48 @@ import (
 type manifestIndex struct {
 	versions map[int64][]folder.Version
 	from, to int64
+	// ends has the offset after the last batch of the segments that were read for a comparison, by base offset.
+	ends map[int64]int64
 }
 
 func (p *loading) readManifest(t *task.T, infos []disk.Info) error {
 	if err := p.Folder.Manifest.Read(t, infos); err != nil || !p.Folder.Manifest.Exists() {
 		return err
 	}
-	x := manifestIndex{versions: map[int64][]folder.Version{}, from: math.MaxInt64}
+	x := manifestIndex{versions: map[int64][]folder.Version{}, ends: map[int64]int64{}, from: math.MaxInt64}
 	for _, v := range p.Folder.Manifest.Versions() {
 		x.versions[v.Base] = append(x.versions[v.Base], v)
 		x.from, x.to = min(x.from, v.Base), max(x.to, v.End)
 	}
 	p.manifest = x
+	for _, s := range p.Segments {
+		if !slices.ContainsFunc(x.versions[s.Base], p.Folder.Manifest.ReachesEnd) || !p.Folder.HasPeers {
+			continue
+		}
+		if last, ok, err := p.lastBatch(t, s); err != nil {
+			return err
+		} else if ok {
+			x.ends[s.Base] = last.NextOffset()
+		}
+	}
 	return nil
 }
 
 func (x *manifestIndex) has(v folder.Version) bool { return slices.Contains(x.versions[v.Base], v) }
 
-// outdated reports whether segment i must come from another replica, because the manifest does not list its size.
+// outdated reports whether segment i must come from another replica, because the manifest does not list its size and end.
 func (p *loading) outdated(i int) bool {
 	s, x := p.Segments[i], &p.manifest
 	if !p.Folder.HasPeers || i+1 == len(p.Segments) || s.Size() == 0 || s.Base < x.from || s.Base >= x.to {
 		return false
 	}
-	return !slices.ContainsFunc(x.versions[s.Base], func(v folder.Version) bool { return v.Bytes == s.Size() })
+	return !slices.ContainsFunc(x.versions[s.Base], func(v folder.Version) bool { return v.Bytes == s.Size() && !p.endsEarly(s, v.End) })
+}
+
+// endsEarly reports whether a segment's batches end below an offset that the manifest requires them to reach.
+func (p *loading) endsEarly(s *segment.Segment, end int64) bool {
+	next, known := p.manifest.ends[s.Base]
+	return known && next < end && p.Folder.Manifest.ReachesEnd(folder.Version{Base: s.Base, End: end, Bytes: s.Size()})
 }
 
 // checkOutdated returns ErrCorrupt if a segment is outdated. It puts the recovery point above the segments that

@@ -34,7 +34,7 @@ func (p *loading) rescan(t *task.T, i int) error {
 			stored.markers++
 		}
 		p.Checked += b.Bytes
-		return nil
+		return p.checkTruncated(s, b)
 	})
 	if p.End = v.Next; err != nil {
 		return p.badTrusted(s, err)

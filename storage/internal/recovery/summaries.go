@@ -24,8 +24,8 @@ func (p *loading) summaryOf(i int) (segment.Summary, bool) {
 	if i+1 < len(p.Segments) {
 		end = p.Segments[i+1].Base
 	}
-	m, ok := p.summaries[s.Base]
-	return m, ok && m.End == end && m.Bytes == s.Size() && m.Epoch == p.Epochs.EpochFor(end-1)
+	m, ok := p.summaryOfSize(s)
+	return m, ok && m.End == end && m.Epoch == p.Epochs.EpochFor(end-1)
 }
 
 // indexesIntact reports whether the index files of segment i agree with its summary. If so, it has

@@ -140,9 +140,13 @@ func (r Repairer) writePatched(t *task.T, s *segment.Segment, patches []*patch) 
 	}
 	aborted, _ := s.LoadTxns(t) // a damaged one is copied too, so that recovery rebuilds it
 	seg, log := r.folder.Describe(s.Base, cfg.SegmentIndexBytes), layout.SegmentName(r.folder.HeldPath(), s.Base, layout.LogSuffix)
+	var next int64
 	err = files.WriteNew(t, dk, log+layout.CleanedSuffix, func(emit func([]byte) error) error {
-		return patched(t, &x, patches, aborted, func(one []byte) error {
-			if err := errors.Join(r.folder.AdmitTemporary(t, seg.Size(), int64(len(one))), seg.Extend(one, cfg.IndexIntervalBytes)); err != nil {
+		return patched(t, &x, patches, aborted, func(one []byte) (err error) {
+			if err := r.folder.AdmitTemporary(t, seg.Size(), int64(len(one))); err != nil {
+				return err
+			}
+			if next, err = seg.Extend(one, cfg.IndexIntervalBytes); err != nil {
 				return err
 			}
 			return emit(one)
@@ -163,7 +167,7 @@ func (r Repairer) writePatched(t *task.T, s *segment.Segment, patches []*patch) 
 		err = write(layout.TxnsSuffix, txns)
 	}
 	if err == nil && x.End != math.MaxInt64 {
-		err = r.folder.Manifest.Allow(t, folder.Version{Base: s.Base, End: x.End, Bytes: seg.Size()})
+		err = r.folder.Manifest.Allow(t, folder.Version{Base: s.Base, End: x.End, Bytes: seg.Size()}, next)
 	}
 	return written, err
 }

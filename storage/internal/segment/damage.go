@@ -11,7 +11,7 @@ import (
 var ErrCorrupt = errors.New("log is corrupt")
 
 // ErrOutdated is the cause of a hole whose batches are intact, but may hold what compaction has removed since.
-var ErrOutdated = errors.New("the segment's size has changed since the last compaction, so it may be an old copy")
+var ErrOutdated = errors.New("the segment has changed since the last compaction, so it may be an old copy")
 
 // Range is the offsets [From, To).
 type Range struct{ From, To int64 }

@@ -16,6 +16,7 @@ import (
 type Draft struct {
 	seg      *Segment
 	interval int32
+	next     int64
 	admit    func(t *task.T, held, n int64) error
 	created  []*files.Handle // held open, since the folder may be renamed
 	buf      []byte          // the end of the segment, not yet written
@@ -49,8 +50,8 @@ func (d *Draft) createFiles(t *task.T, handles ...*files.Handle) error {
 }
 
 // Add appends one whole batch.
-func (d *Draft) Add(t *task.T, one []byte) error {
-	if err := d.seg.Extend(one, d.interval); err != nil {
+func (d *Draft) Add(t *task.T, one []byte) (err error) {
+	if d.next, err = d.seg.Extend(one, d.interval); err != nil {
 		return err
 	}
 	if d.buf = append(d.buf, one...); len(d.buf) < files.ChunkBytes {
@@ -61,6 +62,9 @@ func (d *Draft) Add(t *task.T, one []byte) error {
 
 // Written is the size of the .log file.
 func (d *Draft) Written() int64 { return d.seg.Size() - int64(len(d.buf)) }
+
+// Next is the offset after the last batch.
+func (d *Draft) Next() int64 { return d.next }
 
 func (d *Draft) flush(t *task.T) error {
 	if err := d.admit(t, d.Written(), int64(len(d.buf))); err != nil {
@@ -145,18 +149,19 @@ func (d *Draft) Release(t *task.T, published bool) (paths []string) {
 }
 
 // Extend indexes the next batch of a segment that is not yet part of a log.
-func (s *Segment) Extend(one []byte, intervalBytes int32) error {
+// It returns the offset after the batch.
+func (s *Segment) Extend(one []byte, intervalBytes int32) (next int64, err error) {
 	b, err := ParseBatch(one)
 	if err != nil {
-		return err
+		return 0, err
 	}
 	b.Pos = s.Size()
 	if b.End() > math.MaxInt32 || !s.Fits(b.LastOffset()) {
-		return fmt.Errorf("offset %d at position %d does not fit into segment %d", b.LastOffset(), b.Pos, s.Base)
+		return 0, fmt.Errorf("offset %d at position %d does not fit into segment %d", b.LastOffset(), b.Pos, s.Base)
 	}
 	s.Note(&b, intervalBytes)
 	s.SetSize(b.End())
-	return nil
+	return b.NextOffset(), nil
 }
 
 // IndexContents returns the offset and the time index of a segment that Extend has built.

@@ -1,0 +1,132 @@
+package folder
+
+import (
+	"encoding/binary"
+	"errors"
+	"slices"
+
+	"seedlog/clock/task"
+	"seedlog/disk"
+	"seedlog/storage/checkpoint"
+	"seedlog/storage/epoch"
+)
+
+const (
+	epochEntrySize = 12
+	// truncatedEpochsMax is how many truncated epochs a log remembers.
+	truncatedEpochsMax = 64
+)
+
+// Epochs stores a log's leader epochs twice: in Kafka's checkpoint, and in a copy that an old backup of the folder
+// cannot overwrite. The copy shows which batches belong to the log, so it takes precedence.
+//
+// The copy needs no sync of its own. A torn one is ignored, and the directory sync of the checkpoint makes the
+// removal of the previous one durable. A log that has only had epoch 0 needs no copy. All methods need the Gate.
+type Epochs struct {
+	// NoCopy is set for the metadata log.
+	NoCopy bool
+
+	files     generations
+	copied    bool // the folder has an intact copy
+	stored    epoch.Cache
+	truncated []epoch.Entry // epochs that the log has lost from its end, oldest loss first
+}
+
+// Read returns the stored epochs. found is false without an intact checkpoint, because operators remove it to have
+// the epochs rebuilt. rewrite is set if one of the files is old or damaged.
+func (e *Epochs) Read(t *task.T, infos []disk.Info) (c epoch.Cache, found, rewrite bool, err error) {
+	if slices.ContainsFunc(infos, func(in disk.Info) bool { return in.Name == checkpoint.LeaderEpochFile && in.Size > 0 }) {
+		c, err = readEpochs(t, e.files.f.disk, e.files.f.path)
+		found = err == nil
+		if !found && !errors.Is(err, disk.ErrNotExist) && !errors.Is(err, epoch.ErrDamaged) && !errors.Is(err, checkpoint.ErrDamaged) {
+			return c, false, false, err
+		}
+	}
+	b, intact, err := e.files.read(t, infos)
+	if e.copied = found && intact && e.decode(b); !e.copied {
+		e.stored, e.truncated = c.Clone(), nil
+		return c, found, len(e.files.numbers) > 0, err
+	}
+	return e.stored.Clone(), true, len(e.files.numbers) > 1 || !slices.Equal(c.Entries(), e.stored.Entries()), nil
+}
+
+// Write durably replaces the stored epochs.
+func (e *Epochs) Write(t *task.T, c *epoch.Cache) error {
+	truncated := e.truncatedBy(c)
+	err := e.writeCopy(t, c, truncated)
+	if err == nil {
+		err = writeEpochs(t, e.files.f.disk, e.files.f.path, c)
+	}
+	if err == nil {
+		e.stored, e.truncated = c.Clone(), truncated
+	} else if len(e.files.numbers) > 0 { // the log may continue with the previous epochs
+		e.copied = false
+		err = errors.Join(err, e.files.removeAll(t))
+	}
+	return err
+}
+
+func (e *Epochs) writeCopy(t *task.T, c *epoch.Cache, truncated []epoch.Entry) error {
+	if e.NoCopy || c.Latest() <= 0 && e.stored.Latest() <= 0 && len(e.files.numbers) == 0 {
+		return nil
+	}
+	if len(e.files.numbers) > 1 { // otherwise a power loss could leave only a copy from an old backup
+		if err := errors.Join(e.files.keepNewest(t, 1), e.files.f.disk.SyncDir(t, e.files.f.path)); err != nil {
+			return err
+		}
+	}
+	b := binary.BigEndian.AppendUint32(nil, uint32(c.Len()))
+	for _, entry := range append(c.Entries(), truncated...) {
+		b = binary.BigEndian.AppendUint64(binary.BigEndian.AppendUint32(b, uint32(entry.Epoch)), uint64(entry.Start))
+	}
+	noRoom, err := e.files.add(t, b, false)
+	if e.copied = err == nil && !noRoom; !e.copied {
+		return errors.Join(err, e.files.keepNewest(t, 0))
+	}
+	return e.files.keepNewest(t, 1)
+}
+
+func (e *Epochs) decode(b []byte) bool {
+	if len(b)%epochEntrySize != 4 {
+		return false
+	}
+	var entries []epoch.Entry
+	for entry := range slices.Chunk(b[4:], epochEntrySize) {
+		entries = append(entries, epoch.Entry{Epoch: int32(binary.BigEndian.Uint32(entry)), Start: int64(binary.BigEndian.Uint64(entry[4:]))})
+	}
+	n := min(binary.BigEndian.Uint32(b), uint32(len(entries)))
+	c, err := epoch.FromEntries(entries[:n])
+	e.stored, e.truncated = c, slices.Clone(entries[n:])
+	return err == nil
+}
+
+// truncatedBy returns the truncated epochs after a change to next. An epoch that a leader sends again is not among them.
+func (e *Epochs) truncatedBy(next *epoch.Cache) []epoch.Entry {
+	list := slices.DeleteFunc(slices.Clone(e.truncated), func(x epoch.Entry) bool { return x.Epoch == next.Latest() })
+	for _, x := range e.stored.Entries() {
+		if x.Epoch > next.Latest() {
+			list = append(list, x)
+		}
+	}
+	return list[max(len(list)-truncatedEpochsMax, 0):]
+}
+
+// WasTruncated reports whether the log has given up the record that had a leader epoch at an offset.
+func (e *Epochs) WasTruncated(offset int64, leaderEpoch int32) bool {
+	listed := e.stored.EpochFor(offset)
+	if !e.copied || listed == epoch.None || leaderEpoch < 0 || leaderEpoch == listed {
+		return false
+	}
+	// A higher epoch alone proves nothing, because Kafka's checkpoint may have lacked it.
+	return leaderEpoch < listed || slices.ContainsFunc(e.truncated, func(x epoch.Entry) bool { return x.Epoch == leaderEpoch && x.Start <= offset })
+}
+
+// TruncationPoints returns the offsets at which the log may have been truncated, in any order.
+func (e *Epochs) TruncationPoints() (offsets []int64) {
+	for _, x := range append(e.stored.Entries(), e.truncated...) {
+		if e.copied && x.Epoch > 0 {
+			offsets = append(offsets, x.Start)
+		}
+	}
+	return offsets
+}

@@ -1,0 +1,87 @@
+package folder
+
+import (
+	"encoding/binary"
+	"hash/crc32"
+	"slices"
+
+	"seedlog/clock/task"
+	"seedlog/disk"
+	"seedlog/storage/internal/files"
+	"seedlog/storage/internal/layout"
+)
+
+// generations is a file that gets a new name each time it is written, so that an old copy of the folder
+// cannot overwrite it. See [layout.GenerationName]. All methods need the Gate.
+type generations struct {
+	f       *Folder
+	stem    string
+	numbers []int64 // of the files in the folder, ascending
+}
+
+func (g *generations) path(number int64) string {
+	return g.f.path + "/" + layout.GenerationName(g.stem, number)
+}
+
+// read returns the content of the newest intact generation among the folder's files.
+func (g *generations) read(t *task.T, infos []disk.Info) (content []byte, ok bool, err error) {
+	g.numbers = nil
+	for _, in := range infos {
+		if stem, number := layout.ParseGeneration(in.Name); stem == g.stem {
+			g.numbers = append(g.numbers, number)
+		}
+	}
+	slices.Sort(g.numbers)
+	for _, number := range slices.Backward(g.numbers) {
+		b, err := files.Read(t, g.f.disk, g.path(number))
+		if err != nil {
+			return nil, false, err
+		}
+		if n := len(b) - crc32.Size; n >= 0 && binary.BigEndian.Uint32(b[n:]) == generationCRC(b[:n]) {
+			return b[:n], true, nil
+		}
+	}
+	return nil, false, nil
+}
+
+// generationCRC is inverted, so that a file of zeros is invalid.
+func generationCRC(b []byte) uint32 { return ^crc32.ChecksumIEEE(b) }
+
+// add writes a new generation, without taking space from the ballast.
+func (g *generations) add(t *task.T, content []byte, sync bool) (noRoom bool, err error) {
+	number := max(t.UnixMilli(), 0) // above those of earlier folders of this log, too
+	if n := len(g.numbers); n > 0 {
+		number = max(number, g.numbers[n-1]+1)
+	}
+	g.numbers = append(g.numbers, number)
+	content = binary.BigEndian.AppendUint32(content, generationCRC(content))
+	return g.f.Space().WriteOptional(t, func(d disk.Disk) error {
+		if !sync {
+			return files.Put(t, d, g.path(number), content)
+		}
+		return files.WriteNew(t, d, g.path(number), func(emit func([]byte) error) error { return emit(content) })
+	})
+}
+
+// keepNewest removes all but n generations.
+func (g *generations) keepNewest(t *task.T, n int) error {
+	for ; len(g.numbers) > n; g.numbers = g.numbers[1:] {
+		if err := unlessAbsent(g.f.disk.Remove(t, g.path(g.numbers[0]))); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// removeAll durably removes the generations, oldest first, so that none outlasts its successor.
+func (g *generations) removeAll(t *task.T) error {
+	for len(g.numbers) > 0 {
+		if err := g.f.disk.SyncDir(t, g.f.path); err != nil {
+			return err
+		}
+		if err := g.keepNewest(t, len(g.numbers)-1); err != nil {
+			return err
+		}
+	}
+	return g.f.disk.SyncDir(t, g.f.path)
+}

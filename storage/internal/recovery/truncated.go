@@ -1,0 +1,128 @@
+package recovery
+
+import (
+	"errors"
+	"slices"
+
+	"seedlog/clock/task"
+	"seedlog/disk"
+	"seedlog/storage/internal/segment"
+)
+
+// An old copy of a segment may end with uncommitted records that the replica has truncated since. Their offsets now
+// belong to other records. Loading sets such a tail aside, which leaves missing offsets for the repair.
+
+var errTruncatedRecords = errors.New("the segment ends with records of another leader epoch, so it may be a copy from before a truncation")
+
+func (p *loading) wasTruncated(b *segment.Batch) bool {
+	return p.Folder.HasPeers && p.Folder.Epochs.WasTruncated(b.LastOffset(), b.LeaderEpoch)
+}
+
+// checkTruncated returns ErrCorrupt if b is the last batch of s and was truncated.
+func (p *loading) checkTruncated(s *segment.Segment, b *segment.Batch) error {
+	if b.End() < s.Size() || b.NextOffset() <= p.Start || !p.wasTruncated(b) {
+		return nil
+	}
+	if p.End = b.BaseOffset; p.Point < b.NextOffset() {
+		p.Point, p.StorePoint = b.NextOffset(), true
+	}
+	return p.corrupt(b.BaseOffset, errTruncatedRecords)
+}
+
+// checkTruncationPoints checks the last batch of each durable, sealed segment in which a leader epoch began, and
+// of the next one. An old copy of those may have the size that the summary lists, so nothing else would read it.
+func (p *loading) checkTruncationPoints(t *task.T) error {
+	if !p.Folder.HasPeers {
+		return nil
+	}
+	var suspects []int
+	for _, offset := range p.Folder.Epochs.TruncationPoints() {
+		i := segment.Floor(p.Segments, offset)
+		suspects = append(suspects, i, i+1)
+	}
+	slices.Sort(suspects)
+	for _, i := range slices.Compact(suspects) {
+		if i < 0 || i+1 >= len(p.Segments) || !p.durable(i) {
+			continue
+		}
+		b, ok, err := p.lastBatch(t, p.Segments[i])
+		if ok && b.NextOffset() <= p.Segments[i+1].Base && b.BaseOffset >= p.Segments[i].Base {
+			err = p.checkTruncated(p.Segments[i], &b)
+		} else if ok && p.wasTruncated(&b) {
+			delete(p.summaries, p.Segments[i].Base) // its offset may be damaged, so the whole segment is verified
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// setAsideTruncated sets the truncated tails of all segments aside after a failed load, and reports whether there was one.
+func (p *loading) setAsideTruncated(t *task.T) (found bool, err error) {
+	if !p.Folder.HasPeers || len(p.Folder.Epochs.TruncationPoints()) == 0 {
+		return false, nil
+	}
+	previousEnd := int64(-1)
+	for i, s := range p.Segments {
+		last, ok, err := p.lastBatch(t, s)
+		if ok && p.wasTruncated(&last) {
+			ok, err = p.setAsideTail(t, i, last, i == 0 || previousEnd == s.Base)
+			found = found || ok
+		}
+		if err != nil {
+			return found, err
+		}
+		previousEnd = last.NextOffset()
+	}
+	return found, nil
+}
+
+// setAsideTail handles segment i, whose last batch was truncated. adjacent is set if it begins where the previous one ends.
+func (p *loading) setAsideTail(t *task.T, i int, last segment.Batch, adjacent bool) (done bool, err error) {
+	s := p.Segments[i]
+	first, err := p.firstTruncated(t, s)
+	if segment.IsDamage(err) {
+		return false, nil
+	} else if err != nil {
+		return false, err
+	}
+	// These snapshots may list the truncated batches, and a retry would then be acknowledged as a duplicate.
+	if err := p.Folder.RemoveSnapshots(t, func(o int64) bool { return first.BaseOffset < o && o <= last.NextOffset() }); err != nil {
+		return false, err
+	}
+	fitsEnd := last.NextOffset() <= p.RecoveryPoint || !p.Clean
+	if i+1 < len(p.Segments) {
+		fitsEnd = last.NextOffset() == p.Segments[i+1].Base
+	}
+	if first.Pos == last.Pos && fitsEnd && (first.Pos > 0 || adjacent) {
+		return false, nil // perhaps only its epoch is damaged; either way the repair replaces it
+	}
+	if err := p.SetAside(t, s, segment.Range{From: first.BaseOffset, To: last.NextOffset()}, first.Pos); err != nil {
+		return false, err
+	}
+	if err := p.Folder.Disk().SyncDir(t, p.Folder.HeldPath()); err != nil {
+		return false, err
+	}
+	if first.Pos > 0 || i == 0 {
+		return true, s.WithLog(t, func(f disk.File) error { return errors.Join(f.Truncate(t, first.Pos), f.Sync(t)) })
+	}
+	// Its base offset may lie inside a committed batch, so no empty file may stay.
+	return true, errors.Join(p.Folder.RemoveSnapshotsIn(t, s.Base, s.Base+1), p.Folder.Discard(t, s, false))
+}
+
+// firstTruncated returns the first of the truncated batches with which a segment ends. It fails if the segment is damaged.
+func (p *loading) firstTruncated(t *task.T, s *segment.Segment) (first segment.Batch, err error) {
+	x, inTail := segment.ExtentOf([]*segment.Segment{s}, 0), false
+	v := x.Verifier(s.Base)
+	err = s.Walk(t, 0, s.Size(), segment.ReplayChunk, func(sc *segment.Scanner, b *segment.Batch) (bool, error) {
+		if !inTail {
+			if first = *b; b.End() == s.Size() && b.BaseOffset != v.Next {
+				return false, segment.ErrBadBatch // its offset may be damaged, not its epoch
+			}
+		}
+		inTail = p.wasTruncated(b)
+		return true, v.Verify(t, sc, b)
+	})
+	return first, err
+}
