@@ -20,8 +20,8 @@ func (p *Plan) upgrade(rng *rand.Rand) (fired, effective bool) {
 	return true, p.restart(s, rng)
 }
 
-// downgrade puts an older build on a machine that serves what is finalized now. What is
-// finalized until it has started it may not serve: the old one is registered as long.
+// downgrade installs an older build that supports the currently finalized feature levels. It may not support a
+// level that is finalized before it starts, because the previous build stays registered until then.
 func (p *Plan) downgrade(rng *rand.Rand) (fired, effective bool) {
 	s := p.PickServer(rng)
 	p.Run.Monitor.Refresh()

@@ -13,15 +13,14 @@ import (
 	"seedlog/sim/simdisk"
 )
 
-// mayWipe reports whether a machine's disk may be replaced in this run at all. Voters
-// that change at will could not be told from those that went with their disks.
+// mayWipe reports whether disks may be replaced in this run. With random voter changes, the checks could not
+// tell a removed voter from one that lost its disk.
 func mayWipe(r *harness.Run, s *harness.Server) bool {
 	return !s.Voter && r.Cluster.Voting != harness.ChangingVoters || r.Cluster.Voting == harness.ReplacedVoters
 }
 
-// spares reports whether the metadata quorum can do without the machine's disk: it has no vote,
-// or all first voters have theirs with the disks of now, so that whatever of an operator's
-// changes comes late changes nothing.
+// spares reports whether the metadata quorum can lose the machine's disk. That holds if it is not a voter, or
+// if all initial voters are members with their current disks, so that a delayed voter change has no effect.
 func (p *Plan) spares(s *harness.Server) bool {
 	q := p.Run.Monitor.Quorum
 	if !s.Voter {
@@ -35,7 +34,7 @@ func (p *Plan) spares(s *harness.Server) bool {
 	return true
 }
 
-// wipe replaces a disk, of one of those whose copies are not needed.
+// wipe replaces the disk of a node whose replicas are not needed.
 func (p *Plan) wipe(rng *rand.Rand) (fired, effective bool) {
 	p.Run.Monitor.Refresh()
 	var able []*harness.Server
@@ -62,8 +61,8 @@ func (p *Plan) wipe(rng *rand.Rand) (fired, effective bool) {
 	return true, true
 }
 
-// formatAgain formats a new disk and starts the node after a rest. Where a fault of the disk
-// strikes, the operator tries once more, with nothing of the first attempt.
+// formatAgain formats a new disk and starts the node after a delay. If a disk fault interrupts the formatting,
+// it wipes the disk and tries again.
 func (p *Plan) formatAgain(s *harness.Server, rest time.Duration) {
 	spec, err := p.Run.Cluster.FormatSpec(s)
 	if err != nil {
@@ -86,7 +85,7 @@ func (p *Plan) formatAgain(s *harness.Server, rest time.Duration) {
 	})
 }
 
-// rate is a kind of fault that strikes one call of the disk in so many.
+// rate is a disk fault that hits one in a given number of calls.
 type rate struct {
 	fault simdisk.Fault
 	every int64
@@ -133,7 +132,7 @@ func (p *Plan) thinOut() {
 	}
 }
 
-// maxEvery is as rare as a fault gets.
+// maxEvery is the largest mean number of calls between two faults.
 const maxEvery = 1 << 20
 
 // diskFull leaves almost no space, as another process would, or a little more than the reserve.

@@ -10,14 +10,11 @@ import (
 	"seedlog/scenarios/internal/harness"
 )
 
-// Plan is the faults of a run: a drawn subset, each with its own stream, so that switching
-// one off shifts nothing else. The fault budget of a single machine is simple: it promises
-// to lose nothing to a kill, and to a power loss nothing that it acknowledged as synced;
-// the guard tells the history what a power loss took. That of a cluster is checked by Run.CanLoseData.
+// Plan is the random subset of faults that a run injects. Each has its own random stream, so disabling one
+// does not change the others. A single node must lose nothing to a kill, and no synced record to a power loss.
+// In a cluster, Run.CanLoseData limits the faults.
 //
-// The budget of a run thins out: each fault of a kind makes the next one a little less likely,
-// so that whatever was drawn the workload comes to an end, and a run is not a long series of
-// restarts.
+// Each injection makes the next one of its kind a little less likely, so that the workload can finish.
 type Plan struct {
 	Run     *harness.Run
 	classes []*class
@@ -163,21 +160,21 @@ func (p *Plan) supervise() {
 	look = func() {
 		p.thinOut()
 		for _, s := range p.Run.Servers {
-			p.look(s, p.Run.World.Sched.Timed("operator/"+s.Name))
+			p.restartIfNeeded(s, p.Run.World.Sched.Timed("operator/"+s.Name))
 		}
 		p.After(500*time.Millisecond, look)
 	}
 	p.After(500*time.Millisecond, look)
 }
 
-// look restarts a server where an operator would.
-func (p *Plan) look(s *harness.Server, rng *rand.Rand) {
+// restartIfNeeded restarts a server in the cases in which an operator would.
+func (p *Plan) restartIfNeeded(s *harness.Server, rng *rand.Rand) {
 	inc := s.Incarnation()
 	if inc == nil {
 		return
 	}
 	if ended, err := inc.Ended(); ended {
-		// What a clean stop says is durable must outlive a power loss right after it.
+		// Data that a clean stop has synced must survive a power loss right after it.
 		power := err == nil && p.Has("power-loss") && rng.IntN(2) == 0
 		s.Crash(power)
 		if err != nil {

@@ -47,8 +47,8 @@ func (p *Plan) killSeveral(rng *rand.Rand) (fired, effective bool) {
 	return n > 1, n > 1
 }
 
-// powerLossOfSeveral takes the power of several machines at one instant. Within the budget it
-// is only those whose copies are not needed.
+// powerLossOfSeveral cuts the power of several machines at once. Within the fault budget, it picks only
+// machines whose replicas are not needed.
 func (p *Plan) powerLossOfSeveral(rng *rand.Rand) (fired, effective bool) {
 	n, before, after := 0, int64(0), int64(0)
 	for _, s := range p.some(rng) {

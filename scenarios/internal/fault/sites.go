@@ -39,8 +39,8 @@ func (s site) String() string {
 	return fmt.Sprintf("%v:%s:%s", s.fault, s.file, s.functions)
 }
 
-// spared reports whether a fault here is beyond what a node must bear: a voter that forgets, or an
-// error of the ballast that it needs to get through a lack of space.
+// spared reports whether a node need not survive a fault at this site: a lost write of a voter, or an error on
+// the ballast file that it needs when the disk is full.
 func (s site) spared() bool {
 	return s.metadata && s.fault == simdisk.SyncForgets || s.fault == simdisk.NameError && strings.Contains(s.functions, "ShrinkBallast")
 }

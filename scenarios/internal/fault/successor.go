@@ -99,8 +99,8 @@ func (x succession) unsynced() time.Duration {
 	return 2 * d
 }
 
-// then calls step after the partition's next event of a name, or after any signal if that is empty, at which
-// the condition holds. It may be nil.
+// then calls step after the partition's next event with the name at which the condition holds. An empty name
+// matches any signal, and a nil condition always holds.
 func (x succession) then(event string, condition func() bool, step func()) {
 	x.on(func(s signal) bool {
 		return (event == "" || s.name == event && s.partition == x.partition.Name()) && (condition == nil || condition())

@@ -153,7 +153,7 @@ func (p *Plan) chainStep(rng *rand.Rand, steps int, previous signal) {
 	})
 }
 
-// soon is no time at all, or the time of a few disk calls or round trips.
+// soon draws a delay of zero, or of a few disk calls or round trips.
 func soon(rng *rand.Rand) time.Duration {
 	if rng.IntN(3) == 0 {
 		return 0

@@ -20,7 +20,7 @@ func Cluster(r *harness.Run) {
 	exploreCluster(r, rng, sh)
 }
 
-// ClusterOfOne is the swarm of a cluster that has one node: a quorum of one on the same path.
+// ClusterOfOne is Cluster with one node, which is the only voter.
 func ClusterOfOne(r *harness.Run) {
 	rng := r.Rand("cluster")
 	sh := drawShape(rng)
@@ -28,8 +28,7 @@ func ClusterOfOne(r *harness.Run) {
 	exploreCluster(r, rng, sh)
 }
 
-// ClusterOfThree is the swarm of three nodes, all of them voters: what a campaign's speed is
-// measured with.
+// ClusterOfThree is Cluster with three voters. Campaign speed is measured with it.
 func ClusterOfThree(r *harness.Run) {
 	rng := r.Rand("cluster")
 	sh := drawShape(rng)
@@ -66,7 +65,7 @@ func drawShape(rng *rand.Rand) harness.Shape {
 	return sh
 }
 
-// drawClusterKnobs draws what only matters between nodes.
+// drawClusterKnobs draws the settings of replication and the quorum.
 func drawClusterKnobs(r *harness.Run, rng *rand.Rand, sh harness.Shape) {
 	set := func(odds int, name string, lo, hi int64) {
 		v := harness.LogUniform(rng, lo, hi)
@@ -188,8 +187,8 @@ func createClusterTopics(r *harness.Run, rng *rand.Rand, sh harness.Shape) bool 
 	return true
 }
 
-// drawBuilds draws in a third of the runs which nodes are older builds. It has a stream of its own and
-// shifts no other draw. All of them serve what the cluster begins with.
+// drawBuilds gives some nodes older builds in a third of the runs, using its own random stream. All builds
+// support the cluster's initial feature levels.
 func drawBuilds(r *harness.Run, sh *harness.Shape) {
 	rng := r.Rand("builds")
 	if !r.Profile.Draws(rng, harness.MixedBuilds, 3) {
@@ -215,7 +214,7 @@ func drawBuilds(r *harness.Run, sh *harness.Shape) {
 // changeable are the features whose levels a run may change.
 func changeable(strict bool) []client.Feature {
 	out := []client.Feature{{Name: meta.MetadataVersionFeature, Min: meta.MetadataVersion39IV0, Max: meta.MetadataVersion44IV2}}
-	// Without ELR the last member of an ISR leads again, whatever it lost: beyond the budget.
+	// Without ELR, the last ISR member leads again even after losing data, which exceeds the fault budget.
 	if !strict {
 		out = append(out, client.Feature{Name: meta.ELRVersionFeature, Min: 0, Max: 1})
 	}

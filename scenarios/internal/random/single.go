@@ -27,7 +27,7 @@ func exploreSingle(r *harness.Run, rng *rand.Rand) {
 	})
 }
 
-// drawKnobs draws the broker's settings, small enough to press.
+// drawKnobs draws the broker's settings. They are small, so that runs reach the limits.
 func drawKnobs(r *harness.Run, rng *rand.Rand) {
 	maybe := func(odds int, name string, v int64) {
 		if rng.IntN(odds) == 0 {
@@ -132,7 +132,7 @@ func createTopics(r *harness.Run, rng *rand.Rand) bool {
 			configs = append(configs, [2]string{"compression.type", []string{"gzip", "snappy", "lz4", "zstd", "uncompressed"}[rng.IntN(5)]})
 		}
 		configs = append(configs, r.TieredSettings()...)
-		// Clocks jump by hours; timestamps are not what this topic is about.
+		// Clocks jump by hours, so the topic must not reject timestamps.
 		set("message.timestamp.after.max.ms", 1<<62)
 		text := fmt.Sprintf("%s*%d", topic.Name, topic.Partitions)
 		for _, kv := range configs[:len(configs)-1] {

@@ -46,7 +46,7 @@ type Owner interface {
 	Extent(s *segment.Segment) (segment.Extent, error)
 	EpochAt(offset int64) int32
 
-	// The others report what has happened to a segment. first says that it was not suspected before.
+	// These methods report events of segments. first is set if the segment was not suspected before.
 	Suspected(first bool)
 	IndexRebuilt(base int64)
 	SegmentDeleted(base int64)
@@ -54,7 +54,7 @@ type Owner interface {
 
 // Folder is the files of one log.
 type Folder struct {
-	// HasPeers says that the partition had other replicas when the log was loaded. It is set before that.
+	// HasPeers is set before loading if the partition has other replicas.
 	HasPeers bool
 	Manifest Manifest
 	Epochs   Epochs
@@ -73,7 +73,7 @@ type Folder struct {
 	// summarizing orders the writes of the summaries and of the segment point. No other gate of the log is
 	// entered under it.
 	summarizing      task.Gate
-	summariesOwed    bool       // their file is missing or incomplete for lack of space. summarizing
+	summariesOwed    bool       // the summaries file is missing or incomplete for lack of space; under summarizing
 	summariesMissing task.Int64 // 1 or 0, changed under summarizing: see SummariesMissing
 	segmentPointState
 }

@@ -12,10 +12,10 @@ import (
 	"seedlog/storage/record"
 )
 
-// LoadProducers makes the producers' state at end: the newest good snapshot, and a replay of
-// what follows it. Snapshots above the high watermark are not used if transactions ended there:
-// they have forgotten which, and those hold the last stable offset back. What lies below the
-// log start counts as long as it is there, for producers outlive their batches (KIP-360).
+// LoadProducers restores the producer state at end from the newest intact snapshot and the batches after it.
+// It skips a snapshot above the high watermark if a transaction ended between them: the snapshot omits that
+// transaction, which still limits the last stable offset. Batches below the log start offset are replayed too,
+// because producers outlive their batches (KIP-360).
 func (f *Folder) LoadProducers(t *task.T, segs []*segment.Segment, end, hw int64) (*producer.State, error) {
 	offsets, err := f.Snapshots(t)
 	if err != nil {
@@ -82,8 +82,8 @@ func noMarkers(t *task.T, segs []*segment.Segment, from, end int64) (bool, error
 	return none, err
 }
 
-// ReplayProducers applies the batches in [from, end) to the state. onDone is told of each
-// transaction that ended.
+// ReplayProducers applies the batches in [from, end) to the state. It calls onDone for each completed
+// transaction.
 func ReplayProducers(t *task.T, segs []*segment.Segment, state *producer.State, from, end int64, onDone func(s *segment.Segment, done producer.Completed) error) error {
 	err := walkFrom(t, segs, from, end, func(s *segment.Segment, sc *segment.Scanner, b *segment.Batch) error {
 		return ReplayBatch(t, sc, b, s, state, onDone)
@@ -94,7 +94,7 @@ func ReplayProducers(t *task.T, segs []*segment.Segment, state *producer.State, 
 	return err
 }
 
-// walkFrom calls fn for the batches that reach from or lie behind it and begin below end.
+// walkFrom calls fn for each batch that overlaps the offsets [from, end).
 func walkFrom(t *task.T, segs []*segment.Segment, from, end int64, fn func(s *segment.Segment, sc *segment.Scanner, b *segment.Batch) error) error {
 	for i := max(segment.Floor(segs, from), 0); i < len(segs) && from < end; i++ {
 		s := segs[i]
@@ -164,8 +164,7 @@ func (f *Folder) ProducersBefore(t *task.T, offset, start int64) (*producer.Stat
 	return state, nil
 }
 
-// ProducersAt is the producers' state at an offset, from the files that are there. They may go
-// meanwhile.
+// ProducersAt reads the producer state at an offset from the files, which may be deleted during the call.
 func (f *Folder) ProducersAt(t *task.T, at int64) (*producer.State, error) {
 	segs := f.owner.Segments()
 	for _, s := range segs {
@@ -207,7 +206,7 @@ func (f *Folder) loadSnapshot(t *task.T, segs []*segment.Segment, offset int64, 
 		}
 		b, dense, err := f.nextBatchOf(t, segs, x.ProducerID, x.FirstOffset)
 		switch {
-		case errors.Is(err, segment.ErrBadBatch): // the snapshot knows more than a damaged log
+		case errors.Is(err, segment.ErrBadBatch): // trust the snapshot, since the log is damaged
 		case err != nil:
 			return err
 		case dense: // nothing was compacted, although the first batches may be deleted

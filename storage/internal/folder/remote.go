@@ -11,10 +11,10 @@ import (
 	"seedlog/storage/internal/layout"
 )
 
-// Eviction says that a log has left its first segments to the object store.
+// Eviction records that a log's first segments were removed locally and remain in the object store.
 type Eviction struct {
 	Happened bool
-	// Generation is that of the remote log that has them.
+	// Generation identifies the remote log that has the segments.
 	Generation int64
 	// Below is the offset below which segments are to be removed.
 	Below int64
@@ -32,7 +32,7 @@ func (e Eviction) encode() []byte {
 	return fmt.Appendf(b, "%08x\n", crc32.ChecksumIEEE(b))
 }
 
-// ReadEviction reads the remote log checkpoint. A damaged one says nothing, which keeps all data.
+// ReadEviction reads the remote log checkpoint. A damaged one is ignored, so that no segment is removed.
 func (f *Folder) ReadEviction(t *task.T) (Eviction, error) {
 	b, err := files.Read(t, f.disk, f.path+"/"+layout.RemoteLogFile)
 	e := Eviction{Happened: true}

@@ -18,12 +18,12 @@ func (f *Folder) Describe(base int64, indexBytes int32) *segment.Segment {
 	return segment.New(f.rt, f.owner.Directory().Files, f.path, base, indexBytes)
 }
 
-// NewActive makes the files of a segment to be appended to.
+// NewActive creates the files of a new active segment.
 func (f *Folder) NewActive(t *task.T, base int64) (*segment.Segment, error) {
 	s := f.Describe(base, f.owner.Settings().SegmentIndexBytes)
 	f.Space().ChargeRoll()
 	if err := s.Activate(t, true); err != nil {
-		return nil, errors.Join(err, s.Close(t)) // nobody else knows it
+		return nil, errors.Join(err, s.Close(t)) // the log does not list it, so nothing else would close it
 	}
 	return s, nil
 }
@@ -88,7 +88,7 @@ func (f *Folder) SyncFiles(t *task.T, segs, sealed []*segment.Segment, from int6
 	if len(sealed) == 0 {
 		return nil
 	}
-	// The snapshot that a segment ends with bears the name of the next one.
+	// The producer snapshot at a segment's end is named after the next segment's base offset.
 	for i, s := range segs[:len(segs)-1] {
 		if slices.Contains(sealed, s) {
 			if err := f.syncSnapshotIn(t, path, segs[i+1].Base); err != nil {
@@ -99,9 +99,9 @@ func (f *Folder) SyncFiles(t *task.T, segs, sealed []*segment.Segment, from int6
 	return nil
 }
 
-// Discard renames a segment's files to .deleted, at once, so that a new file of the same
-// name is another file, and leaves the unlinking to housekeeping. With cut the .log is
-// emptied first, which ends the connections that are sending it.
+// Discard renames a segment's files to .deleted, so that their names can be reused at once. Housekeeping
+// unlinks them later. If cut is set, the .log is emptied first, which closes the connections that are sending
+// it.
 func (f *Folder) Discard(t *task.T, s *segment.Segment, cut bool) error {
 	s.Unpin(t)
 	handles := s.Handles()
@@ -125,8 +125,8 @@ func (f *Folder) Discard(t *task.T, s *segment.Segment, cut bool) error {
 	return nil
 }
 
-// DiscardAll discards all segments of a log. The first one goes when the others are durably gone, so that
-// a crash does not leave a log that seems to have lost its first segments.
+// DiscardAll discards all segments of a log. It removes the first one only when the other removals are
+// durable, so that a crash does not leave a log that seems to have lost its first segments.
 func (f *Folder) DiscardAll(t *task.T, segs []*segment.Segment, cut bool) error {
 	for i, s := range slices.Backward(segs) {
 		if i == 0 && len(segs) > 1 {
@@ -155,7 +155,7 @@ func (f *Folder) discardHandle(t *task.T, h *files.Handle) error {
 	return nil
 }
 
-// DeleteDue is when what is deleted now may be unlinked.
+// DeleteDue returns the time at which a file that is deleted now may be unlinked.
 func (f *Folder) DeleteDue(t *task.T) clock.Instant {
 	return t.Now().Add(time.Duration(max(f.owner.Settings().FileDeleteDelayMs, 0)) * time.Millisecond)
 }

@@ -11,8 +11,9 @@ import (
 	"seedlog/storage/producer"
 )
 
-// A producer snapshot is two files. The .snapshot is Kafka's. The .producers has the full snapshot, unless
-// that is the same. It is written first and removed last. The functions here take the full snapshot.
+// A producer snapshot is two files. The .snapshot has Kafka's format. The .producers has Seedlog's fuller
+// state, and is omitted if it adds nothing. It is written first and removed last. The functions here take the
+// fuller state.
 
 func unlessAbsent(err error) error {
 	if errors.Is(err, disk.ErrNotExist) {
@@ -49,8 +50,8 @@ func (f *Folder) ReadSnapshot(t *task.T, offset int64) ([]producer.Entry, error)
 	return producer.DecodeSnapshot(b)
 }
 
-// RenewSnapshot writes a snapshot anew and syncs it, unless it is durable, or reports that it is
-// damaged. A failure leaves an irreplaceable one as it was: the batches before it are gone.
+// RenewSnapshot reports whether a snapshot is intact, and rewrites and syncs it unless it is durable. A
+// snapshot is irreplaceable if the batches before it are deleted; a failure leaves such a one unchanged.
 func (f *Folder) RenewSnapshot(t *task.T, offset int64, durable, irreplaceable bool) (ok bool, err error) {
 	abridged, full, err := f.readSnapshotFiles(t, offset)
 	if err != nil {
@@ -108,11 +109,11 @@ func (f *Folder) syncSnapshotIn(t *task.T, dir string, offset int64) error {
 	return files.Sync(t, f.disk, layout.SegmentName(dir, offset, layout.SnapshotSuffix))
 }
 
-// ReplaceSnapshot writes a snapshot durably, each file all at once: there may be one of that name
-// already, below a recovery point that says it is durable. The caller syncs the directory.
+// ReplaceSnapshot writes a snapshot durably. It replaces each file atomically, because one of that name may
+// already exist below the recovery point. The caller syncs the directory.
 func (f *Folder) ReplaceSnapshot(t *task.T, offset int64, full []byte) error {
 	return f.writeSnapshotFiles(t, offset, full, func(path string, b []byte) error {
-		temp := path + layout.CleanedSuffix // a start removes what is left of it, Kafka's too
+		temp := path + layout.CleanedSuffix // Seedlog and Kafka both remove such leftovers at startup
 		if err := files.Put(t, f.disk, temp, b); err != nil {
 			return err
 		}

@@ -23,7 +23,7 @@ func (f *Folder) knownSnapshots() *snapshotList {
 // ListedSnapshots returns the offsets of the snapshots, after a call that has listed the folder.
 func (f *Folder) ListedSnapshots() []int64 { return slices.Clone(f.knownSnapshots().offsets) }
 
-// listSnapshots makes the list anew from the folder.
+// listSnapshots rebuilds the list from the folder.
 func (f *Folder) listSnapshots(t *task.T) (*snapshotList, error) {
 	offsets, err := f.Snapshots(t)
 	if err != nil {

@@ -80,8 +80,8 @@ func (f *Folder) writeSummaries(t *task.T, write func(d disk.Disk, path string) 
 	return err
 }
 
-// CreateSummaries is StoreSummaries for a folder without the file. It writes the file all at once, since
-// recovery goes by whether there is one.
+// CreateSummaries is StoreSummaries for a folder without the file. It creates the file atomically, because
+// recovery draws conclusions from its existence.
 func (f *Folder) CreateSummaries(t *task.T, list []Summarized) error {
 	for _, m := range list {
 		m.seg.UpdateSummary(m.summary)
@@ -168,7 +168,7 @@ func appendSummaries(t *task.T, d disk.Disk, path string, b []byte) (size int64,
 	return size + int64(len(b)), f.Sync(t)
 }
 
-// DistrustSummary stores a summary with index sizes that no files have.
+// DistrustSummary stores a summary with impossible index sizes, so that the next start verifies the indexes.
 func (f *Folder) DistrustSummary(t *task.T, m segment.Summary) error {
 	f.summarizing.Enter(t)
 	defer f.summarizing.Leave(t)

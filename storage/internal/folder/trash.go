@@ -40,7 +40,7 @@ func (r *Trash) NextDue() clock.Instant {
 	return r.entries[0].at
 }
 
-// AddFolder lists the folder of a deleted log.
+// AddFolder schedules the removal of a deleted log's folder.
 func (r *Trash) AddFolder(path string, at clock.Instant) {
 	r.add(entry{path: path, dir: true, at: at})
 }
@@ -72,8 +72,7 @@ const (
 	maxUnlinkPause = time.Minute
 )
 
-// name is what a file is renamed to before it is unlinked: a name that no other file
-// that waits for that has.
+// name returns a .deleted name for a file that no other entry of the trash uses.
 func (r *Trash) name(from string) string {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -95,7 +94,7 @@ func (r *Trash) trashDue(now clock.Instant) int {
 	return n
 }
 
-// add puts a file or directory that has its last name on the list.
+// add schedules the removal of a file or directory that has already been renamed.
 func (r *Trash) add(x entry) {
 	r.mu.Lock()
 	r.entries, r.trashed[x.path] = slices.Insert(r.entries, r.trashDue(x.at), x), true
@@ -106,7 +105,7 @@ func (r *Trash) add(x entry) {
 	}
 }
 
-// UnlinkDue unlinks what is due and reports whether anything was. What cannot be unlinked stays on the list.
+// UnlinkDue unlinks the entries that are due and reports whether there were any. Failed ones stay on the list.
 func (r *Trash) UnlinkDue(t *task.T, until clock.Instant) (unlinked bool) {
 	for _, x := range r.takeDue(until, t.Now()) {
 		if x.handle != nil {

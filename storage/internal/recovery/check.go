@@ -13,10 +13,10 @@ import (
 	"seedlog/storage/record"
 )
 
-// check reads segment i batch by batch, from its segment point if it has one: size within the file, CRC right, offsets ascending
-// without leaving the segment's range. It rebuilds the indexes and confirms the epochs. The
-// first bad batch at or above the recovery point is where the log ends, whatever follows:
-// what was never synced may have holes anywhere. What it keeps from there on it writes anew.
+// check verifies the size, CRC and offsets of each batch of segment i, from its segment point if it has one.
+// It rebuilds the indexes and confirms the epochs. The log ends at the first bad batch at or above the
+// recovery point, even if good ones follow, because unsynced data may have holes anywhere. Batches that are
+// kept above the recovery point are written again; see rewriter.
 func (p *loading) check(t *task.T, i int) error {
 	s := p.Segments[i]
 	if i > 0 && s.Base != p.End {
@@ -52,10 +52,9 @@ func (p *loading) check(t *task.T, i int) error {
 			return false, fmt.Errorf("%w at position %d: offsets [%d, %d], expected %d or above in segment %d",
 				segment.ErrBadBatch, b.Pos, b.BaseOffset, b.LastOffset(), p.End, s.Base)
 		}
-		// The CRC covers neither the offset nor the epoch: a header that was torn there is sound. An
-		// offset that grew would lift all behind it over the recovery point, to be cut as if nobody
-		// had synced it. The point is at the end of a batch or one below, unless the cleaner has removed
-		// that batch. The current cleanup.policy says nothing about earlier compactions.
+		// The CRC covers neither the offset nor the epoch. A damaged, higher offset would make the following synced
+		// batches seem to lie above the recovery point, and they would be cut. So a gap across the recovery point is
+		// accepted only if compaction explains it. The current cleanup.policy does not rule out earlier compactions.
 		compacted = compacted || b.BaseOffset > p.End && p.End < p.Point && b.LastOffset() > p.Point
 		if compacted && (i+1 == len(p.Segments) || b.NextOffset() > p.Segments[i+1].Base) {
 			return false, fmt.Errorf("%w at position %d: offset %d, expected %d", segment.ErrBadBatch, b.Pos, b.BaseOffset, p.End)
@@ -107,7 +106,7 @@ func (p *loading) check(t *task.T, i int) error {
 	return p.reindexed(t, i)
 }
 
-// cutTail removes the damaged end of segment i and the segments behind it.
+// cutTail removes the damaged end of segment i and all later segments.
 func (p *loading) cutTail(t *task.T, i int, good int64, why error) error {
 	s := p.Segments[i]
 	size := s.Size()

@@ -62,7 +62,7 @@ func (p *loading) continues(t *task.T, i int) (bool, error) {
 	unknown := p.adopted() && p.NoCleaner
 	_, synced := p.summarizedAfter(i-1, p.End)
 	if p.End < base && (prev.Base < p.Cleaned || unknown || synced) {
-		p.StorePoint = true // the next start may have even less to go by
+		p.StorePoint = true // the next start may have less evidence
 		return true, p.checkGap(t, i-1)
 	}
 	if p.End < p.Point {
@@ -71,7 +71,7 @@ func (p *loading) continues(t *task.T, i int) (bool, error) {
 	return false, nil
 }
 
-// tooWide reports whether one segment cannot name all offsets in [base, next).
+// tooWide reports whether the offsets [base, next) exceed the 32-bit relative offsets of one segment.
 func tooWide(base, next int64) bool { return next-1-base > math.MaxInt32 }
 
 // adopted reports that the folder has none of Seedlog's own files: Kafka or an earlier release wrote it.

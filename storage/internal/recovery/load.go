@@ -1,6 +1,6 @@
-// Package recovery turns the files in a partition's folder into a log. It finds the end, cuts what a crash
-// left unfinished, and rebuilds what is derived from the batches. It cuts nothing that was durable:
-// damage there is segment.ErrCorrupt, and the segments stay as they are.
+// Package recovery turns the files in a partition's folder into a log. It finds the end, cuts writes that a
+// crash left unfinished, and rebuilds indexes, epochs and producer state. It destroys no durable bytes: damage
+// to them is reported as segment.ErrCorrupt.
 package recovery
 
 import (
@@ -44,7 +44,7 @@ type Log struct {
 	Files []disk.Info
 	// EpochsFrom is the lowest offset whose epoch the log keeps, given its start.
 	EpochsFrom func(start int64) int64
-	// OnSegment may be nil. OnCut is told of each removal of bytes from an offset on.
+	// OnSegment is called after each segment, and may be nil. OnCut is called when a tail is removed.
 	OnSegment func()
 	OnCut     func(offset, bytes int64, why error)
 	// SetAside durably copies a segment's batches from a position on to a -stray folder.
@@ -67,7 +67,7 @@ type Loaded struct {
 	Eviction    folder.Eviction
 }
 
-// loading is one log on its way from files to service.
+// loading is the state of one log's recovery.
 type loading struct {
 	Log
 	Stored
@@ -80,7 +80,7 @@ type loading struct {
 	epochsStale    bool               // a batch has corrected the stored epochs
 	rewriteEpochs  bool               // the checkpoint and its copy differ
 	cut            bool               // a tail was removed
-	fresh          bool               // there was no segment: the one there is now is new, and empty
+	fresh          bool               // the folder had no segment, so an empty one was created
 	txnsLost       []*segment.Segment // their transaction indexes are to be rebuilt
 
 	inferred     bool // the recovery point was lost
@@ -192,7 +192,7 @@ func (p *loading) load(t *task.T) error {
 	return p.restoreProducers(t)
 }
 
-// close gives the descriptors of a log back that could not be loaded.
+// close closes the files of a log that could not be loaded.
 func (p *loading) close(t *task.T) error {
 	var err error
 	for _, s := range p.Segments {
@@ -236,8 +236,8 @@ func (p *loading) listSegments(infos []disk.Info) {
 	slices.SortFunc(p.Segments, func(a, b *segment.Segment) int { return int(min(max(a.Base-b.Base, -1), 1)) })
 }
 
-// dropBelowStart removes segments below the log start. Their removal may have been undone by
-// a power loss, for some and not for others: what is left of them proves nothing.
+// dropBelowStart removes the segments below the log start offset without reading them. A power loss may have
+// undone the removal of any subset of them.
 func (p *loading) dropBelowStart(t *task.T) error {
 	for len(p.Segments) > 1 && destroy.Check(0, p.Segments[1].Base, destroy.RecordedStart{Offset: p.Start}) == nil {
 		if err := p.Folder.Discard(t, p.Segments[0], false); err != nil {
@@ -257,9 +257,9 @@ func (p *loading) readEpochs(t *task.T) error {
 	return err
 }
 
-// verify finds the end of the log. What was cleanly closed is believed; of the rest,
-// everything from the segment with the recovery point on, or from its segment point, is read,
-// and cut at the first bad batch at or above the recovery point.
+// verify finds the end of the log. After a clean stop it trusts the segments. Otherwise it reads from the
+// segment point, or from the segment with the recovery point, and cuts at the first bad batch at or above the
+// recovery point.
 func (p *loading) verify(t *task.T) error {
 	if err := p.checkOutdated(t); err != nil {
 		return err
@@ -395,8 +395,8 @@ func (p *loading) restoreIndexes(t *task.T, i int) error {
 	return s.StoreRebuilt(t)
 }
 
-// finishEpochs trims the epochs to the log and writes them if they changed. The end comes last: a
-// log that a crash left empty has no epoch, though the one before its start was in force there.
+// finishEpochs trims the epochs to the log's offsets and writes them if they changed. It trims the end last,
+// so that a log that a crash has emptied keeps no epoch from its start on.
 func (p *loading) finishEpochs(t *task.T) error {
 	before := p.Epochs.Entries()
 	if p.startConfirmed {
@@ -417,8 +417,7 @@ func (p *loading) finishEpochs(t *task.T) error {
 	return nil
 }
 
-// restart begins an empty log at the offset: what is there lies below the log start, or
-// nothing is there.
+// restart begins an empty log at the offset. Any existing segments lie below the log start offset.
 func (p *loading) restart(t *task.T, at int64) error {
 	p.fresh = len(p.Segments) == 0
 	if err := destroy.Check(0, p.End, destroy.RecordedStart{Offset: p.Start}); err != nil {
@@ -448,8 +447,7 @@ func (p *loading) restart(t *task.T, at int64) error {
 	return nil
 }
 
-// activate opens the last segment for appending, and syncs what the check could not know to
-// be durable.
+// activate opens the last segment for appending, and syncs the segments that may not be durable.
 func (p *loading) activate(t *task.T) error {
 	s := p.Segments[len(p.Segments)-1]
 	if p.Clean && !p.cut && !p.rescanned {

@@ -91,7 +91,7 @@ func (x *storedTxns) covers(found []index.Txn) bool {
 	return !x.damaged && x.markers == len(x.list) && !slices.ContainsFunc(found, func(e index.Txn) bool { return !x.has(e.ProducerID, e.LastOffset) })
 }
 
-// rebuildTxns makes the transaction index of a checked segment anew.
+// rebuildTxns rebuilds the transaction index of a checked segment.
 func (p *loading) rebuildTxns(t *task.T, s *segment.Segment) error {
 	i := segment.Floor(p.Segments, s.Base)
 	if i < 0 || p.Segments[i] != s {

@@ -10,11 +10,11 @@ import (
 	"seedlog/storage/producer"
 )
 
-// resumption is what loading makes of a folder's segment point.
+// resumption is the state of a recovery that begins at the folder's segment point.
 type resumption struct {
 	inner   *folder.SegmentPoint // nil unless it describes the log's batches
 	raised  bool                 // it lies above the stored recovery point
-	resumed *segment.Segment     // was checked from it on, or nil
+	resumed *segment.Segment     // the segment that was checked from the point on, or nil
 }
 
 // readSegmentPoint raises the recovery point to the segment point. It removes one that does not fit the
@@ -33,7 +33,7 @@ func (p *loading) readSegmentPoint(t *task.T) error {
 	if !ok {
 		return p.Folder.WithdrawSegmentPoint(t, math.MaxInt64)
 	}
-	// One below, because the next segment may begin at its end: see Log.recoveryPoint.
+	// The recovery point is one below the end, because the next segment may begin there: see Log.recoveryPoint.
 	if p.inner = &point; !p.Clean && point.End-1 > p.Point {
 		p.Point, p.raised = point.End-1, true
 	}

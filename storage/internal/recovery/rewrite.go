@@ -6,14 +6,12 @@ import (
 	"seedlog/storage/internal/segment"
 )
 
-// rewriter writes batches into the place that they were read from. A sync that failed may
-// have left pages that the kernel takes for clean and that are on no disk; the process that
-// had to know is gone. They can be read, and a further sync passes over them, until they are
-// written again. So a recovery that keeps what may never have been synced writes it, before
-// it syncs.
+// rewriter writes batches back to the position from which they were read. After a failed sync in an earlier
+// process, the kernel may hold clean pages that never reached the disk. They can be read, but a further sync
+// skips them. So recovery rewrites possibly unsynced batches before it syncs them.
 type rewriter struct{ files.Chunk }
 
-// add takes a checked batch. Its bytes are checked once more, for they may be read once more.
+// add queues a checked batch. It verifies the bytes again, because they may come from a second read.
 func (w *rewriter) add(t *task.T, sc *segment.Scanner, b *segment.Batch) error {
 	whole, err := sc.Bytes(t, b)
 	if err != nil {

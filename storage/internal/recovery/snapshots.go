@@ -10,11 +10,10 @@ import (
 	"seedlog/storage/producer"
 )
 
-// settleSnapshots leaves no producer snapshot that must not be believed, and makes durable
-// what is left: the recovery point is about to pass it. Those above the end speak of another
-// history. The others from the recovery point on are removed if they are damaged, and those above
-// it are written anew: they may be good in the page cache only, where a sync failed before. The
-// caller syncs the directory: what came back would not be looked at again.
+// settleSnapshots removes unreliable producer snapshots and syncs the rest, before the recovery point passes
+// them. Snapshots above the log end describe lost batches and are removed, and so are damaged ones from the
+// recovery point on. Intact ones above it are rewritten, since an earlier sync may have failed. The caller
+// must sync the directory, because later starts do not check these snapshots again.
 func (p *loading) settleSnapshots(t *task.T) error {
 	list, err := p.Folder.Snapshots(t)
 	if err != nil {

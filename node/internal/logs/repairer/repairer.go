@@ -13,6 +13,7 @@ import (
 
 	"seedlog/clock"
 	"seedlog/clock/task"
+	"seedlog/node/internal/retry"
 	"seedlog/node/partition"
 	"seedlog/storage"
 )
@@ -70,8 +71,8 @@ type Repairer struct {
 	remote Remote // nil between attempts
 }
 
-// retry is the schedule of one log's repair.
-type retry struct {
+// schedule holds the retry times of one log's repair.
+type schedule struct {
 	pause        time.Duration
 	at, warnFrom clock.Instant
 	damage       []storage.Damage // what the last attempt worked on
@@ -89,10 +90,10 @@ func (r *Repairer) Wake() { r.due.Raise() }
 
 // Run repairs until t's group stops.
 func (r *Repairer) Run(t *task.T) {
-	var retries map[*storage.Log]retry
+	var retries map[*storage.Log]schedule
 	for !t.Stopping() {
 		seen, next := r.due.Generation(), t.Now().Add(time.Second) // unloaded logs come without a signal
-		hosted := map[*storage.Log]retry{}
+		hosted := map[*storage.Log]schedule{}
 		for p := range r.env.Replicas {
 			s := retries[p.Log()]
 			if p.Log().NeedsRepair() && !t.Stopping() {
@@ -111,7 +112,7 @@ func (r *Repairer) Run(t *task.T) {
 }
 
 // attempt tries one repair and schedules the next.
-func (r *Repairer) attempt(t *task.T, p Replica, s *retry) {
+func (r *Repairer) attempt(t *task.T, p Replica, s *schedule) {
 	began := t.Now()
 	err := r.repair(t, p, s)
 	if r.remote != nil {
@@ -120,11 +121,11 @@ func (r *Repairer) attempt(t *task.T, p Replica, s *retry) {
 	}
 	now := t.Now()
 	if err == nil {
-		*s = retry{at: now.Add(pauseMin)}
+		*s = schedule{at: now.Add(pauseMin)}
 		p.Repaired()
 		return
 	}
-	s.pause = min(max(2*s.pause, pauseMin), pauseMax)
+	s.pause = retry.Backoff{Min: pauseMin, Max: pauseMax}.Next(s.pause)
 	s.at = now.Add(s.pause + now.Sub(began))
 	if errors.Is(err, storage.ErrInterrupted) {
 		return
@@ -143,7 +144,7 @@ func (r *Repairer) attempt(t *task.T, p Replica, s *retry) {
 	p.Failed(err, warn)
 }
 
-func (r *Repairer) repair(t *task.T, p Replica, s *retry) error {
+func (r *Repairer) repair(t *task.T, p Replica, s *schedule) error {
 	log := p.Log()
 	if err := log.Survey(t); err != nil {
 		return err
