@@ -229,22 +229,3 @@ func (d *Dir) prune() {
 		}
 	}
 }
-
-// takeCleanMarker reads the clean-shutdown marker and durably removes it. It syncs the directory even if there
-// is no marker: an earlier process may have been killed between the removal and the sync, and a power loss
-// would then bring the marker back.
-func takeCleanMarker(t *task.T, dk disk.Disk, dir string) (clean bool, brokerEpoch int64, err error) {
-	path := dir + "/" + checkpoint.CleanShutdownFile
-	brokerEpoch, err = checkpoint.ReadCleanShutdown(t, dk, path)
-	switch {
-	case errors.Is(err, disk.ErrNotExist), errors.Is(err, checkpoint.ErrDamaged):
-		return false, checkpoint.NoBrokerEpoch, checkpoint.Remove(t, dk, path)
-	case err != nil:
-		return false, checkpoint.NoBrokerEpoch, err
-	}
-	return true, brokerEpoch, checkpoint.Remove(t, dk, path)
-}
-
-func writeCleanMarker(t *task.T, dk disk.Disk, dir string, brokerEpoch int64) error {
-	return checkpoint.WriteCleanShutdown(t, dk, dir+"/"+checkpoint.CleanShutdownFile, brokerEpoch)
-}

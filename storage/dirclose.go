@@ -106,7 +106,8 @@ func (d *Dir) CloseClean(t *task.T, brokerEpoch int64) error {
 	}
 	// An offline log is still damaged, so the next startup must verify it again.
 	if err == nil && !corrupt {
-		err = writeCleanMarker(t, d.env.Disk, d.path, brokerEpoch)
+		hasMetadata := slices.ContainsFunc(logs, func(l *Log) bool { return l.topic == MetadataTopic })
+		err = writeCleanMarker(t, d.env.Disk, d.path, brokerEpoch, !hasMetadata)
 	}
 	return errors.Join(err, d.release(t))
 }

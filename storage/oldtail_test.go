@@ -110,3 +110,23 @@ func TestAnOldSegmentOfTheSameSizeComesFromAPeer(t *testing.T) {
 	restore()
 	expectEqualAfterRepair(m, true)
 }
+
+func TestAnOldFolderWithOldCheckpointsDoesNotRegisterAsClean(t *testing.T) {
+	for old, want := range map[bool]int64{false: 7, true: -1} {
+		m, points := newMachine(t, 1), lossDir+"/recovery-point-offset-checkpoint"
+		m.boot(func(t *task.T, env Env) {
+			l := must(openDir(t, env, lossDir).Create(t, "a", [16]byte{1}, 0, Config{}))
+			writeHistory(t, l, "0:a")
+			check(l.Dir().CloseClean(t, 6))
+			restore := backUp(m, "")
+			oldPoints, _ := m.d.ReadFile(points)
+			l = loadMixed(t, env, true)
+			writeHistory(t, l, "0:b")
+			if check(l.Dir().CloseClean(t, 7)); old {
+				restore()
+				m.d.WriteFile(points, oldPoints)
+			}
+			expect("previous broker epoch", loadMixed(t, env, true).Dir().PreviousBrokerEpoch(), want)
+		})
+	}
+}

@@ -1,0 +1,71 @@
+package storage
+
+import (
+	"encoding/json"
+	"errors"
+	"hash/crc32"
+
+	"seedlog/clock/task"
+	"seedlog/disk"
+	"seedlog/storage/checkpoint"
+	"seedlog/storage/internal/files"
+)
+
+// cleanMarker is Kafka's clean-shutdown marker with one more field, which Kafka and earlier releases ignore.
+type cleanMarker struct {
+	Version     int   `json:"version"`
+	BrokerEpoch int64 `json:"brokerEpoch"`
+	// RecoveryPointsCRC reveals an old recovery point checkpoint, beside which old logs would seem complete.
+	// A directory with the metadata log omits it, because that log's end reveals the same.
+	RecoveryPointsCRC uint32 `json:"recoveryPointsCrc,omitempty"`
+}
+
+func writeCleanMarker(t *task.T, dk disk.Disk, dir string, brokerEpoch int64, withCRC bool) (err error) {
+	m := cleanMarker{BrokerEpoch: brokerEpoch}
+	if withCRC {
+		if m.RecoveryPointsCRC, err = recoveryPointsCRC(t, dk, dir); err != nil {
+			return err
+		}
+	}
+	b, _ := json.Marshal(m) // numbers cannot fail
+	return checkpoint.Replace(t, dk, dir+"/"+checkpoint.CleanShutdownFile, b)
+}
+
+// takeCleanMarker reads the clean-shutdown marker and removes it durably. It syncs the directory even if there
+// is none: an earlier start may have been killed after the removal, and a power loss would then bring it back.
+// The epoch is NoBrokerEpoch if the recovery points have changed since the shutdown.
+func takeCleanMarker(t *task.T, dk disk.Disk, dir string) (clean bool, brokerEpoch int64, err error) {
+	path := dir + "/" + checkpoint.CleanShutdownFile
+	brokerEpoch, err = checkpoint.ReadCleanShutdown(t, dk, path)
+	switch {
+	case errors.Is(err, disk.ErrNotExist), errors.Is(err, checkpoint.ErrDamaged):
+		return false, checkpoint.NoBrokerEpoch, checkpoint.Remove(t, dk, path)
+	case err != nil:
+		return false, checkpoint.NoBrokerEpoch, err
+	}
+	if changed, err := recoveryPointsChanged(t, dk, dir); err != nil {
+		return false, checkpoint.NoBrokerEpoch, err
+	} else if changed {
+		brokerEpoch = checkpoint.NoBrokerEpoch
+	}
+	return true, brokerEpoch, checkpoint.Remove(t, dk, path)
+}
+
+func recoveryPointsChanged(t *task.T, dk disk.Disk, dir string) (bool, error) {
+	var m cleanMarker
+	b, err := files.Read(t, dk, dir+"/"+checkpoint.CleanShutdownFile)
+	if err != nil || json.Unmarshal(b, &m) != nil || m.RecoveryPointsCRC == 0 {
+		return false, err
+	}
+	crc, err := recoveryPointsCRC(t, dk, dir)
+	return crc != m.RecoveryPointsCRC, err
+}
+
+// recoveryPointsCRC returns 0 if the checkpoint does not exist.
+func recoveryPointsCRC(t *task.T, dk disk.Disk, dir string) (uint32, error) {
+	b, err := files.Read(t, dk, dir+"/"+checkpoint.RecoveryPointFile)
+	if errors.Is(err, disk.ErrNotExist) {
+		return 0, nil
+	}
+	return crc32.ChecksumIEEE(b), err
+}
