@@ -28,6 +28,9 @@ func (p *Plan) loseAcknowledgements(rng *rand.Rand) (fired, effective bool) {
 	return true, true
 }
 
+// coordinatorTimeout is how long brokers wait for each other's responses about transactions.
+const coordinatorTimeout = 7 * time.Second
+
 // delayRequests holds back one kind of write for so long that its retry may overtake it.
 func (p *Plan) delayRequests(rng *rand.Rand) (fired, effective bool) {
 	for _, key := range []kmsg.Key{kmsg.Produce, kmsg.EndTxn, kmsg.WriteTxnMarkers, kmsg.AddPartitionsToTxn, kmsg.TxnOffsetCommit, kmsg.DeleteRecords, kmsg.AlterPartition} {
@@ -35,7 +38,11 @@ func (p *Plan) delayRequests(rng *rand.Rand) (fired, effective bool) {
 			continue
 		}
 		p.on(func(s signal) bool { return s.source == fromNetwork && !s.message.response && s.message.key == key }, func(s signal) {
-			p.disturb(s.message, s.machine, s.peer, simnet.Fate{Delay: harness.LogUniform(rng, time.Second, 6*time.Second)}, 0)
+			delay := harness.LogUniform(rng, time.Second, 6*time.Second)
+			if p.Run.ServerNamed(s.machine) != nil && rng.IntN(2) == 0 {
+				delay = coordinatorTimeout + delay/4
+			}
+			p.disturb(s.message, s.machine, s.peer, simnet.Fate{Delay: delay}, 0)
 			p.Run.CountFault("late-requests", true)
 			switch sender, way := p.Run.ServerNamed(s.machine), rng.IntN(4); {
 			case sender == nil, way == 0:

@@ -176,7 +176,7 @@ func (w *writer) nextEpoch() {
 }
 
 func (w *writer) invalid() {
-	batch, flaw := w.batch(anonymous, 2), pick(w.Rand, "checksum", "record count", "last offset", "size", "timestamp")
+	batch, flaw := w.batch(anonymous, 2), pick(w.Rand, "checksum", "record count", "last offset", "size", "timestamp", "codec")
 	switch flaw {
 	case "checksum":
 		batch[17]++
@@ -185,6 +185,10 @@ func (w *writer) invalid() {
 		client.Seal(batch)
 	case "last offset":
 		batch[26]++
+		client.Seal(batch)
+	case "codec":
+		const gzip, lz4, zstd = 1, 3, 4
+		batch[22] = pick[byte](w.Rand, gzip, lz4, zstd)
 		client.Seal(batch)
 	case "size":
 		const overhead = 70 // of a batch with one record of 64 to 8,000 bytes

@@ -1,6 +1,7 @@
 package controllermodel
 
 import (
+	"slices"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -71,5 +72,21 @@ func (m *machine) registerClone() {
 	req.LogDirs = []meta.UUID{{8, byte(id)}}
 	if code := m.do(req).(*kmsg.BrokerRegistrationResponse).ErrorCode; code != kerr.DuplicateBrokerRegistration.Code {
 		m.t.Fatalf("a second broker %d gets error %d", id, code)
+	}
+}
+
+// checkOldDisk follows the registration of a disk from an earlier clean shutdown. Where the broker was the only
+// eligible replica, any other may now have more records, so the election must compare all of them.
+func (m *machine) checkOldDisk(id int32, before *meta.Image) {
+	for t := range before.Topics() {
+		for i, was := range t.Partitions {
+			eligible := slices.Concat(was.ISR, was.ELR)
+			if !m.elrEnabled() || m.uncleanElection(t.Name) || !slices.Equal(eligible, []int32{id}) || len(without(was.LastKnownELR, id)) > 0 {
+				continue
+			}
+			if p := m.image.Partition(t.ID, int32(i)); !containsAll(p.LastKnownELR, without(p.Replicas, id)) {
+				m.t.Fatalf("broker %d returns with an old disk, but %s-%d does not wait for all replicas: %+v", id, t.Name, i, *p)
+			}
+		}
 	}
 }

@@ -254,7 +254,10 @@ func (m *machine) startBroker(id int32) {
 		n.dirs = slices.DeleteFunc(slices.Clone(n.dirs), func(d meta.UUID) bool { return slices.Contains(gone, d) })
 	}
 	n.broken = nil
-	m.boot(id, previous)
+	before := m.image
+	if m.boot(id, previous); n.running && previous >= 0 && previous < before.Broker(id).Epoch {
+		m.checkOldDisk(id, before)
+	}
 }
 
 // boot registers the next incarnation, if the controller lets it.

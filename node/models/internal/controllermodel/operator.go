@@ -24,6 +24,9 @@ func (m *machine) cancel() { m.alterReassignment(true) }
 
 func (m *machine) alterReassignment(cancel bool) {
 	t, k, p := m.drawPartition()
+	for tries := model.Range(m.t, "tries to find a reassignment", 0, 3); tries > 0 && !reassigning(p); tries-- {
+		t, k, p = m.drawPartition()
+	}
 	req := kmsg.NewPtrAlterPartitionAssignmentsRequest()
 	req.Version, req.AllowReplicationFactorChange = 1, m.t.OneIn(2, "factor may change")
 	x := kmsg.NewAlterPartitionAssignmentsRequestTopic()
@@ -43,6 +46,8 @@ func (m *machine) alterReassignment(cancel bool) {
 	case resp.ErrorCode != 0 && now != p:
 		m.t.Fatalf("refused with %v, and changed %+v to %+v", kerr.ErrorForCode(resp.ErrorCode), *p, *now)
 	case resp.ErrorCode != 0:
+	case len(p.ISR)+len(p.ELR) > 0 && len(within(slices.Concat(p.ISR, p.ELR), now.Replicas)) == 0 && !(cancel && m.uncleanElection(t.Name)):
+		m.t.Fatalf("%+v became %+v, without any replica that is known to have all records", *p, *now)
 	case cancel && (reassigning(now) || !slices.Equal(now.Replicas, origin(p))):
 		m.t.Fatalf("%+v cancelled is %+v", *p, *now)
 	case !cancel && !slices.Equal(target(now), a.Replicas):

@@ -10,6 +10,7 @@ import (
 
 	"seedlog/clock"
 	"seedlog/node/partition"
+	"seedlog/sim/model"
 )
 
 // lagMax is replica.lag.time.max.ms.
@@ -33,6 +34,7 @@ type follower struct {
 	offset, brokerEpoch   int64 // -1 before the first fetch
 	leaderEnd             int64 // at fetchedAt
 	fetchedAt, caughtUpAt clock.Instant
+	logStart              int64
 }
 
 const longAgo = clock.Instant(-time.Hour)
@@ -40,7 +42,7 @@ const longAgo = clock.Instant(-time.Hour)
 func newLeader(m *cluster, n *replica, reg partition.Registration) *leader {
 	l := &leader{m: m, n: n, core: partition.NewLeader(n.id, reg, n.end(), n.hw, m.now), epochStart: n.end()}
 	for id := range l.followers {
-		l.followers[id] = follower{offset: -1, brokerEpoch: -1, fetchedAt: longAgo, caughtUpAt: longAgo}
+		l.followers[id] = follower{offset: -1, logStart: -1, brokerEpoch: -1, fetchedAt: longAgo, caughtUpAt: longAgo}
 	}
 	l.reg.PartitionEpoch = -1
 	l.update(reg)
@@ -83,6 +85,8 @@ func (l *leader) inMaximalISR(id int32) bool {
 func (l *leader) fetched(id int32, offset int64) {
 	f := &l.followers[id]
 	x := partition.FollowerFetch{Replica: id, BrokerEpoch: l.m.brokers[id].Epoch, Offset: offset, LeaderEnd: l.n.end(), Now: l.m.now}
+	x.LogStart = model.Range(l.m.t, "log start offset", 0, offset)
+	f.logStart = x.LogStart
 	l.core.FollowerFetched(x)
 	switch {
 	case offset == x.LeaderEnd:
@@ -126,6 +130,17 @@ func (l *leader) advance() {
 	m.expect("acks=all is accepted", l.core.CheckMinInSync(m.minISR) == nil, enough)
 	done, err := l.core.CommittedAndEnough(l.n.end(), m.minISR)
 	m.expect("the last record is acknowledged", done && err == nil, enough && hw == l.n.end())
+	m.expect("low watermark", l.core.LowWatermark(hw, m), l.lowWatermark(hw))
+}
+
+// lowWatermark is the lowest log start offset of the replicas that are alive or electable (KIP-107).
+func (l *leader) lowWatermark(low int64) int64 {
+	for _, id := range l.reg.Replicas {
+		if id != l.n.id && (!l.m.brokers[id].Fenced || l.inMaximalISR(id)) {
+			low = min(low, l.followers[id].logStart)
+		}
+	}
+	return low
 }
 
 // alterPartition takes the next step of an ISR change: the proposal, the decision or the response.

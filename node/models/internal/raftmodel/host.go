@@ -22,6 +22,8 @@ type node struct {
 	pending map[uint64]envelope
 	nextID  uint64
 	install *raft.Install
+	// fetched has the replicas that have fetched from this node, with each epoch in which they did.
+	fetched map[voteKey]bool
 }
 
 type envelope struct {
@@ -95,7 +97,7 @@ func (m *cluster) trace(format string, args ...any) {
 func (n *node) start() {
 	n.boot++
 	n.queue, n.install = nil, nil
-	n.pending = map[uint64]envelope{}
+	n.pending, n.fetched = map[uint64]envelope{}, map[voteKey]bool{}
 	d := &n.disk
 	d.synced = len(d.entries) // the host syncs before Start
 	sets, levels := []raft.VoterSet{}, []raft.Level{}
@@ -189,7 +191,9 @@ func (n *node) step(e raft.Event, records *envelope) {
 				n.m.t.Fatalf("node %d would truncate to %d below its high watermark %d (I35)", n.key.ID, note.Offset, n.core.HighWatermark())
 			}
 		}
+		voters := n.named()
 		n.apply(out, records)
+		n.checkJoiners(e, voters)
 		if n.core != nil && len(n.queue) == 0 {
 			n.checkVoters(e)
 		}
@@ -471,4 +475,21 @@ func sameVoter(a, b raft.Voter) bool {
 
 func isIn(voters []raft.Voter, k raft.ReplicaKey) bool {
 	return slices.ContainsFunc(voters, func(v raft.Voter) bool { return v.Key.ID == k.ID })
+}
+
+// checkJoiners requires that a leader adds only voters that replicate from it (KIP-853).
+func (n *node) checkJoiners(e raft.Event, before []raft.Voter) {
+	if n.core == nil || n.core.Role() != raft.Leader {
+		return
+	}
+	if r, ok := e.(raft.Request); ok {
+		if f, ok := r.Body.(raft.Fetch); ok {
+			n.fetched[voteKey{f.Replica, f.Epoch}] = true
+		}
+	}
+	for _, v := range n.named() {
+		if v.Key != n.key && !isIn(before, v.Key) && !n.fetched[voteKey{v.Key, n.core.Epoch()}] {
+			n.m.t.Fatalf("node %d adds voter %d, which has not fetched from it in this epoch (I35)", n.key.ID, v.Key.ID)
+		}
+	}
 }
