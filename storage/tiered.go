@@ -11,7 +11,6 @@ import (
 	"seedlog/storage/destroy"
 	"seedlog/storage/epoch"
 	"seedlog/storage/internal/cleanup"
-	"seedlog/storage/internal/folder"
 	"seedlog/storage/internal/segment"
 	"seedlog/storage/producer"
 )

@@ -191,7 +191,7 @@ func (n *node) step(e raft.Event, records *envelope) {
 				n.m.t.Fatalf("node %d would truncate to %d below its high watermark %d (I35)", n.key.ID, note.Offset, n.core.HighWatermark())
 			}
 		}
-		voters := n.named()
+		voters := n.storedVoters()
 		n.apply(out, records)
 		n.checkJoiners(e, voters)
 		if n.core != nil && len(n.queue) == 0 {
@@ -487,7 +487,7 @@ func (n *node) checkJoiners(e raft.Event, before []raft.Voter) {
 			n.fetched[voteKey{f.Replica, f.Epoch}] = true
 		}
 	}
-	for _, v := range n.named() {
+	for _, v := range n.storedVoters() {
 		if v.Key != n.key && !isIn(before, v.Key) && !n.fetched[voteKey{v.Key, n.core.Epoch()}] {
 			n.m.t.Fatalf("node %d adds voter %d, which has not fetched from it in this epoch (I35)", n.key.ID, v.Key.ID)
 		}
