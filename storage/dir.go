@@ -284,7 +284,7 @@ func (d *Dir) newLog(topic string, id [16]byte, partition int32, cfg Config) *Lo
 	l := &Log{env: &d.env, topic: topic, id: id, partition: partition}
 	l.cfg = cfg.withDefaults()
 	l.dir.Store(d)
-	l.folder.Init(d.env.RT, d.env.Disk, d.path+"/"+layout.LogName(topic, partition), &l.mu, folderLog{l})
+	l.folder.Init(d.env.RT, d.path+"/"+layout.LogName(topic, partition), &l.mu, folderLog{l})
 	connectParts(l)
 	l.gate.Init(d.env.RT, "storage.Log.gate")
 	l.replacing.Init(d.env.RT, "storage.Log.replacing")

@@ -175,6 +175,21 @@ func TestAFailedLogDoesNotComeBackByAMove(t *testing.T) {
 	})
 }
 
+func TestAMovedLogUsesTheBallastOfItsNewDirectory(t *testing.T) {
+	m := newMachine(t, 1)
+	m.d.SetCapacity(1 << 30)
+	m.boot(func(tk *task.T, env Env) {
+		from, to := openDir(tk, env, "/data/d0"), must(OpenDir(tk, env, "/data/d1", DirConfig{BallastBytes: 1 << 20}))
+		l := must(from.Create(tk, "a", [16]byte{1}, 0, Config{}))
+		must(l.Append(tk, 0, plainBatch(), Client))
+		check(moveTo(tk, l, to, nil))
+		tk.Sleep(tk.Now().Add(time.Hour)) // the old folder is unlinked
+		m.d.SetCapacity(m.d.Used())
+		must(l.AssignEpochStart(tk, 1))
+		expect("the old directory is full", from.space.Full(), false)
+	})
+}
+
 // moveCrashRun moves a log back and forth during appends, until a power loss or kill at a random time. It
 // crashes again during recovery. One log must then have all synced records, and an interrupted move must be
 // able to resume.

@@ -97,7 +97,7 @@ func (l *Log) RestartCopy(t *task.T, f *Log, at int64, before Standing) error {
 	if err := f.folder.ReplaceSnapshot(t, at, w.encodeProducers()); err != nil {
 		return f.failed(t, err)
 	}
-	if err := f.env.Disk.SyncDir(t, f.folder.HeldPath()); err != nil {
+	if err := f.folder.Disk().SyncDir(t, f.folder.HeldPath()); err != nil {
 		return f.failed(t, err)
 	}
 	return nil

@@ -36,7 +36,7 @@ func (g *gapMarker) beforeCopy(t *task.T, w *writer, next int64, batches []byte)
 	}
 	g.present = true
 	path := w.folder.HeldPath()
-	if err := errors.Join(files.PutEmpty(t, w.env.Disk, path+"/"+layout.GapMarker), w.env.Disk.SyncDir(t, path)); err != nil {
+	if err := errors.Join(files.PutEmpty(t, w.folder.Disk(), path+"/"+layout.GapMarker), w.folder.Disk().SyncDir(t, path)); err != nil {
 		return w.failed(t, err)
 	}
 	return nil
@@ -54,7 +54,7 @@ func (g *gapMarker) expire(t *task.T, w *writer) {
 		return
 	}
 	// The next write tries again.
-	if err := w.env.Disk.Remove(t, w.folder.HeldPath()+"/"+layout.GapMarker); err == nil || errors.Is(err, disk.ErrNotExist) {
+	if err := w.folder.Disk().Remove(t, w.folder.HeldPath()+"/"+layout.GapMarker); err == nil || errors.Is(err, disk.ErrNotExist) {
 		*g = gapMarker{}
 	}
 }

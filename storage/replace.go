@@ -107,7 +107,7 @@ func (r *replacement) Commit(t *task.T, aborted []index.Txn, allowed func() bool
 
 // syncDir syncs the log's directory without holding up appends.
 func (r *replacement) syncDir(t *task.T) error {
-	return r.diskError(t, r.l.env.Disk.SyncDir(t, r.dir))
+	return r.diskError(t, r.l.folder.Disk().SyncDir(t, r.dir))
 }
 
 // diskError takes the log offline for an error in its directory, unless that was renamed meanwhile.
@@ -146,7 +146,7 @@ func (r *replacement) swap(t *task.T, allowed func() bool) (err error) {
 		if err := step(t); err != nil {
 			return l.failed(t, err)
 		}
-		if err := l.env.Disk.SyncDir(t, r.dir); err != nil {
+		if err := l.folder.Disk().SyncDir(t, r.dir); err != nil {
 			return l.failed(t, err)
 		}
 	}
@@ -216,7 +216,7 @@ func (r *replacement) Close(t *task.T) {
 	}
 	for _, path := range paths {
 		// Recovery would take a leftover file as a reason to undo a later swap.
-		if err := l.env.Disk.Remove(t, path); err != nil && !errors.Is(err, disk.ErrNotExist) {
+		if err := l.folder.Disk().Remove(t, path); err != nil && !errors.Is(err, disk.ErrNotExist) {
 			_ = l.failed(t, err)
 		}
 	}

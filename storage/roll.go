@@ -185,7 +185,7 @@ func (w *writer) syncSnapshot(t *task.T, offset int64) error {
 		if err := w.folder.SyncSnapshot(t, offset); err != nil {
 			return err
 		}
-		return w.env.Disk.SyncDir(t, w.folder.HeldPath())
+		return w.folder.Disk().SyncDir(t, w.folder.HeldPath())
 	})
 }
 

@@ -27,12 +27,11 @@ type syncer struct {
 	service *serviceState // read only
 	state   *syncState
 
-	syncing     bool // a task is syncing or starting a writeback
-	flushing    bool // a task is running flushSealed
-	waiters     []*task.T
-	indexSyncs  indexSyncs
-	onSynced    func(syncedEnd int64)
-	lastFlushMs int64
+	syncing    bool // a task is syncing or starting a writeback
+	flushing   bool // a task is running flushSealed
+	waiters    []*task.T
+	indexSyncs indexSyncs
+	onSynced   func(syncedEnd int64)
 }
 
 // syncOwner is the part of a log through which its syncer checks for failures and reports results.
@@ -209,7 +208,6 @@ func (s *syncer) syncOnce(t *task.T) error {
 	if err := s.owner.dirErr(); err != nil {
 		return err
 	}
-	nowMs := t.UnixMilli()
 	s.mu.Lock()
 	if generation != s.offsets.truncations {
 		// The sync may not cover the current contents: a truncated segment may even have been refilled and sealed
@@ -220,7 +218,6 @@ func (s *syncer) syncOnce(t *task.T) error {
 	s.state.synced = to
 	s.state.sealedDirty = slices.DeleteFunc(s.state.sealedDirty, func(seg *segment.Segment) bool { return slices.Contains(sealed, seg) })
 	s.indexSyncs.done = indexes.requested
-	s.lastFlushMs = nowMs
 	fn := s.onSynced
 	s.mu.Unlock()
 	if to == from {

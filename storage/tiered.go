@@ -218,7 +218,7 @@ func (w *writer) restartAt(t *task.T, generation, uploaded int64, epochs epoch.C
 	w.epochs, w.producers = epochs, state
 	w.mu.Unlock()
 	w.tier.checkGeneration()
-	if err := w.env.Disk.SyncDir(t, w.folder.HeldPath()); err != nil {
+	if err := w.folder.Disk().SyncDir(t, w.folder.HeldPath()); err != nil {
 		return w.failed(t, err)
 	}
 	w.observe(Event{Kind: LogTruncated, From: end, Offset: offset})
@@ -241,7 +241,7 @@ func (w *writer) replaceHistory(t *task.T, epochs *epoch.Cache, state *producer.
 	if err := w.folder.RemoveSnapshots(t, func(int64) bool { return true }); err != nil {
 		return err
 	}
-	if err := w.env.Disk.SyncDir(t, w.folder.HeldPath()); err != nil {
+	if err := w.folder.Disk().SyncDir(t, w.folder.HeldPath()); err != nil {
 		return err
 	}
 	if err := w.folder.Epochs.Write(t, epochs); err != nil {

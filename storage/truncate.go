@@ -197,7 +197,7 @@ func (w *writer) truncateFiles(t *task.T, keep *segment.Segment, gone []*segment
 	if err := w.folder.RemoveSnapshots(t, func(o int64) bool { return o > cut.offset }); err != nil {
 		return err
 	}
-	if err := w.env.Disk.SyncDir(t, w.folder.HeldPath()); err != nil {
+	if err := w.folder.Disk().SyncDir(t, w.folder.HeldPath()); err != nil {
 		return err
 	}
 	return keep.Truncate(t, cut.pos, w.Config().IndexIntervalBytes)
@@ -285,7 +285,7 @@ func (w *writer) truncateFully(t *task.T, offset int64) (err error) {
 	if err := w.storeEpochs(t, epoch.Cache{}); err != nil {
 		return err
 	}
-	if err := w.env.Disk.SyncDir(t, w.folder.HeldPath()); err != nil {
+	if err := w.folder.Disk().SyncDir(t, w.folder.HeldPath()); err != nil {
 		return w.failed(t, err)
 	}
 	// Store a lower log start now, or the next startup would empty the log. A higher one can wait for the next

@@ -36,7 +36,7 @@ type Epochs struct {
 // the epochs rebuilt. rewrite is set if one of the files is old or damaged.
 func (e *Epochs) Read(t *task.T, infos []disk.Info) (c epoch.Cache, found, rewrite bool, err error) {
 	if slices.ContainsFunc(infos, func(in disk.Info) bool { return in.Name == checkpoint.LeaderEpochFile && in.Size > 0 }) {
-		c, err = readEpochs(t, e.files.f.disk, e.files.f.path)
+		c, err = readEpochs(t, e.files.f.Disk(), e.files.f.path)
 		found = err == nil
 		if !found && !errors.Is(err, disk.ErrNotExist) && !errors.Is(err, epoch.ErrDamaged) && !errors.Is(err, checkpoint.ErrDamaged) {
 			return c, false, false, err
@@ -55,7 +55,7 @@ func (e *Epochs) Write(t *task.T, c *epoch.Cache) error {
 	truncated := e.truncatedBy(c)
 	err := e.writeCopy(t, c, truncated)
 	if err == nil {
-		err = writeEpochs(t, e.files.f.disk, e.files.f.path, c)
+		err = writeEpochs(t, e.files.f.Disk(), e.files.f.path, c)
 	}
 	if err == nil {
 		e.stored, e.truncated = c.Clone(), truncated
@@ -71,7 +71,7 @@ func (e *Epochs) writeCopy(t *task.T, c *epoch.Cache, truncated []epoch.Entry) e
 		return nil
 	}
 	if len(e.files.numbers) > 1 { // otherwise a power loss could leave only a copy from an old backup
-		if err := errors.Join(e.files.keepNewest(t, 1), e.files.f.disk.SyncDir(t, e.files.f.path)); err != nil {
+		if err := errors.Join(e.files.keepNewest(t, 1), e.files.f.Disk().SyncDir(t, e.files.f.path)); err != nil {
 			return err
 		}
 	}

@@ -12,7 +12,7 @@ import (
 func (f *Folder) NewFirst(t *task.T, base int64) (*segment.Segment, error) {
 	f.Space().ChargeRoll()
 	for _, suffix := range [...]string{layout.LogSuffix, layout.OffsetsSuffix, layout.TimesSuffix} {
-		if err := files.Touch(t, f.disk, layout.SegmentName(f.path, base, suffix)); err != nil {
+		if err := files.Touch(t, f.Disk(), layout.SegmentName(f.path, base, suffix)); err != nil {
 			return nil, err
 		}
 	}

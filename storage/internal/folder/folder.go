@@ -31,6 +31,8 @@ type Settings struct {
 
 // Directory is what the folders of one log directory share.
 type Directory struct {
+	// Disk frees space in this directory when a write fails for lack of it.
+	Disk  disk.Disk
 	Files *files.Cache
 	Space *space.Guard
 	Trash *Trash
@@ -60,7 +62,6 @@ type Folder struct {
 	Epochs   Epochs
 
 	rt    task.Runtime
-	disk  disk.Disk
 	owner Owner
 	aside *setAside // nil unless a truncation keeps its records; under the Gate
 
@@ -80,15 +81,15 @@ type Folder struct {
 
 // Init describes the folder at the path. mu is the log's mutex, so that the path can change together
 // with the log's segments.
-func (f *Folder) Init(rt task.Runtime, d disk.Disk, path string, mu *task.Mutex, owner Owner) {
-	f.rt, f.disk, f.path, f.mu, f.owner = rt, d, path, mu, owner
+func (f *Folder) Init(rt task.Runtime, path string, mu *task.Mutex, owner Owner) {
+	f.rt, f.path, f.mu, f.owner = rt, path, mu, owner
 	f.Manifest.files = generations{f: f, stem: layout.ManifestStem}
 	f.Epochs.files = generations{f: f, stem: layout.EpochCopyStem}
 	f.summarizing.Init(rt, "storage.Log.summarizing")
 }
 
-// Disk is the disk that holds the folder.
-func (f *Folder) Disk() disk.Disk { return f.disk }
+// Disk is the disk of the log directory that holds the folder now.
+func (f *Folder) Disk() disk.Disk { return f.owner.Directory().Disk }
 
 // Space is the guard of the folder's log directory.
 func (f *Folder) Space() *space.Guard { return f.owner.Directory().Space }

@@ -33,7 +33,7 @@ func (g *generations) read(t *task.T, infos []disk.Info) (content []byte, ok boo
 	}
 	slices.Sort(g.numbers)
 	for _, number := range slices.Backward(g.numbers) {
-		b, err := files.Read(t, g.f.disk, g.path(number))
+		b, err := files.Read(t, g.f.Disk(), g.path(number))
 		if err != nil {
 			return nil, false, err
 		}
@@ -66,7 +66,7 @@ func (g *generations) add(t *task.T, content []byte, sync bool) (noRoom bool, er
 // keepNewest removes all but n generations.
 func (g *generations) keepNewest(t *task.T, n int) error {
 	for ; len(g.numbers) > n; g.numbers = g.numbers[1:] {
-		if err := unlessAbsent(g.f.disk.Remove(t, g.path(g.numbers[0]))); err != nil {
+		if err := unlessAbsent(g.f.Disk().Remove(t, g.path(g.numbers[0]))); err != nil {
 			return err
 		}
 	}
@@ -76,12 +76,12 @@ func (g *generations) keepNewest(t *task.T, n int) error {
 // removeAll durably removes the generations, oldest first, so that none outlasts its successor.
 func (g *generations) removeAll(t *task.T) error {
 	for len(g.numbers) > 0 {
-		if err := g.f.disk.SyncDir(t, g.f.path); err != nil {
+		if err := g.f.Disk().SyncDir(t, g.f.path); err != nil {
 			return err
 		}
 		if err := g.keepNewest(t, len(g.numbers)-1); err != nil {
 			return err
 		}
 	}
-	return g.f.disk.SyncDir(t, g.f.path)
+	return g.f.Disk().SyncDir(t, g.f.path)
 }

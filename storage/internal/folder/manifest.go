@@ -72,7 +72,7 @@ func (m *Manifest) Store(t *task.T, list []Version) error {
 	} else if noRoom {
 		return m.Remove(t)
 	}
-	if err := m.files.f.disk.SyncDir(t, m.files.f.path); err != nil {
+	if err := m.files.f.Disk().SyncDir(t, m.files.f.path); err != nil {
 		return err
 	}
 	m.decode(b)

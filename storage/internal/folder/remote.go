@@ -34,7 +34,7 @@ func (e Eviction) encode() []byte {
 
 // ReadEviction reads the remote log checkpoint. A damaged one is ignored, so that no segment is removed.
 func (f *Folder) ReadEviction(t *task.T) (Eviction, error) {
-	b, err := files.Read(t, f.disk, f.path+"/"+layout.RemoteLogFile)
+	b, err := files.Read(t, f.Disk(), f.path+"/"+layout.RemoteLogFile)
 	e := Eviction{Happened: true}
 	if _, bad := fmt.Sscanf(string(b), evictionFormat, &e.Generation, &e.Below); errors.Join(err, bad) != nil || string(b) != string(e.encode()) {
 		return Eviction{}, err
@@ -44,5 +44,5 @@ func (f *Folder) ReadEviction(t *task.T) (Eviction, error) {
 
 // WriteEviction replaces the remote log checkpoint, durably.
 func (f *Folder) WriteEviction(t *task.T, e Eviction) error {
-	return checkpoint.Replace(t, f.disk, f.path+"/"+layout.RemoteLogFile, e.encode())
+	return checkpoint.Replace(t, f.Disk(), f.path+"/"+layout.RemoteLogFile, e.encode())
 }

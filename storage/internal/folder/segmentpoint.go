@@ -68,7 +68,7 @@ func (f *Folder) segmentPointPath() string { return f.Path() + "/" + layout.Segm
 
 // ReadSegmentPoint reads the segment point of a log that is being loaded. ok is false if it is damaged.
 func (f *Folder) ReadSegmentPoint(t *task.T) (p SegmentPoint, ok bool, err error) {
-	b, err := files.Read(t, f.disk, f.segmentPointPath())
+	b, err := files.Read(t, f.Disk(), f.segmentPointPath())
 	if err != nil {
 		return p, false, err
 	}
@@ -111,7 +111,7 @@ func (f *Folder) WithdrawSegmentPoint(t *task.T, upTo int64) error {
 	if !f.hasPoint || f.pointBase > upTo {
 		return nil
 	}
-	if err := checkpoint.Remove(t, f.disk, f.segmentPointPath()); err != nil {
+	if err := checkpoint.Remove(t, f.Disk(), f.segmentPointPath()); err != nil {
 		return fmt.Errorf("withdrawing the recovery point: %w", err)
 	}
 	f.hasPoint = false

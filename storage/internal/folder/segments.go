@@ -130,7 +130,7 @@ func (f *Folder) Discard(t *task.T, s *segment.Segment, cut bool) error {
 func (f *Folder) DiscardAll(t *task.T, segs []*segment.Segment, cut bool) error {
 	for i, s := range slices.Backward(segs) {
 		if i == 0 && len(segs) > 1 {
-			if err := f.disk.SyncDir(t, f.path); err != nil {
+			if err := f.Disk().SyncDir(t, f.path); err != nil {
 				return err
 			}
 		}

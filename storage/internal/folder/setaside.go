@@ -46,11 +46,11 @@ func (f *Folder) BeginSetAside(t *task.T, to string, topicID [16]byte, s *segmen
 	}
 	if err != nil {
 		for _, made := range []string{log, to + "/" + checkpoint.PartitionMetadataFile, to} {
-			_ = f.disk.Remove(t, made) // the log still has the records
+			_ = f.Disk().Remove(t, made) // the log still has the records
 		}
 		return 0, err
 	}
-	if err := f.disk.SyncDir(t, path.Dir(to)); err != nil {
+	if err := f.Disk().SyncDir(t, path.Dir(to)); err != nil {
 		return 0, err
 	}
 	for _, later := range f.Segments() {
@@ -80,5 +80,5 @@ func (f *Folder) moveAside(t *task.T, s *segment.Segment) error {
 	if err := cache.Rename(t, log, layout.SegmentName(f.aside.path, s.Base, layout.LogSuffix)); err != nil {
 		return err
 	}
-	return errors.Join(f.disk.SyncDir(t, f.aside.path), f.disk.SyncDir(t, f.path), cache.Drop(t, log))
+	return errors.Join(f.Disk().SyncDir(t, f.aside.path), f.Disk().SyncDir(t, f.path), cache.Drop(t, log))
 }

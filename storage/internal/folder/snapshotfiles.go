@@ -24,8 +24,8 @@ func unlessAbsent(err error) error {
 
 // readSnapshotFiles returns the .snapshot twice if there is no .producers.
 func (f *Folder) readSnapshotFiles(t *task.T, offset int64) (abridged, full []byte, err error) {
-	full, fullErr := files.Read(t, f.disk, layout.SegmentName(f.Path(), offset, layout.ProducersSuffix))
-	abridged, err = files.Read(t, f.disk, layout.SegmentName(f.Path(), offset, layout.SnapshotSuffix))
+	full, fullErr := files.Read(t, f.Disk(), layout.SegmentName(f.Path(), offset, layout.ProducersSuffix))
+	abridged, err = files.Read(t, f.Disk(), layout.SegmentName(f.Path(), offset, layout.SnapshotSuffix))
 	if err != nil || errors.Is(fullErr, disk.ErrNotExist) {
 		return abridged, abridged, err
 	}
@@ -43,7 +43,7 @@ func (f *Folder) ReadProducers(t *task.T, offset int64) (*producer.State, error)
 
 // ReadSnapshot decodes the .snapshot at the offset, which is enough to know the open transactions.
 func (f *Folder) ReadSnapshot(t *task.T, offset int64) ([]producer.Entry, error) {
-	b, err := files.Read(t, f.disk, layout.SegmentName(f.Path(), offset, layout.SnapshotSuffix))
+	b, err := files.Read(t, f.Disk(), layout.SegmentName(f.Path(), offset, layout.SnapshotSuffix))
 	if err != nil {
 		return nil, err
 	}
@@ -80,7 +80,7 @@ func (f *Folder) writeSnapshotFiles(t *task.T, offset int64, full []byte, write 
 	if path := layout.SegmentName(f.path, offset, layout.ProducersSuffix); len(full) > len(abridged) {
 		err = write(path, full)
 	} else if f.knownSnapshots() == nil || f.HasSnapshot(offset) {
-		err = unlessAbsent(f.disk.Remove(t, path))
+		err = unlessAbsent(f.Disk().Remove(t, path))
 	}
 	if err == nil {
 		err = write(layout.SegmentName(f.path, offset, layout.SnapshotSuffix), abridged)
@@ -94,7 +94,7 @@ func (f *Folder) writeSnapshotFiles(t *task.T, offset int64, full []byte, write 
 
 // PutSnapshot writes a snapshot in place. It is synced with the segment that it ends.
 func (f *Folder) PutSnapshot(t *task.T, offset int64, full []byte) error {
-	return f.writeSnapshotFiles(t, offset, full, func(path string, b []byte) error { return files.Put(t, f.disk, path, b) })
+	return f.writeSnapshotFiles(t, offset, full, func(path string, b []byte) error { return files.Put(t, f.Disk(), path, b) })
 }
 
 // SyncSnapshot makes the snapshot at the offset durable.
@@ -103,10 +103,10 @@ func (f *Folder) SyncSnapshot(t *task.T, offset int64) error {
 }
 
 func (f *Folder) syncSnapshotIn(t *task.T, dir string, offset int64) error {
-	if err := unlessAbsent(files.Sync(t, f.disk, layout.SegmentName(dir, offset, layout.ProducersSuffix))); err != nil {
+	if err := unlessAbsent(files.Sync(t, f.Disk(), layout.SegmentName(dir, offset, layout.ProducersSuffix))); err != nil {
 		return err
 	}
-	return files.Sync(t, f.disk, layout.SegmentName(dir, offset, layout.SnapshotSuffix))
+	return files.Sync(t, f.Disk(), layout.SegmentName(dir, offset, layout.SnapshotSuffix))
 }
 
 // ReplaceSnapshot writes a snapshot durably. It replaces each file atomically, because one of that name may
@@ -114,13 +114,13 @@ func (f *Folder) syncSnapshotIn(t *task.T, dir string, offset int64) error {
 func (f *Folder) ReplaceSnapshot(t *task.T, offset int64, full []byte) error {
 	return f.writeSnapshotFiles(t, offset, full, func(path string, b []byte) error {
 		temp := path + layout.CleanedSuffix // Seedlog and Kafka both remove such leftovers at startup
-		if err := files.Put(t, f.disk, temp, b); err != nil {
+		if err := files.Put(t, f.Disk(), temp, b); err != nil {
 			return err
 		}
-		if err := files.Sync(t, f.disk, temp); err != nil {
+		if err := files.Sync(t, f.Disk(), temp); err != nil {
 			return err
 		}
-		return f.disk.Rename(t, temp, path)
+		return f.Disk().Rename(t, temp, path)
 	})
 }
 
@@ -138,7 +138,7 @@ func (f *Folder) ReplaceSnapshotIfRoom(t *task.T, offset int64, full []byte) err
 		} else if err != nil {
 			return err
 		}
-		return f.disk.Rename(t, path+layout.CleanedSuffix, path)
+		return f.Disk().Rename(t, path+layout.CleanedSuffix, path)
 	})
 	if errors.Is(err, errNoRoom) {
 		return nil

@@ -74,7 +74,7 @@ func (f *Folder) Snapshots(t *task.T) ([]int64, error) {
 	if loading {
 		return f.ListedSnapshots(), nil
 	}
-	infos, err := f.disk.ReadDir(t, f.Path())
+	infos, err := f.Disk().ReadDir(t, f.Path())
 	if err != nil {
 		return nil, err
 	}
@@ -134,7 +134,7 @@ func (f *Folder) discardSnapshot(t *task.T, offset int64) error {
 
 func (f *Folder) discardFile(t *task.T, path string) error {
 	to := f.owner.Directory().Trash.name(path)
-	if err := f.disk.Rename(t, path, to); err != nil {
+	if err := f.Disk().Rename(t, path, to); err != nil {
 		return err
 	}
 	f.owner.Directory().Trash.add(entry{path: to, at: f.DeleteDue(t)})

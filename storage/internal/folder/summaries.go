@@ -120,7 +120,7 @@ func (f *Folder) WithdrawSummaries(t *task.T, gone []*segment.Segment) error {
 	if !stored {
 		return nil
 	}
-	return checkpoint.Replace(t, f.disk, f.path+"/"+layout.SummariesFile, f.liveSummaries())
+	return checkpoint.Replace(t, f.Disk(), f.path+"/"+layout.SummariesFile, f.liveSummaries())
 }
 
 // liveSummaries encodes the stored summaries of the segments that the log has now.
@@ -138,7 +138,7 @@ func (f *Folder) liveSummaries() (b []byte) {
 func (f *Folder) PruneSummaries(t *task.T) error {
 	f.summarizing.Enter(t)
 	defer f.summarizing.Leave(t)
-	stored, err := files.Read(t, f.disk, f.Path()+"/"+layout.SummariesFile)
+	stored, err := files.Read(t, f.Disk(), f.Path()+"/"+layout.SummariesFile)
 	if err != nil && !errors.Is(err, disk.ErrNotExist) || err == nil && !f.summariesOwed && bytes.Equal(stored, f.liveSummaries()) {
 		return err
 	}

@@ -82,7 +82,7 @@ func segmentFiles(infos []disk.Info, from, to int64) (names []string) {
 // Settle finishes or undoes the deletions and replacements that were under way, and lists the log's
 // files. swapped says that there was a .swap file.
 func (f *Folder) Settle(t *task.T) (infos []disk.Info, swapped bool, err error) {
-	if infos, err = f.disk.ReadDir(t, f.path); err != nil {
+	if infos, err = f.Disk().ReadDir(t, f.path); err != nil {
 		return nil, false, err
 	}
 	return f.SettleListed(t, layout.LogFiles(infos))
@@ -91,20 +91,20 @@ func (f *Folder) Settle(t *task.T) (infos []disk.Info, swapped bool, err error) 
 // SettleListed is Settle for a caller that has listed the log's files.
 func (f *Folder) SettleListed(t *task.T, infos []disk.Info) (settled []disk.Info, swapped bool, err error) {
 	swapped = slices.ContainsFunc(infos, func(in disk.Info) bool { return layout.SegmentFileBase(in.Name, layout.SwapSuffix) >= 0 })
-	changed, err := FinishSwaps(t, f.disk, f.path, infos)
+	changed, err := FinishSwaps(t, f.Disk(), f.path, infos)
 	if err != nil || !changed {
 		return infos, swapped, err
 	}
-	if err := f.disk.SyncDir(t, f.path); err != nil {
+	if err := f.Disk().SyncDir(t, f.path); err != nil {
 		return nil, swapped, err
 	}
-	infos, err = f.disk.ReadDir(t, f.path)
+	infos, err = f.Disk().ReadDir(t, f.path)
 	return infos, swapped, err
 }
 
 // SwapCleaned commits the .cleaned files of these paths, and completes the swap as recovery would.
 func (f *Folder) SwapCleaned(t *task.T, paths []string) error {
-	dk := f.disk
+	dk := f.Disk()
 	list, err := dk.ReadDir(t, f.path)
 	if err != nil {
 		return err
