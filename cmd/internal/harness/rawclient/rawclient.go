@@ -19,6 +19,7 @@ type Client struct {
 	formatter     *kmsg.RequestFormatter
 	correlationID int32
 	in, out       []byte
+	size          [4]byte // a field, so that reading it does not allocate
 }
 
 // New returns a client with a small read buffer.
@@ -69,11 +70,10 @@ func (c *Client) Frame(req kmsg.Request) []byte { return c.formatter.AppendReque
 
 // ReadFrame returns the header and body of the next response without decoding them.
 func (c *Client) ReadFrame() ([]byte, error) {
-	var size [4]byte
-	if _, err := io.ReadFull(c.r, size[:]); err != nil {
+	if _, err := io.ReadFull(c.r, c.size[:]); err != nil {
 		return nil, err
 	}
-	n := int(binary.BigEndian.Uint32(size[:]))
+	n := int(binary.BigEndian.Uint32(c.size[:]))
 	if cap(c.in) < n {
 		c.in = make([]byte, n)
 	}
