@@ -222,6 +222,7 @@ func (s *shard[C, K]) sendCommitted(t *task.T) error {
 		d := &s.deferred[n]
 		done, err := s.log.Committed(d.next)
 		if err != nil {
+			s.dropSent(n)
 			return err
 		}
 		if done {
