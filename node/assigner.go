@@ -47,7 +47,7 @@ const (
 func newAssigner(e *env, dirs []*openDir, replicas *replica.Manager, broker *brokerLifecycle, router *control.Router) *assigner {
 	a := &assigner{env: e, dirs: dirs, replicas: replicas, broker: broker, router: router}
 	a.mu.Init(e.RT, "node.assigner")
-	a.added.Init(e.RT, "node.assigner.grown")
+	a.added.Init(e.RT, "node.assigner.added")
 	return a
 }
 

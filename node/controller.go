@@ -47,7 +47,7 @@ func (c *controllerRole) start(g *task.Group) {
 func (c *controllerRole) serve() {
 	d := c.apiDeps("controllers' fetch sessions")
 	d.Control = c.host
-	c.serving = task.NewGroup(c.env.RT, "governing")
+	c.serving = task.NewGroup(c.env.RT, "controller connections")
 	c.listeners.accept(c.serving, controllerListener, api.New(d, api.Controller), nil)
 }
 

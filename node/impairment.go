@@ -31,7 +31,7 @@ func newImpairmentMonitor(e *env, sec *security, diskCalls *watchdog.DiskCalls, 
 	if m.timeout == 0 {
 		return m
 	}
-	m.disconnect, m.changed = task.NewSignal(e.RT, "node.withdrew"), task.NewSignal(e.RT, "node.impaired")
+	m.disconnect, m.changed = task.NewSignal(e.RT, "node.disconnect"), task.NewSignal(e.RT, "node.impaired")
 	m.watchdog = watchdog.New(e.RT, watchdog.Env{
 		Self: e.cfg.NodeID, Listener: e.cfg.InterBrokerListener,
 		Timeout: m.timeout, SessionTimeout: millis(e.cfg.BrokerSessionTimeoutMs), HeartbeatInterval: millis(e.cfg.BrokerHeartbeatMs),

@@ -74,11 +74,11 @@ func newBrokerLifecycle(deps lifecycleDeps) *brokerLifecycle {
 	b := &brokerLifecycle{lifecycleDeps: deps}
 	b.env.Entropy(b.incarnation[:])
 	b.epoch.Store(-1)
-	b.mu.Init(b.env.RT, "node.broker")
-	b.due.Init(b.env.RT, "node.broker.due")
-	b.dirFailed.Init(b.env.RT, "node.broker.dirFailed")
+	b.mu.Init(b.env.RT, "node.brokerLifecycle")
+	b.due.Init(b.env.RT, "node.brokerLifecycle.due")
+	b.dirFailed.Init(b.env.RT, "node.brokerLifecycle.dirFailed")
 	for _, e := range []*task.Event{&b.registered, &b.unfenced, &b.mayShutDown} {
-		e.Init(b.env.RT, "node.broker.event")
+		e.Init(b.env.RT, "node.brokerLifecycle.event")
 	}
 	for _, d := range b.dirs {
 		for _, log := range d.Logs() { // only the metadata log is open yet

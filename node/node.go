@@ -67,7 +67,7 @@ func New(h Host, cfg config.Config) *Node {
 	n := &Node{health: newHealthMonitor(h.RT, cfg.NodeID, h.Events)}
 	h.Events = n.health.tracker
 	n.env.init(h, &cfg)
-	n.handles.mu.Init(h.RT, "node.Node")
+	n.handles.mu.Init(h.RT, "node.handles")
 	return n
 }
 

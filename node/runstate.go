@@ -22,11 +22,11 @@ type runState struct {
 }
 
 func (s *runState) init(rt task.Runtime) {
-	s.loaded.Init(rt, "node.hosted")
+	s.loaded.Init(rt, "node.loaded")
 	s.ready.Init(rt, "node.ready")
 	s.stop.Init(rt, "node.stop")
-	s.changed.Init(rt, "node.moved")
-	s.mu.Init(rt, "node.Node")
+	s.changed.Init(rt, "node.changed")
+	s.mu.Init(rt, "node.runState")
 }
 
 func (s *runState) running() bool { return s.ready.IsSet() && !s.stop.IsSet() }

@@ -49,7 +49,7 @@ type writtenRange struct {
 
 func (s *syncScheduler) init(rt task.Runtime, group *task.Group, path string, cfg DirConfig) {
 	s.group, s.path, s.afterMs, s.afterBytes = group, path, cfg.SyncMs, cfg.SyncBytes
-	s.mu.Init(rt, "storage.Dir")
+	s.mu.Init(rt, "storage.syncScheduler")
 }
 
 // step returns the size of a step in bytes, or 0 if syncs by size are disabled.

@@ -61,7 +61,7 @@ func New(d Deps, role Role) *Service {
 	s.wideFetches.init(d.RT, d.DecodeBytesMax, queuedBudgets*d.DecodeBytesMax)
 	s.wideProduces.init(d.RT, d.DecodeBytesMax, 0) // never waits: its frame may hold memory that followers' fetches need
 	s.sessions.Init(d.RT, d.Rand, d.Config().FetchSessionSlots)
-	s.attempts.mu.Init(d.RT, "api.once")
+	s.attempts.mu.Init(d.RT, "api.attemptLedger")
 	s.denials.mu.Init(d.RT, "api.denials")
 	s.streamsFailures.mu.Init(d.RT, "api.streamsFailures")
 	if s.Usage == nil {

@@ -41,7 +41,7 @@ func (s *Service) attempt(r *conn.Request) (control.Attempt, bool) {
 // will.
 func (s *Service) handleOnce(t *task.T, e *entry, r *conn.Request, req kmsg.Request, reply *conn.Reply, a control.Attempt) {
 	o := &cachedResponse{key: r.Key, version: r.Version}
-	o.done.Init(t.Runtime(), "api.outcome")
+	o.done.Init(t.Runtime(), "api.cachedResponse")
 	s.attempts.mu.Lock()
 	first, standing := s.attempts.ledger.Enter(a, o)
 	s.attempts.mu.Unlock()

@@ -66,7 +66,7 @@ func (b *inbox) request(t *task.T, body raft.Message, maxBytes int32) (raft.Repl
 // stopping.
 func (b *inbox) inspect(t *task.T, read func(c *raft.Core, now clock.Instant)) bool {
 	q := &query{read: read}
-	q.done.Init(b.rt, "quorum.look")
+	q.done.Init(b.rt, "quorum.query")
 	return b.enqueue(t, inbound{query: q}) && q.done.Wait(t, clock.Never) == task.Woken && q.ok
 }
 

@@ -66,7 +66,7 @@ type raftLoop struct {
 func (l *raftLoop) start(t *task.T) {
 	t.Go("metadata-publisher", l.publisher.run)
 	t.Go("metadata-snapshotter", l.snapshotter.run)
-	t.Go("metadata-installer", l.downloader.run)
+	t.Go("metadata-downloader", l.downloader.run)
 	l.history.files.start(t)
 	l.publishVoters()
 }

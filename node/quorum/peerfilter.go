@@ -52,8 +52,8 @@ type peerFilter struct {
 func (f *peerFilter) init(t *task.T, env *Env, fetchTimeout time.Duration) {
 	f.process, f.started = env.Rand.Uint64(), t.Now()
 	f.registry.Silence = fetchTimeout
-	f.checked.Init(env.RT, "quorum.screen.checked")
-	f.mu.Init(env.RT, "quorum.screen")
+	f.checked.Init(env.RT, "quorum.peerFilter.checked")
+	f.mu.Init(env.RT, "quorum.peerFilter")
 }
 
 func (f *peerFilter) ownInfo(t *task.T) processInfo {

@@ -44,7 +44,7 @@ type sender struct {
 
 func (tr *transport) startSender(t *task.T, name string, key raft.ReplicaKey) *sender {
 	s := &sender{conn: tr.exchanger.newConn(name), key: key}
-	s.ready.Init(tr.rt, "quorum.line")
+	s.ready.Init(tr.rt, "quorum.sender")
 	t.Go(name, func(t *task.T) { tr.runSender(t, s) })
 	return s
 }

@@ -37,8 +37,8 @@ type turn struct {
 
 func newBacklog(rt task.Runtime, self int32) *backlog {
 	b := &backlog{rt: rt, self: self, waiting: map[Key]bool{}}
-	b.mu.Init(rt, "replica.Manager")
-	b.changed.Init(rt, "replica.backlog")
+	b.mu.Init(rt, "replica.backlog")
+	b.changed.Init(rt, "replica.backlog.changed")
 	return b
 }
 

@@ -43,8 +43,8 @@ func newCatalog(rt task.Runtime) *catalog {
 		futures:    map[Key]*storage.Log{},
 		chooser:    newDirChooser(),
 	}
-	c.mu.Init(rt, "replica.Manager")
-	c.partitions.Init(rt, "replica.Manager.partitions", Key.hash)
+	c.mu.Init(rt, "replica.catalog")
+	c.partitions.Init(rt, "replica.catalog.partitions", Key.hash)
 	c.list.Init(rt, new([]*Partition))
 	return c
 }

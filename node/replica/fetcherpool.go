@@ -51,7 +51,7 @@ type fetcherPool struct {
 
 func newFetcherPool(env *brokerEnv) *fetcherPool {
 	fp := &fetcherPool{env: env, perBroker: env.config().NumReplicaFetchers, bySource: map[source]*fetcher{}}
-	fp.mu.Init(env.rt, "replica.Manager")
+	fp.mu.Init(env.rt, "replica.fetcherPool")
 	return fp
 }
 

@@ -101,7 +101,7 @@ func (m *Manager) Start() {
 	m.reconciler.start()
 	group.Go("purgatory", m.env.purgatory.Run)
 	if m.env.controller != nil {
-		group.Go("in-sync sets", m.isr.run)
+		group.Go("isr changes", m.isr.run)
 	}
 	m.maintenance.startPeriodic(cfg)
 	for _, d := range m.env.dirs {

@@ -25,7 +25,7 @@ type logOpener struct {
 
 func newLogOpener(env *brokerEnv, c *catalog) *logOpener {
 	o := &logOpener{env: env, catalog: c}
-	o.mu.Init(env.rt, "replica.Manager")
+	o.mu.Init(env.rt, "replica.logOpener")
 	return o
 }
 

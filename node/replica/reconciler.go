@@ -34,7 +34,7 @@ type reconciler struct {
 }
 
 func (r *reconciler) init() {
-	r.gate.Init(r.env.rt, "replica.Manager.assigning")
+	r.gate.Init(r.env.rt, "replica.reconciler.gate")
 	r.lastSettings.Init(r.env.rt, new(derivedSettings))
 }
 

@@ -44,10 +44,10 @@ type Cache struct {
 
 // Init prepares an empty cache with the given number of slots. Session ids are drawn from rand.
 func (c *Cache) Init(rt task.Runtime, rand *rand.Rand, slots int) {
-	c.mu.Init(rt, "api.sessionCache")
+	c.mu.Init(rt, "fetchsession.Cache")
 	c.rt, c.rand, c.slots = rt, rand, slots
 	c.partsMax = slots * partitionsPerSlot
-	c.byID.Init(rt, "api.sessionCache.byID", func(id int32) uint32 { return uint32(id) })
+	c.byID.Init(rt, "fetchsession.Cache.byID", func(id int32) uint32 { return uint32(id) })
 }
 
 // IsFull reports whether q is a full request, which lists all of its partitions, and not an incremental one.
@@ -121,8 +121,8 @@ func (c *Cache) begin(n int, replica bool, owner string, now clock.Instant) *Ses
 		c.remove(victim)
 	}
 	s := &Session{id: c.newID(), epoch: 1, size: n, replica: replica, owner: owner, lastUsed: now, created: now, busy: true, index: map[partitionKey]*Partition{}}
-	s.mu.Init(c.rt, "api.fetchSession")
-	s.woken.Init(c.rt, "api.fetchSession.woken")
+	s.mu.Init(c.rt, "fetchsession.Session")
+	s.woken.Init(c.rt, "fetchsession.Session.woken")
 	c.byID.Set(s.id, s)
 	c.list = append(c.list, s)
 	c.parts += n
