@@ -1,7 +1,7 @@
 package checker
 
-// Check identifies a check of random runs. Each calls [Tally.Count] for what it examines. A long
-// campaign fails if one of them judged nothing.
+// Check identifies a check of random runs. Each check calls [Tally.Count] for the operations that it examines.
+// A long campaign fails if any check examined none.
 type Check uint8
 
 // The checks. Each has a row in the table below.

@@ -8,7 +8,8 @@ import (
 	"testing"
 )
 
-// invariantsOf lists what the checks that exemptions name can report.
+// invariantsOf lists, for each check that an exemption refers to, the invariants that the check can report as
+// violated.
 var invariantsOf = map[Check][]string{
 	ClusterTimes:        {"late", "R3", "R10", "R12"},
 	Resumptions:         {"R13"},

@@ -32,8 +32,8 @@ func (ls Losses) Between(from, to int64) bool {
 	return slices.ContainsFunc(ls, func(l Loss) bool { return from <= l.Last && to >= l.At })
 }
 
-// Ledger works out what each permitted loss took, from the high watermarks that the replicas set.
-// A loss that took nothing committed excuses nothing. The zero value is empty.
+// Ledger derives which committed records each permitted loss removed, from the high watermarks that the
+// replicas set. A loss of only uncommitted records excuses no violation. The zero value is empty.
 type Ledger struct{ logs map[string]*logLedger }
 
 type logLedger struct {

@@ -49,7 +49,8 @@ func TestInvalidBranchesAreRefused(t *testing.T) {
 	}
 }
 
-// Shrinking starts from this: a reduction that keeps every part is the run itself.
+// A reduction that keeps every part must repeat the original run, because shrinking starts from such a
+// reduction.
 func TestAReductionWithAllPartsRepeatsTheRun(t *testing.T) {
 	seeds := uint64(1)
 	if os.Getenv("SEEDLOG_FULL") != "" {

@@ -28,7 +28,7 @@ type Quorum struct {
 	// replaced holds how far each voter had synced before it lost its disk.
 	replaced []syncedEnd
 
-	image     *image             // of the committed log
+	image     *image             // the result of replaying the committed log
 	at        map[int64]replayed // the replayed state at the end offset of each committed batch
 	snapshots []snapshot         // snapshots beyond the committed end, not compared yet
 	// stuck is set if a majority has committed more, but their logs start above the known committed end.

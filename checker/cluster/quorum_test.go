@@ -142,7 +142,8 @@ func TestAVoterThatStoppedDoesNotHideWhatIsCommitted(t *testing.T) {
 	}
 }
 
-// The checker waits for a log that continues at the committed end, unless a majority has more.
+// The checker does not skip to a snapshot while some log still has the records after the committed end, unless
+// a majority has committed more.
 func TestALogThatContinuesIsNotSkipped(t *testing.T) {
 	var v checker.Verdict
 	q := three(&v)
@@ -230,7 +231,7 @@ func TestVotersCommitFromTheRecordThatNamesThem(t *testing.T) {
 	for i, d := range dirs {
 		q.Directory(int32(i+1), d)
 	}
-	// Node 3 leaves; without it both others are needed, for the record itself as well.
+	// Node 3 is removed from the voters. Commits then need nodes 1 and 2, starting with the removal record itself.
 	without := votersRec(1, 1, Voter{1, dirs[0]}, Voter{2, dirs[1]})
 	q.See(1, 0, logs{leaderBatch(0, 1, 1), without}, 0, 2)
 	q.See(2, 0, logs{leaderBatch(0, 1, 1)}, 0, 1)

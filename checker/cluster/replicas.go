@@ -43,7 +43,8 @@ type replicated struct {
 	superseded [][]epochStart
 	// cuts counts the losses.
 	cuts int
-	// forced counts the requests for an unclean election that have not excused one yet.
+	// forced counts the operators' requests for an unclean election that are still unused. Each excuses one
+	// election.
 	forced int
 }
 
@@ -210,7 +211,7 @@ func (r *Replicas) Erased(node int32, erased func(name string) bool) {
 		}
 		m := r.State.Find(p.id, index(p.name))
 		if m != nil && !slices.Contains(m.Replicas, node) {
-			*p.log(node) = replica{} // if it is added later, it is like any other new replica
+			*p.log(node) = replica{} // if the node is assigned the partition later, it starts as a new replica
 			continue
 		}
 		*p.log(node) = replica{misses: p.reported}

@@ -99,7 +99,7 @@ func TestReplicasFindLostAndChangedLogs(t *testing.T) {
 			allow(r)
 			isr(r, 1, 3)
 			away(r, 2)
-			begins(r, 2, 3, 9) // it never started to lead in epoch 2
+			begins(r, 2, 3, 9) // node 2 never started to lead in epoch 2
 		}, ""},
 		{"a member after who was none", 1, func(r *Replicas) {
 			allow(r)
@@ -156,7 +156,7 @@ func TestReplicasFindLostAndChangedLogs(t *testing.T) {
 			r.Crashed(2, yes)
 			r.See(2, "t-0", id, 0, entries(10, 0), 10)
 			again(r, 2)
-			r.Check(none, anyone) // no leader has added it back to the ISR
+			r.Check(none, anyone) // no leader has added node 2 back to the ISR
 			r.Told("t-0", 12)
 			isr(r, 2)
 			begins(r, 2, 2, 10)
@@ -169,7 +169,7 @@ func TestReplicasFindLostAndChangedLogs(t *testing.T) {
 			r.See(2, "t-0", id, 0, nil, 0)
 			r.Check(none, anyone)
 			isr(r, 2)
-			begins(r, 2, 2, 0) // although the others have the records
+			begins(r, 2, 2, 0) // node 2 leads with an empty log, although the others have the records
 		}, "I4"},
 		{"an unclean election takes a replica that lost its folder unnoticed", 1, func(r *Replicas) {
 			allow(r)
@@ -217,7 +217,7 @@ func TestReplicasFindLostAndChangedLogs(t *testing.T) {
 			r.See(2, "t-0", id, 0, append(entries(8, 0), entry(8, 1)), 8)
 			r.Began(2, "t-0", 1, 8, 0)
 			r.Losses()
-			r.Check(none, anyone) // it is checked later as a leader, not now as an ISR member
+			r.Check(none, anyone) // node 2 is checked later as a leader, not now as an ISR member
 		}, ""},
 		{"a leader that the disks tell of later", 1, func(r *Replicas) {
 			r.Began(2, "t-0", 1, 9, 0)
@@ -327,12 +327,12 @@ func TestAnUncleanElectionLosesDivergingRecords(t *testing.T) {
 	}
 	lead(2, 1, 10)
 	r.See(2, "t-0", topicID(9), 0, append(entries(10, 0), entry(10, 1)), 10)
-	lead(1, 2, 10) // without the record of epoch 1
+	lead(1, 2, 10) // node 1 lacks the record of epoch 1
 	r.Told("t-0", 13)
 	if lost := lead(2, 3, 11); len(lost) != 1 || lost[0].Offset != 10 {
 		t.Errorf("with a record where another was committed: losses %+v", lost)
 	}
-	// The records that it shares with the previous leader are not lost.
+	// The records that a new leader shares with the previous leader are not lost.
 	r.See(2, "t-0", topicID(9), 0, append(entries(10, 0), entry(10, 1), entry(11, 3), entry(12, 3)), 11)
 	r.See(3, "t-0", topicID(9), 0, append(entries(10, 0), entry(10, 1), entry(11, 3)), 10)
 	r.Told("t-0", 13)

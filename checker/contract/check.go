@@ -41,7 +41,7 @@ type judge struct {
 	txns map[string]*transaction
 }
 
-// transaction is one that its application tried to commit, and did not then abort.
+// transaction describes a transaction that the application tried to commit, and did not then abort.
 type transaction struct {
 	commit *Op
 	// proof is the first operation whose result shows that it committed, or nil.
@@ -70,7 +70,8 @@ func (j *judge) mayShow(read, write *Op) bool {
 	return write.Call <= read.Return && (write.Txn == "" || txn != nil && txn.commit.Call <= read.Return)
 }
 
-// shows notes that a read of committed data returned a write.
+// shows records that a read_committed read returned a write, which proves that the write's transaction
+// committed.
 func (j *judge) shows(read, write *Op) {
 	if txn := j.txns[write.Txn]; txn != nil && (txn.proof == nil || read.Return < txn.proof.Return) {
 		txn.proof = read

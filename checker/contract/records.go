@@ -117,7 +117,8 @@ func (l *log) checkOrder() {
 	}
 }
 
-// deletedBelow returns the offsets below which a read must not and need not return records.
+// deletedBelow returns the deletion offsets that apply to a read. The read must not return records below
+// acknowledged, and may omit those below requested.
 func (l *log) deletedBelow(read *Op) (acknowledged, requested int64) {
 	for _, d := range l.deletes {
 		if d.precedes(read) && (read.Current || read.Kind == FinalRead) {
@@ -171,7 +172,8 @@ func (l *log) checkGap(read *Op, from, to int64) {
 	}
 }
 
-// mayBeCompacted reports whether a record is a tombstone, or may be followed by a committed one with its key at a time.
+// mayBeCompacted reports whether compaction may have removed a record by the given time: it is a tombstone, or
+// a later record with the same key may have been committed.
 func (l *log) mayBeCompacted(send *Op, at time.Duration) bool {
 	return send.Record.Tombstone || slices.ContainsFunc(l.byKey[send.Record.Key], func(o *Op) bool {
 		if o == send || o.Call > at || o.Txn != "" && l.txns[o.Txn] == nil {

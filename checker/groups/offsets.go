@@ -31,7 +31,7 @@ type Offsets struct {
 	Ops   []Op
 }
 
-// offsetModel is what the operations so far allow.
+// offsetModel is the expected state of a committed offset after the operations so far.
 type offsetModel struct {
 	value      int64
 	expiring   bool // value has a short retention

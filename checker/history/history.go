@@ -218,7 +218,8 @@ type History struct {
 	Compacted func(partition int, offset int64) bool
 	// ProducersExpire means that a broker may have forgotten producers by their age.
 	ProducersExpire bool
-	// Expired, if set, narrows that: it reports whether a replica expired producers between two appends.
+	// Expired, if set, narrows ProducersExpire: it reports whether a replica expired producers between two
+	// appends.
 	Expired func(partition int, first, second int64) bool
 	// Final means that the last poll of each partition by FinalClient read it to the end.
 	Final       bool

@@ -163,7 +163,7 @@ func TestEachAnomalyIsNamed(t *testing.T) {
 			h.Polls[0].Records = append(h.Polls[0].Records, Seen{2, 0xb})
 		}},
 		{"", func(h *History) {
-			// A repeat that came after its producer had expired, and was acknowledged.
+			// A retry arrived after its producer had expired, so it was stored again and acknowledged.
 			h.ProducersExpire = true
 			h.Logs[0] = Log{End: 3, Records: []Seen{{0, 0xa}, {1, 0xb}, {2, 0xb}}}
 			h.Polls[0].Records = append(h.Polls[0].Records, Seen{2, 0xb})
@@ -190,7 +190,8 @@ func TestEachAnomalyIsNamed(t *testing.T) {
 			h.Sends = append(h.Sends, Send{Digest: 0xc, Invoke: 3, Return: 4, Offset: -1, Idempotent: true, Disowned: true, Bereft: true})
 		}},
 		{"", func(h *History) {
-			// The producer expired, and its first batch was stored again. The third does not follow that.
+			// The producer expired, and its first batch was stored again. Its third batch is then rightly rejected as out
+			// of order.
 			writtenAgain(h)
 			h.Sends[0].Offset, h.Sends[0].Return = 2, 7
 			h.ProducersExpire, h.Expired = true, func(_ int, after, _ int64) bool { return after < 2 }

@@ -44,7 +44,7 @@ func withLoss(ops []OffsetOp, loss checker.Loss) []OffsetOp {
 		case o.Commit:
 			values = append(values, o.Offset)
 		}
-		// While two coordinators answer, no single order explains them.
+		// While both the old and the new coordinator respond, operations need not be linearizable.
 		if loss.Last > loss.At && o.fallback == nil && !o.Unknown && o.Invoke <= loss.Last && o.Return >= loss.At {
 			ops[i].excused = true
 		}

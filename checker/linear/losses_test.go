@@ -13,7 +13,8 @@ func TestOffsetsAreJudgedAroundALoss(t *testing.T) {
 	read := func(at, offset int64) OffsetOp {
 		return OffsetOp{Group: "g", Invoke: at, Return: at + 1, Offset: offset}
 	}
-	// Commits 1 and 2 are safe. Commit 3 is in the first window, and the second begins at 200.
+	// Commits 1 and 2 precede both losses. The first loss may remove commit 3, and the second any commit from
+	// event 200 on.
 	losses := checker.Losses{{First: 25, At: 100, Last: 100}, {First: 200, At: 300, Last: 300}}
 	for name, c := range map[string]struct {
 		then []OffsetOp

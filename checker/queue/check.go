@@ -121,8 +121,9 @@ func (j *judge) grantOf(a *Ack) *Grant {
 	return nil
 }
 
-// mayHaveLost reports whether a permitted loss before a grant may have taken the write that an acknowledgement relies on,
-// or the fence against the leader that confirmed it.
+// mayHaveLost reports whether a permitted loss of share state may have undone acknowledgement a before the
+// later grant. The loss may have removed the write that a relies on, or the newer leader epoch that would have
+// fenced the leader that confirmed a.
 func (j *judge) mayHaveLost(a *Ack, later *Grant) bool {
 	if j.StateLosses.Overlap(j.firstGranted(a.Offset), a.Confirmed) {
 		return true
@@ -133,8 +134,9 @@ func (j *judge) mayHaveLost(a *Ack, later *Grant) bool {
 	})
 }
 
-// mayHaveLostLocks reports whether a leader may have read a state that a permitted loss had moved back, between two grants.
-// That ends with its first write after the loss, which stores its start offset again.
+// mayHaveLostLocks reports whether, between two grants, the leader may have read share state that a permitted
+// loss had rolled back. This is possible only until the leader's first write after the loss, which stores its
+// start offset again.
 func (j *judge) mayHaveLostLocks(held, later *Grant) bool {
 	return slices.ContainsFunc(j.StateLosses, func(l checker.Loss) bool {
 		return l.First <= later.Event && !slices.ContainsFunc(j.Acks, func(a *Ack) bool {
@@ -147,7 +149,8 @@ func (j *judge) mayHaveLostLocks(held, later *Grant) bool {
 	})
 }
 
-// mayBeRewritten reports whether a permitted loss took an earlier record at the offset, or at that of its marker.
+// mayBeRewritten reports whether a record's offset, or the offset of its transaction marker, may have been
+// reused after a permitted loss.
 func (j *judge) mayBeRewritten(offset int64) bool {
 	return slices.ContainsFunc(j.Losses, func(l checker.Loss) bool { return l.Offset <= max(offset, j.Markers[offset].Offset) })
 }

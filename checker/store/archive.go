@@ -95,7 +95,8 @@ func (a *Archive) find(b *logfile.Batch) *archived {
 	if a == nil {
 		return nil
 	}
-	// A repair from a replica that has dropped a batch marks its last offset with an empty one.
+	// If the source replica of a repair has compacted a batch away, the repair writes an empty placeholder batch
+	// at that batch's last offset.
 	for _, e := range a.byLast[b.Last] {
 		if slices.Contains(e.versions, idOf(b)) || placeholder(b) && e.dropped && e.original.Epoch == b.Epoch {
 			return e

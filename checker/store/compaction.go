@@ -90,14 +90,14 @@ type swapCheck struct {
 	reliesOn int64
 
 	// The state of the log before the swap.
-	aborted map[int64]bool     // base offsets of batches
+	aborted map[int64]bool     // the base offsets of aborted batches
 	stable  int64              // first offset of an open transaction
 	writes  map[string][]int64 // offsets of the records that were not aborted, by key
 	last    map[int64]int64    // base offset of the last data batch in a producer's last epoch
 	lastMs  map[int64]int64    // the oldest timestamp of that batch and the markers after it
 
 	// The state of the log after the swap, up to the current batch.
-	kept map[string]bool // keys
+	kept map[string]bool // the keys that still have a record
 	open map[int64]bool  // producers with a transactional batch after their last marker
 }
 

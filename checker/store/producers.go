@@ -67,8 +67,8 @@ func parseSnapshot(offset int64, b []byte) (Snapshot, error) {
 	return s, nil
 }
 
-// forgot excuses a batch if the leader that took it may have forgotten the producer's last one.
-// lastMs is the producer's timestamp then.
+// forgot excuses the sequence of batch b if the leader that appended it may have forgotten last, the
+// producer's previous batch. lastMs is the producer's timestamp before b.
 func (p *Partition) forgot(v *checker.Verdict, o *Options, last, b *logfile.Batch, lastMs int64) bool {
 	between := func(off int64) bool { return last.Base < off && off <= b.Base }
 	emptied := slices.ContainsFunc(o.Forgot, between)

@@ -71,7 +71,8 @@ func (p *Partition) Recover(recoveryPoint, logStart int64, clean bool) Recovered
 	return r.damaged(recoveryPoint, clean, "the log ends")
 }
 
-// damaged decides which kind of damage ends the log at r.LogEndOffset.
+// damaged handles invalid or missing data at r.LogEndOffset. It sets Corrupt unless a torn tail can explain
+// the damage.
 func (r Recovered) damaged(recoveryPoint int64, clean bool, why string) Recovered {
 	if r.LogEndOffset < recoveryPoint {
 		r.Corrupt = fmt.Sprintf("at offset %d, below the recovery point %d: %s", r.LogEndOffset, recoveryPoint, why)

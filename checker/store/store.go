@@ -181,8 +181,8 @@ type Options struct {
 	Closed bool
 	// ProducersExpire means that producer state may be missing.
 	ProducersExpire bool
-	// Expired, if set, narrows that to one producer: it reports whether a replica expired producers
-	// that last wrote at lastMs, while its log ended above after and at most at upTo.
+	// Expired, if set, narrows ProducersExpire to one producer. It reports whether a replica expired producers
+	// that last wrote at lastMs, while its log end offset was in (after, upTo].
 	Expired func(lastMs, after, upTo int64) bool
 	// Forgotten, if set, replaces Expired for the snapshots of this replica. It says how the replica may
 	// have expired a producer that last wrote at lastMs, after its log had passed an offset.

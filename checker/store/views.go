@@ -19,8 +19,8 @@ type Replica struct {
 	Missed []int64
 }
 
-// view is what a read_committed consumer makes of a replica: the offset of each key's value, and the
-// producers whose transaction it would wait for.
+// view is the result of reading a replica with read_committed: the offset of each key's value, and the
+// producers with an open transaction.
 type view struct {
 	values map[string]int64
 	open   map[int64][]logfile.Record

@@ -126,7 +126,7 @@ func (j *judge) checkAtomic(x *Txn) {
 
 // checkPoll reports whether it has judged all records of the poll.
 func (j *judge) checkPoll(p Poll) bool {
-	partly := false // something was left out
+	partly := false // whether part of the poll was excused
 	for _, r := range p.Records {
 		if x := j.writers[r.Value]; j.excused[x] {
 			partly = partly || j.visible[p.Log] == nil
@@ -200,7 +200,7 @@ func (j *judge) checkOffsets(final map[string]int64) (judged []*Txn) {
 			continue
 		}
 		if j.excused[x] || j.offsetSpoiled(x) {
-			if x.Outcome != Aborted || j.committed[x] { // the check does not apply to the others
+			if x.Outcome != Aborted || j.committed[x] { // the check does not apply to aborted transactions
 				j.count(checker.TxnOffsets, x.offsetJudged)
 			}
 			possible[x.ID] = append(possible[x.ID], x.To)

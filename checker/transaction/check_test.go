@@ -49,7 +49,7 @@ func (r *run) store(state kmsg.TransactionState, epoch int16) {
 func TestAnomaliesAreFound(t *testing.T) {
 	for name, c := range map[string]struct {
 		want string
-		// then continues after a has written its first record.
+		// then plays the rest of the case, after transaction r.a has written its first record.
 		then func(r *run, first Record)
 	}{
 		"interleaved transactions": {"", func(r *run, first Record) {

@@ -66,7 +66,7 @@ func TestACutCompactedLogExcusesOnlyAMissingOffsetOfItsGroup(t *testing.T) {
 func TestPollsAreJudgedBelowALossAndAfterIt(t *testing.T) {
 	for name, c := range map[string]struct {
 		invoke int64
-		read   []int // of the kept record, the lost one and the one that took its offset
+		read   []int // the polled records: 0 is kept, 1 is lost, and 2 reuses the offset of 1
 		ok     bool
 	}{
 		"before":                  {25, []int{0, 1}, true},

@@ -19,7 +19,7 @@ type Recorder struct {
 	topics      []linear.TopicOp
 	offsets     []linear.OffsetOp
 	verdict     checker.Verdict
-	tally       checker.Tally // apart from verdict, which Take returns many times
+	tally       checker.Tally // kept separately, because Take may return verdict several times
 	ops         int
 	owners      map[string]string // the owner of each partition in each generation
 	assignments map[string][]byte // the assignments that group leaders sent, by generation and member
@@ -148,8 +148,8 @@ func (r *Recorder) settle(i int, o history.Outcome, offset int64, synced bool, b
 	return *s
 }
 
-// ledIn returns the newest epoch in which the broker that answered a send had led at the request, or -1
-// if that is not known, and whether it may have appended at the offset in a later one.
+// ledIn returns the newest epoch that the responding broker had led when send i was invoked, or -1 if unknown.
+// reelected reports whether the broker may have appended at the offset in a later epoch.
 func (r *Recorder) ledIn(i int, by string, offset int64) (epoch int32, reelected bool) {
 	r.mu.Lock()
 	s := r.h.Sends[i]

@@ -40,7 +40,7 @@ type source struct {
 	// successor, unless it is zero, replaces name after the first window.
 	successor [2]uint64
 	step      uint64
-	id        uint64 // in the trace; 0 if draws are not traced
+	id        uint64 // the stream's id in the trace, or 0 if its draws are not traced
 
 	pcg        rand.PCG
 	epoch, key uint64 // the values with which pcg was last seeded

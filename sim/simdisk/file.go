@@ -262,7 +262,8 @@ func (f *file) finishSync(t *task.T, c call, name string, forgets bool, err erro
 	return err
 }
 
-// reportReuse calls the OnReuse function if failed, the mount that got an error for this file, is f's mount.
+// reportReuse calls the OnReuse function if this process has already had an error on the file. failed is the
+// mount that got that error.
 func (f *file) reportReuse(failed *Mount, what string) {
 	if failed == f.m && f.m.d.onReuse != nil {
 		f.m.d.onReuse(f.path, what)

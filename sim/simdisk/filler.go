@@ -5,8 +5,9 @@ import (
 	"slices"
 )
 
-// filler is the content of a log directory's ballast, which is most of what a short run writes. Sectors
-// that are appended with it share this block until they change. They take space like any others.
+// filler is one sector of a log directory's ballast file, which is most of what a short run writes. To save
+// memory, appended sectors with this content share the block until they change. They still count as used disk
+// space.
 var filler = (*block)(bytes.Repeat([]byte{0xb5}, sectorSize))
 
 // appendFiller stores the sectors of filler at the start of p, if off is past the last stored sector.

@@ -17,7 +17,7 @@ type link struct {
 	free     clock.Instant // when its bandwidth is free again
 	block    block
 	since    clock.Instant // when it was blocked
-	hit      bool          // the block held something back
+	hit      bool          // the current cut or clog has delayed some traffic
 	held     []*pipe       // the pipes that wait for the block to end, oldest first
 
 	refusesUntil clock.Instant // new connections are refused until then

@@ -106,7 +106,7 @@ func (a *Apps) add(rng *rand.Rand, role string, library *libclient.Library, run 
 	p := &process{
 		Apps: a, env: env, rng: env.Rand, pace: harness.LogUniform(rng, 100*time.Millisecond, 400*time.Millisecond),
 		library: cmp.Or(library, []*libclient.Library{libclient.Java, libclient.Librdkafka}[rng.IntN(2)]),
-		// Within the default retention, and the default limit for the future.
+		// With default settings, these timestamps neither expire nor are rejected as too far in the future.
 		eventAge: []time.Duration{0, 0, 72 * time.Hour, -50 * time.Minute}[rng.IntN(4)],
 	}
 	a.Add(group, fmt.Sprintf("%s %s (%s)", role, env.Name, p.library.Name), func(t *task.T) { run(t, p) })

@@ -32,7 +32,7 @@ func (p *process) newClient() *libclient.Client {
 // round waits for the next round, and reports whether it is the last.
 func (p *process) round(t *task.T) (last bool) {
 	p.sleep(t, p.pace/4, 2*p.pace)
-	for last = p.env.Enough(); last && !p.r.Stopping; { // a reduction has cut the application short
+	for last = p.env.Enough(); last && !p.r.Stopping; { // if shrinking has ended the application early, delay its last round until the faults end
 		p.sleep(t, p.pace, p.pace)
 	}
 	return last

@@ -15,8 +15,8 @@ import (
 	"seedlog/scenarios/internal/harness"
 )
 
-// groupSessions checks that a member's session does not time out if its heartbeat reached the
-// coordinator within the session timeout of the one before (I30).
+// groupSessions checks that a member's session does not expire while its heartbeats reach the coordinator less
+// than a session timeout apart (I30).
 type groupSessions struct {
 	r *harness.Run
 	// timeouts holds the shortest session timeout that a classic member of each group asked for.

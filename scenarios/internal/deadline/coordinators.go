@@ -55,8 +55,9 @@ type shard struct {
 	polled *ledger.Batch
 }
 
-// awaitsFollower reports whether an in-sync follower still lacks what the leader had at the last poll, such as one whose
-// connection is half-open. The coordinator's timers stop until it has that or leaves the ISR.
+// awaitsFollower reports whether an in-sync follower still lacks the batch that was the leader's last at the
+// previous poll, for example because its connection is half-open. The coordinator's timers stop until the
+// follower has that batch or leaves the ISR.
 func (s *shard) awaitsFollower() bool {
 	b := s.polled
 	s.polled = s.log.Tip(s.server.ID).Batch
@@ -185,11 +186,12 @@ func (w *watcher) pollCoordinators() {
 	c.shards = slices.DeleteFunc(c.shards, func(x *shard) bool { return x.boots != x.server.Boots })
 	for _, x := range c.shards {
 		p := x.log.Terms[len(x.log.Terms)-1]
-		// A follower outside the ISR that is stuck at the leader's damage holds the high watermark until it lags.
+		// A follower outside the ISR may be unable to fetch past damage in the leader's log. It holds back the high
+		// watermark until the leader considers it lagging.
 		stuck := len(p.ISR) < len(p.Replicas) &&
 			slices.Contains(c.damaged, failedReplica{x.server.ID, x.boots, coordinator.Partition{Topic: x.log.Topic, Index: x.log.Index}})
 		if x.awaitsFollower() || p.LeaderEpoch != x.epoch || stuck || w.belowMinISR(x.log.Topic, p.Partition) {
-			w.postponeAll(x) // its records have to wait for a replica
+			w.postponeAll(x) // the shard cannot commit until a replica catches up
 			continue
 		}
 		stored := x.log.Tip(x.server.ID).Stored()

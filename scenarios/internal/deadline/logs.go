@@ -78,7 +78,7 @@ func (w *watcher) start(s *harness.Server, what, invariant string, limit time.Du
 	w.logs.chores = append(w.logs.chores, chore{d, s.Boots, invariant, limit, open})
 }
 
-// outdate expects a periodic checkpoint to be written.
+// outdate marks a periodic checkpoint file as stale, and expects it to be rewritten within intervalMs.
 func (w *watcher) outdate(f file, intervalMs int64) {
 	if w.logs.stale[f] || intervalMs == 0 {
 		return

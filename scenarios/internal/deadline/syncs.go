@@ -57,7 +57,7 @@ func (w *watcher) syncByAge(s *harness.Server, b, _ *ledger.Batch) {
 // syncBySize expects a batch to be synced once log.background.sync.bytes have followed it.
 func (w *watcher) syncBySize(s *harness.Server, b, _ *ledger.Batch) {
 	limit := s.Config.BackgroundSyncBytes
-	if limit == 0 || limit > 1<<20 || w.calmSince == clock.Never || b.Log == w.l.Metadata.Log { // no run writes more
+	if limit == 0 || limit > 1<<20 || w.calmSince == clock.Never || b.Log == w.l.Metadata.Log { // no run reaches a limit above 1 MiB
 		return
 	}
 	q, step := w.backlogOf(s, b.Log), (limit+syncSteps-1)/syncSteps

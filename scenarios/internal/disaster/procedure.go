@@ -213,7 +213,8 @@ func (d *drill) stats(m *machine) node.Stats {
 	return s
 }
 
-// remoteLogDeleted excuses a tiered partition whose objects the lost metadata had given up. It waits for an operator.
+// remoteLogDeleted excuses a tiered partition whose remote log was deleted by the lost part of the metadata
+// log. Such a partition waits for an operator.
 func (d *drill) remoteLogDeleted(topic *meta.Topic, index int32) bool {
 	tiering := d.r.Servers[0].Tiering(d.image(), topic.Name)
 	at := remote.Location{Topic: topic.ID, Generation: tiering.Generation, Partition: index}

@@ -34,7 +34,7 @@ func (f *txnFailover) Inject(p *Plan, rng *rand.Rand) (fired, effective bool) {
 	}
 	f.observing, f.armed = true, true
 	f.state = kmsg.TransactionState(rng.IntN(int(kmsg.TransactionStateCompleteAbort) + 1))
-	return false, false // it is counted when it strikes
+	return false, false // the fault is only armed here, and is counted when it fires
 }
 
 func (p *Plan) failCoordinator(s *harness.Server, rng *rand.Rand, at kmsg.TransactionState) {

@@ -12,8 +12,8 @@ import (
 	"seedlog/sim/simdisk"
 )
 
-// interruptCopy takes its folder from a follower of a partition in which tombstones have expired, and kills
-// the follower when it has copied the first records again.
+// interruptCopy deletes a follower's folder of a partition in which tombstones have expired. It then kills the
+// follower once it has fetched the first records again.
 func (p *Plan) interruptCopy(rng *rand.Rand) (fired, effective bool) {
 	all := p.Run.Monitor.Quorum.State.Partitions
 	for _, i := range rng.Perm(len(all)) {

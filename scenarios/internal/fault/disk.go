@@ -106,7 +106,8 @@ func (p *Plan) drawDiskRates(rng *rand.Rand) {
 	}
 }
 
-// setRate leaves the metadata log alone: its errors end the process.
+// setRate applies a fault rate to every server's disk. It spares the metadata log, where an error would end
+// the process.
 func (p *Plan) setRate(x *rate) {
 	for _, s := range p.Run.Servers {
 		gate := p.Run.Gate(harness.FaultPart, s.Name+":"+x.fault.String()).CountWith(func() int { return int(s.Disk.Count(x.fault).Fired) })
@@ -114,7 +115,7 @@ func (p *Plan) setRate(x *rate) {
 	}
 }
 
-// thinOut makes faults of the disk rarer by an eighth for each that fired.
+// thinOut lengthens the mean interval of each disk fault by an eighth for every time that the fault has fired.
 func (p *Plan) thinOut() {
 	for _, x := range p.rates {
 		fired := int64(0)

@@ -11,18 +11,18 @@ import (
 	"seedlog/sim/simdisk"
 )
 
-// foreignFiles puts files of others into the log directories, under names that resemble ours. It is
-// also the check that they survive.
+// foreignFiles puts another program's files into the log directories, under names that resemble the broker's.
+// It also checks that they survive.
 type foreignFiles struct {
 	placed []foreignFile
 }
 
 type foreignFile struct {
 	server  *harness.Server
-	wipes   int64 // of the disk, when the file was placed
+	wipes   int64 // how often the disk had been wiped when the file was placed
 	path    string
 	content string
-	inLog   bool // its folder is ours, and may be renamed
+	inLog   bool // the file is in a log's folder, which the broker may rename
 }
 
 func (*foreignFiles) Applies(*harness.Run) bool { return true }

@@ -34,7 +34,8 @@ func (k messageKind) String() string {
 	return text
 }
 
-// rule applies a fate to one kind of message for a while. An empty machine name matches any.
+// rule applies a [simnet.Fate], a delay or a reset, to one kind of message for a while. An empty machine name
+// matches any.
 type rule struct {
 	kind     messageKind
 	from, to string
@@ -42,10 +43,11 @@ type rule struct {
 	until    clock.Instant
 }
 
-// wire sees the messages of a run.
+// wire taps the simulated network and applies the rules to its messages.
 type wire struct {
 	p *Plan
-	// asked is the last request on each connection. It names the responses, which carry no key.
+	// asked is the API key of the last request on each connection. It classifies responses, which carry no API
+	// key.
 	asked map[uint64]kmsg.Key
 	rules []rule
 }

@@ -21,7 +21,8 @@ const (
 	metadataLog = dataDir + "/" + oracle.MetadataDir
 )
 
-// mistakes returns what operators do wrong. The checks of other runs would take each for a bug.
+// mistakes returns the faults that imitate operator errors. Only black-box runs use them, because the checks
+// of other runs would report each as a bug.
 func mistakes() (kinds []kind) {
 	for _, m := range []*mistake{
 		{name: "empty-volume", edit: func(v *volume) { clear(v.files) }},
@@ -134,7 +135,7 @@ func (m *mistake) apply(p *Plan, v *volume) {
 	} else {
 		p.BootIn(s, down)
 	}
-	// The node may be the first to return, and soon leads.
+	// Sometimes crash other nodes too, so that the changed node may restart first and become a leader.
 	outage := v.rng.IntN(3) == 0
 	for _, o := range p.Run.Servers {
 		if o != s && o.Up() && (outage || v.rng.IntN(8) == 0) {
@@ -177,7 +178,8 @@ func (v *volume) replaceFolders(with simdisk.Backup) {
 			v.replace(path.Dir(folder[0])+"/", with)
 		}
 	}
-	// With the metadata folder too, this would be an old volume.
+	// Keep the checkpoints if the metadata folder was replaced. Replacing both would amount to the old-volume
+	// fault.
 	if from := []simdisk.Backup{nil, with}[v.rng.IntN(2)]; v.rng.IntN(2) == 0 && !slices.Contains(v.changed, metadataLog+"/") {
 		v.replace(dataDir+"/recovery-point-offset-checkpoint", from)
 		v.replace(dataDir+"/replication-offset-checkpoint", from)
@@ -200,8 +202,8 @@ func (v *volume) replace(prefix string, with simdisk.Backup) {
 
 func (v *volume) revert() { v.replace(dataDir+"/", v.old) }
 
-// othersHaveMetadata reports whether the other voters have all that this one has voted for or
-// acknowledged. Raft cannot do without promises that a voter forgets unknowingly.
+// othersHaveMetadata reports whether the other voters have the same quorum state and metadata log end as this
+// node. Raft is unsafe if a voter unknowingly forgets a vote or a record that it has acknowledged.
 func (v *volume) othersHaveMetadata() bool {
 	state := func(s *harness.Server) string {
 		files, end := s.Disk.Backup(metadataLog), ""

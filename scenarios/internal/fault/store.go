@@ -26,7 +26,7 @@ func (x *storeErrors) Inject(p *Plan, rng *rand.Rand) (fired, effective bool) {
 	for _, f := range x.kinds {
 		oneIn := int(harness.LogUniform[int64](rng, 2, 16))
 		if f == simstore.Hang || f == simstore.LostResponse {
-			oneIn *= 3 // each may hold a partition up for ten seconds
+			oneIn *= 3 // make these rarer, since each may block a partition for ten seconds
 		}
 		p.setStoreFault(rng, f, oneIn, harness.LogUniform(rng, 500*time.Millisecond, 10*time.Second))
 	}

@@ -74,7 +74,8 @@ func (x succession) stale() time.Duration {
 	return 2 * lag
 }
 
-// unsynced holds the successor's syncs up while the leader uploads. It then lets it take over, and cuts its power.
+// unsynced delays the successor's syncs while the leader uploads. It then makes the successor the only ISR
+// member, and cuts its power.
 func (x succession) unsynced() time.Duration {
 	m, s, d := x.partition, x.successor, 2*x.session+harness.LogUniform(x.rng, 2*time.Second, 5*time.Second)
 	until := x.Run.World.Now().Add(d)

@@ -110,9 +110,9 @@ func (p *Plan) on(match func(signal) bool, fire func(signal)) {
 	})
 }
 
-// onRare is on for a random signal among those that match. The n-th signal of a kind is taken with
-// a probability of 1/(4n), so a kind that happens once competes with one that happens all the time.
-// Each kind of signal on each machine has its own stream, so other signals do not shift the choice.
+// onRare is like [Plan.on], but fires for a random one of the matching signals. The n-th signal of a kind is
+// chosen with a probability of 1/(4n), so that frequent kinds do not crowd out rare ones. Each kind of signal
+// on each machine has its own random stream, so other signals do not shift the choice.
 func (p *Plan) onRare(rng *rand.Rand, match func(signal) bool, fire func(signal)) {
 	seed, streams := rng.Uint64(), make(map[signal]*rand.Rand)
 	p.on(func(s signal) bool {

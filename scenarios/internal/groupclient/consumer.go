@@ -53,7 +53,7 @@ func (m *member) runConsumer(t *task.T) {
 		}
 	}
 	if m.oneIn(5) {
-		return // without leaving
+		return // exit without leaving the group
 	}
 	req := m.heartbeat(false, false)
 	if req.MemberEpoch = -1; m.instance != nil && m.oneIn(2) {

@@ -104,7 +104,7 @@ func (g *Group) Supervise(t *task.T, e *client.Env) {
 
 func (g *Group) addPartition(t *task.T, l *link) {
 	topic := g.Topics[l.Rand.IntN(len(g.Topics))]
-	if g.streams { // the other topic must match its changelog
+	if g.streams { // Topics[0] must keep the partition count of its changelog
 		topic = g.Topics[1]
 	}
 	count := topic.Partitions + 1

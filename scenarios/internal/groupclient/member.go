@@ -26,7 +26,7 @@ type member struct {
 	inDoubt bool
 	// steps is how many more heartbeats the member lives for.
 	steps int
-	born  int64 // event number
+	born  int64 // the event number at which the member started
 }
 
 // RunMember runs one consumer, which restarts again and again with a protocol that the group allows.

@@ -180,7 +180,7 @@ func (s *session) delete(t *task.T) bool {
 	if s.producer == nil && s.oneIn(2) {
 		req = &kmsg.DeleteGroupsRequest{Version: s.version(0, 3), Groups: []string{s.key}}
 	}
-	switch _, code := s.read(t, s.c.Topic, req); code { // a deletion that finds nothing only reads
+	switch _, code := s.read(t, s.c.Topic, req); code { // a deletion that finds nothing writes nothing, so it may see stale state like a read
 	case 0:
 		return s.record(groups.Delete, 0)
 	case kerr.GroupIDNotFound.Code, kerr.NonEmptyGroup.Code, kerr.GroupSubscribedToTopic.Code:

@@ -37,7 +37,8 @@ func (g *Group) restart(t *task.T, l *link) {
 	if code != 0 {
 		return
 	}
-	// Anything but the two joins would have raised the epoch further, and a new coordinator would lack the reports.
+	// Check only a group that has seen nothing but the two joins; any other change raises the epoch above 3. A new
+	// coordinator would not know the state that the threads reported.
 	d := resp.(*kmsg.StreamsGroupDescribeResponse).Groups[0]
 	if d.Epoch != 3 || d.AssignmentEpoch != 3 || len(d.Members) != len(reports) {
 		return

@@ -131,7 +131,7 @@ func (b *BlackBox) Clone(s *Server, m *sim.Machine, d time.Duration) {
 // Intact reports whether every node has recovered what it lost.
 func (b *BlackBox) Intact() bool { return b.damaged == nil }
 
-// watch ends the damage when the node has been a full member for a while.
+// watch polls the damaged node, and clears b.damaged once the node has stayed recovered for a while.
 func (b *BlackBox) watch() {
 	now := b.r.World.Now()
 	if b.damaged != nil && !b.recovered(b.damaged) {

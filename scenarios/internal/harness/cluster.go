@@ -218,8 +218,7 @@ func (c *Cluster) checkCreated(topic *client.Topic) {
 	}
 }
 
-// Controller is the server that leads the quorum, as far as the newest epoch on the disks
-// says, or nil.
+// Controller returns the server that leads the newest quorum epoch found on the disks, or nil.
 func (c *Cluster) Controller() *Server {
 	if b := c.r.BlackBox; b != nil {
 		return b.controller

@@ -49,7 +49,7 @@ const (
 	LongIdle
 	LongCalm // lets slow timers fire after the faults
 
-	// Broad runs have none of these, which take place after the faults.
+	// These features take place after the faults. Only runs with a Profile have them.
 	Drills
 	Restore
 	QuorumRecovery

@@ -26,7 +26,7 @@ type recording struct {
 	diskFaults [][]int64 // by node and kind
 	failed     bool
 
-	lastFault   timeline.Entry // without its time
+	lastFault   timeline.Entry // the latest fault entry, with its time left zero
 	lastFaultAt time.Duration
 }
 

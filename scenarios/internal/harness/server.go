@@ -109,7 +109,7 @@ func (s *Server) Crash(power bool) {
 // WatchReady checks the recovered logs as soon as the process is ready.
 func (s *Server) WatchReady() {
 	if s.r.Cluster != nil {
-		return // its directories are compared as they are loaded
+		return // in a cluster, each directory is checked as it is loaded
 	}
 	inc, w := s.Incarnation(), s.r.World
 	var look func()

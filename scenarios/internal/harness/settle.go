@@ -311,7 +311,7 @@ func (r *Run) StopCleanly() bool {
 func (r *Run) awaitQuiet() {
 	quiet := 2 * time.Second
 	if r.Profile.Draws(r.Rand("quiet"), LongCalm, 16) {
-		quiet = 30 * time.Second // slow timers get their turn, too
+		quiet = 30 * time.Second // long enough for slow timers to fire
 	}
 	changes := func() int64 { return r.World.Probes()["log-created"] + r.World.Probes()["log-deleted"] }
 	for seen, rounds := int64(-1), 0; seen != changes() && rounds < 15; rounds++ {

@@ -107,7 +107,7 @@ func (l *Ledger) OnWrite(fn func(s *harness.Server, b, after *Batch)) {
 	l.onWrite = append(l.onWrite, fn)
 }
 
-// OnStart calls fn when a node has raised a log start offset, before Log.Start follows.
+// OnStart calls fn when a node has raised a log start offset, before Log.Start is updated.
 func (l *Ledger) OnStart(fn func(s *harness.Server, log *Log, folder string, offset int64)) {
 	l.onStart = append(l.onStart, fn)
 }
@@ -165,7 +165,7 @@ func (l *Ledger) observe(s *harness.Server, e event.Event) {
 		}
 		folder := e.Dir + "/" + logName(e.Topic, e.Partition)
 		if log := l.In(s, folder); log != nil && e.Kind == "log-recovered" {
-			// The last process may have ended after it stored a start, and before it reported that.
+			// The previous process may have stored a log start offset and ended before reporting it.
 			log.Start = max(log.Start, s.Recovery.ReadCheckpoint(e.Dir + "/log-start-offset-checkpoint")[oracle.Base(folder)])
 		} else if log != nil {
 			for _, fn := range l.onStart {

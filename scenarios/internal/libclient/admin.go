@@ -8,12 +8,12 @@ import (
 	"seedlog/scenarios/client"
 )
 
-// Deleter deletes the records of one partition, and looks whether they return.
+// Deleter deletes the records of one partition, and polls to see whether they reappear.
 type Deleter struct {
 	*Client
 	Partition
-	// unconfirmed is the connection that acknowledged the last deletion, until it has answered a fetch.
-	// That shows its leader epoch, and the client ignores older leaders from then on.
+	// unconfirmed is the connection on which the last deletion was acknowledged, until a fetch succeeds on it. The
+	// fetch confirms the broker's leader epoch, and the client ignores older leaders from then on.
 	unconfirmed *client.Conn
 }
 

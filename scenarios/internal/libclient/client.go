@@ -203,8 +203,9 @@ func (c *Client) exchange(t *task.T, addr string, req kmsg.Request) kmsg.Respons
 	return resp
 }
 
-// abandon closes a connection whose requests got no response. They may arrive at any later time, unless the
-// protocol could not tell them from newer ones. The contract leaves that fault out.
+// abandon closes a connection whose requests got no response. They may still reach the broker at any later
+// time. If the protocol could not tell such a late request from a newer one, abandon discards it instead,
+// because the contract does not cover that case.
 func (c *Client) abandon(conn *client.Conn, key kmsg.Key) {
 	if key == kmsg.OffsetCommit || key == kmsg.InitProducerID || c.Library.protocol1 && c.fencing.TransactionalID != "" {
 		conn.Abort()

@@ -59,7 +59,8 @@ func (c *Client) Seek(t *task.T, at *Cursor, end int64) bool {
 // Poll fetches once from the leader. An offset that is out of range moves the cursor to the end of the log.
 func (c *Client) Poll(t *task.T, at *Cursor) { c.poll(t, at, func() bool { return false }) }
 
-// poll is Poll. After a successful fetch, current tells whether a current leader has answered.
+// poll implements Poll. After a successful fetch, it calls current to learn whether the response came from the
+// current leader.
 func (c *Client) poll(t *task.T, at *Cursor, current func() bool) {
 	op := contract.Op{Kind: contract.Poll, Call: c.History.Now(), Partition: at.String(), From: at.Offset, ReadCommitted: at.ReadCommitted}
 	var r reaction

@@ -25,7 +25,7 @@ const (
 	fail
 	// bump takes a new producer epoch. A transaction is aborted first. Other producers resend their batches.
 	bump
-	// sequence depends on whether all earlier batches were acknowledged.
+	// sequence handles an out-of-order error: it stands for the Library's nextOutOfOrder or laterOutOfOrder.
 	sequence
 	// reset moves a consumer to the end of the log.
 	reset

@@ -99,7 +99,7 @@ func (p *Producer) Send(t *task.T, to Partition, unixMilli int64, records ...con
 	p.dispatch(t)
 }
 
-// Flush waits until at most so many batches of each partition are unfinished.
+// Flush waits until no partition has more than the given number of unfinished batches.
 func (p *Producer) Flush(t *task.T, most int) {
 	for !t.Stopping() {
 		seen := p.finished.Generation()
@@ -174,7 +174,8 @@ func (p *Producer) dispatch(t *task.T) {
 	}
 }
 
-// purge fails the batches of a failed transaction. Java goes on with those that it has sent before.
+// purge fails the queued batches of a failed transaction. The Java client keeps retrying those that it has
+// already sent.
 func (p *Producer) purge() {
 	for _, q := range p.queues {
 		for _, b := range slices.Clone(q.batches) {

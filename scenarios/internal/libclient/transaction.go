@@ -17,7 +17,8 @@ const ClockSkew = 100 * time.Millisecond
 type transaction struct {
 	name  string
 	added []Partition
-	// started is set if the coordinator may know it, and failed if it must be aborted.
+	// started is set if the coordinator may know of the transaction. failed is set if the transaction must be
+	// aborted.
 	started, failed bool
 }
 
@@ -31,7 +32,8 @@ func (p *Producer) Begin(name string) {
 	p.fencing.Call, p.fencing.Timeout = p.History.Now(), p.TxnTimeout-ClockSkew
 }
 
-// note applies a response to the transaction. Protocol 2 needs no bump, because each EndTxn makes one.
+// note updates the transaction from the reaction to a response. Protocol version 2 needs no explicit epoch
+// bump, because each EndTxn bumps the epoch.
 func (p *Producer) note(r reaction) {
 	p.txn.failed = p.txn.failed || r != succeed
 	p.bumping = p.bumping || r == bump && p.Library.protocol1

@@ -145,7 +145,7 @@ func (w *extremeWriter) readBack(sent extremeBatch) {
 	req.Topics[0].Partitions[0].PartitionMaxBytes = pick[int32](w.Rand, 0, 1, 1000)
 	got := v.fetch(req)
 	batches, _, _ := logfile.Scan(got.RecordBatches)
-	unread := got.ErrorCode != 0 || got.HighWatermark <= sent.offset // a new leader's may lag
+	unread := got.ErrorCode != 0 || got.HighWatermark <= sent.offset // a new leader's high watermark may lag
 	if unread || v.downloading(req.Topics[0].Partitions[0].FetchOffset, &got) || w.compacted && (len(batches) == 0 || batches[0].Base != sent.offset) {
 		return
 	}

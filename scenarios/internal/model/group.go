@@ -252,7 +252,7 @@ func (g *group) rebalance(joining *member, within time.Duration) {
 			g.Run.World.Probe("model-rebalance")
 		}
 	}
-	g.loads = -1 // a stable group is in the log
+	g.loads = -1 // a stable group is stored, so it must survive coordinator reloads
 }
 
 // awaitRebalance sends heartbeats until one announces the rebalance.
@@ -273,7 +273,8 @@ func (g *group) awaitRebalance(members []*member, within time.Duration) {
 	}
 }
 
-// refusedHeartbeat sends a heartbeat that only a loading coordinator accepts, and reports that as an error.
+// refusedHeartbeat sends a heartbeat that should be rejected, and returns the error code. A loading
+// coordinator accepts every heartbeat, so its success is returned as COORDINATOR_LOAD_IN_PROGRESS.
 func (g *group) refusedHeartbeat(m *member, generation int32) int16 {
 	loads := g.coordinatorLoads()
 	code := g.heartbeat(m, generation)

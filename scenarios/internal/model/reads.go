@@ -240,7 +240,7 @@ func (v *logView) fencing() {
 	if wrong < 0 {
 		return
 	}
-	if wrong > v.epoch { // a follower must refuse that, too
+	if wrong > v.epoch { // followers must also reject a future epoch, so ask any broker
 		other = v.dialAny()
 		defer other.close()
 	}

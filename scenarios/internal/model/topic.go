@@ -39,7 +39,7 @@ func (c *Client) CheckTopicChanges(name string) {
 		move, _ := e.(controller.Reassignment)
 		m.reassigned = m.reassigned || move.Topic == name
 	})
-	// Few settings, so that the topic often has none left.
+	// Use only two settings, so that deletions often leave the topic without any override.
 	settings := []setting{pick(c.Rand, topicSettings[:4]...), pick(c.Rand, topicSettings[:4]...)}
 	for created := false; c.rest(500 * time.Millisecond); m.close() {
 		if m.conn = c.dialAny(); !created {

@@ -191,7 +191,7 @@ func (w *writer) invalid() {
 		batch[22] = pick[byte](w.Rand, gzip, lz4, zstd)
 		client.Seal(batch)
 	case "size":
-		const overhead = 70 // of a batch with one record of 64 to 8,000 bytes
+		const overhead = 70 // the bytes that a batch adds to a single value of 64 to 8,000 bytes
 		batch = client.Encode(anonymous, []client.Record{{Timestamp: w.T.UnixMilli(), Value: make([]byte, w.topic.MaxBatchBytes+1-overhead)}})
 	case "timestamp":
 		batch = client.Encode(anonymous, []client.Record{{Timestamp: w.T.UnixMilli() + 2*TimestampAfterMaxMs}})

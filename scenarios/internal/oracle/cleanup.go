@@ -89,7 +89,7 @@ func (c *Cleanup) HandleEvent(s *Node, e event.Event) {
 	case "compaction-started":
 		c.passes[name()] = &pass{c.r.World.Sched.Current(), s.UnixMilli(), s.JumpedMs(), slices.Clone(s.images)}
 	case "log-compacted", "compaction-interrupted", "compaction-failed":
-		// The pass over a deleted log may end after that over its successor has begun.
+		// The compaction of a deleted log may end after a new log of the same name has begun its own.
 		if p := c.passes[name()]; p != nil && p.task == c.r.World.Sched.Current() {
 			delete(c.passes, name())
 		}
@@ -265,7 +265,7 @@ func (c *Cleanup) Verify(idleSinceMs map[int32]int64) {
 			}
 			p := s.Recovery.ParseLogs(dir)
 			c.r.Verdict.Merge(p.CheckCleanerOffset(s.Recovery.ReadCheckpoint(Parent(dir) + "/cleaner-offset-checkpoint")[name]))
-			// Evicted segments expire first, and I40 judges those.
+			// Skip logs with evicted segments. Those segments expire first, and the check of I40 covers them.
 			eviction, evicted := s.Recovery.Eviction(dir)
 			if len(policies) == 1 && !policies[0].Compact && !evicted {
 				nowMs := idleSinceMs[s.ID]
@@ -277,7 +277,7 @@ func (c *Cleanup) Verify(idleSinceMs map[int32]int64) {
 			if c.r.archives[name] != nil {
 				start := s.Recovery.ReadCheckpoint(Parent(dir) + "/log-start-offset-checkpoint")[name]
 				if evicted {
-					start = max(start, eviction.Below) // all replicas read the same objects below it
+					start = max(start, eviction.Below) // below this offset, all replicas read the same remote objects
 				}
 				replicas[name] = append(replicas[name], store.Replica{Node: s.ID, Log: p, Start: start})
 			}

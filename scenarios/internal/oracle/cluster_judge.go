@@ -76,7 +76,8 @@ func (j *ClusterJudge) Verdict() checker.Verdict {
 	return v
 }
 
-// missesCutOffset reports whether a read found no offset after a loss that compaction had made worse.
+// missesCutOffset reports whether o found no committed offset because a permitted loss removed the group's
+// newer records after compaction had removed the older ones.
 func (j *ClusterJudge) missesCutOffset(o linear.OffsetOp) bool {
 	return !o.Commit && !o.Unknown && o.Offset < 0 && j.Rec.GroupCut != nil &&
 		slices.ContainsFunc(j.Rec.LossesOfGroup(o.Group), func(l checker.Loss) bool { return l.At <= o.Return }) && j.Rec.GroupCut(o.Group)

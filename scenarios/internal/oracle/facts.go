@@ -136,7 +136,8 @@ func partitionOfFolder(name string) string {
 // TopicOfFolder returns the topic of a partition's folder, which may be the copy of a move.
 func TopicOfFolder(path string) string { return topicOf(partitionOfFolder(Base(path))) }
 
-// ProducerExpired is like ExpiredBetween, with a record timestamp, which no longer counts.
+// ProducerExpired calls ExpiredBetween. It ignores the record timestamp argument, on which expiry does not
+// depend.
 func (r *Oracle) ProducerExpired(partition string, _, after, upTo int64) bool {
 	return r.ExpiredBetween(partition, after, upTo)
 }

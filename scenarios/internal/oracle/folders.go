@@ -129,8 +129,8 @@ func (w *watched) scan(s *Node, path string) folder {
 	return f
 }
 
-// supersedes reports whether f is the replica rather than o. Unless the process shows which one it uses,
-// that is the one with more of the log, which the next start takes.
+// supersedes reports whether folder f, rather than o, holds the replica. If the process has not shown which
+// folder it uses, the one with more of the log wins, as it would at the next start.
 func (f folder) supersedes(o folder) bool {
 	switch {
 	case f.moved != o.moved:

@@ -36,7 +36,7 @@ type Judge struct {
 	Segment map[string]int64
 	// ProducersExpire means that producer state may be gone.
 	ProducersExpire bool
-	// Expired, if set, narrows that like [store.Options.Expired], for a partition.
+	// Expired, if set, narrows ProducersExpire like [store.Options.Expired], for a partition.
 	Expired func(partition string, lastMs, after, upTo int64) bool
 	// Deprecated: StartsKept has no effect. Every acknowledged deletion must hold.
 	StartsKept bool

@@ -306,7 +306,7 @@ func failSync(t *testing.T, w *sim.World, d *simdisk.Disk, path string, content 
 			if _, err = f.WriteAt(t, content, 0); err != nil {
 				return
 			}
-			enough() // let it see the state before the failure
+			enough() // let the callback observe the state before the failure
 			d.Arm(&simdisk.Injection{Fault: simdisk.SyncForgets})
 			ended = f.Sync(t) != nil && enough()
 			f.Close(t)

@@ -31,7 +31,8 @@ type Recovery struct {
 	// rebuilding are the folders from which a fault may have taken derived files, until their logs are
 	// loaded. Each has the base offsets of the segments that lost an index.
 	rebuilding map[string][]int64
-	// witnesses hold the logs as they were before the faults that the next crash will show, by partition.
+	// witnesses holds each partition's log as it was before a fault that may lose records. The loss shows only at
+	// the next crash.
 	witnesses map[string]witness
 }
 
@@ -46,8 +47,8 @@ func (g *Recovery) LostDerivedFiles(path string, segments []int64) {
 // Deprecated: No check depends on why a leader epoch checkpoint is missing.
 func (*Recovery) LostEpochs(string) {}
 
-// RepairedOffline notes that the offline repair may write the indexes of a segment. No summary vouches
-// for those, so the next load may write them again.
+// RepairedOffline notes that the offline repair may write the indexes of a segment. No segment summary covers
+// those indexes, so the next load may rebuild them.
 func (g *Recovery) RepairedOffline(path string, segment int64) {
 	g.repaired[Base(path)] = append(g.repaired[Base(path)], segment)
 	g.LostDerivedFiles(path, []int64{segment})
@@ -124,7 +125,7 @@ func (g *Recovery) damaged(path string) bool {
 	return false
 }
 
-// forgot reports whether a failed sync forgot something of a directory under the running incarnation.
+// forgot reports whether a failed sync has dropped data in a directory since the current process started.
 func (g *Recovery) forgot(path string) bool {
 	return slices.ContainsFunc(g.s.Disk.Forgotten()[g.forgotten:], func(file string) bool { return Parent(file) == path })
 }

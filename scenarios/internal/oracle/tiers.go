@@ -18,7 +18,7 @@ func (j *Judge) Eviction(folder string) (store.Eviction, bool) {
 	return disklog.Eviction(j.Files, folder)
 }
 
-// RemoteLog returns the remote log to which a folder has left segments, or nil.
+// RemoteLog returns the remote log that holds a folder's evicted segments, or nil.
 func (g *Recovery) RemoteLog(folder string) *remote.Log {
 	e, evicted := g.Eviction(folder)
 	id, named := g.TopicID(folder)
@@ -93,7 +93,8 @@ func (s *Node) ProducerOptions(partition string) store.Options {
 	return store.Options{ProducersExpire: true, Forgotten: s.Recovery.forgottenIn(partition)}
 }
 
-// RestartsFromRemote notes that a replica takes over the producers that the uploaders knew at an offset.
+// RestartsFromRemote notes that a replica loads its producer state from the remote log at offset end. It may
+// then lack any producer that another replica has expired.
 func (s *Node) RestartsFromRemote(partition string, end int64) {
 	s.mayExpireProducers(partition, end)
 	for _, e := range s.r.expiries[partition] {
@@ -113,7 +114,7 @@ func (s *Node) LeftToRemote(partition string, below int64) {
 	s.r.localStarts[key] = max(s.r.localStarts[key], below)
 }
 
-// onlyRemote reports whether the broker at an address has left an offset to the object store.
+// onlyRemote reports whether the broker at an address has an offset only in the object store.
 func (r *Oracle) onlyRemote(partition, addr string, offset int64) bool {
 	return slices.ContainsFunc(r.nodes, func(s *Node) bool { return s.Addr() == addr && offset < r.localStarts[replicaName{s.ID, partition}] })
 }

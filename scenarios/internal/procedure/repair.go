@@ -153,7 +153,8 @@ func (o *Operator) salvage(s *harness.Server, folder string, dryRun bool) (found
 		}
 	})
 	o.await(func() bool { return ended })
-	// The tool asks for a start if the folder has an unfinished swap or no checkpoint.
+	// The tool may refuse a folder with an unfinished segment swap or no checkpoint, and ask that the node be
+	// started first.
 	if returned && err != nil && !diskFailed(err) && !strings.Contains(err.Error(), "unfinished") && !strings.Contains(err.Error(), "checkpoints") {
 		o.Rec.Failf(checker.OfflineRepairSafe, s.Where(folder), "%v", err)
 	}

@@ -104,7 +104,7 @@ func partitionsCreated(m *message, req *kmsg.CreatePartitionsRequest, resp *kmsg
 
 // requireConfigs requires that a resource has had the wanted settings.
 func (m *message) requireConfigs(kind kmsg.ConfigResourceType, name string, want map[string]*string, also func(meta.Config) bool) {
-	if kind == kmsg.ConfigResourceTypeBrokerLogger { // not stored
+	if kind == kmsg.ConfigResourceTypeBrokerLogger { // logger levels are not stored in the metadata
 		return
 	}
 	m.requireState(checker.AdminResponses, meta.ConfigResource{Type: meta.ResourceType(kind), Name: name}, func(v *ledger.Version) bool {

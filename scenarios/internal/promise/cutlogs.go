@@ -9,10 +9,10 @@ import (
 	"seedlog/scenarios/internal/ledger"
 )
 
-// cut is a leader that began below the end of what had been written to a coordinator's log.
+// cut records that a new leader of a coordinator's log started below the highest offset written so far.
 type cut struct {
 	offset int64
-	// written are the batches at that time.
+	// written are the batches that had been written when the leader started.
 	written []*ledger.Batch
 }
 

@@ -136,7 +136,8 @@ func heartbeatAccepted(m *message, req *kmsg.HeartbeatRequest, resp *kmsg.Heartb
 	}
 	log := m.l.GroupLog(req.Group)
 	role := m.replicas.roles[replicaKey{m.sender.ID, log}]
-	// A replica that waits for a repair takes no role, and its node may not have seen the term end.
+	// A replica that waits for a repair reports no role, so use the elections in the metadata. Its node may not
+	// know yet that its leader epoch has ended.
 	elected := log != nil && slices.ContainsFunc(log.Terms, func(t ledger.Term) bool { return t.Leader == m.sender.ID && t.LeaderEpoch >= role.epoch })
 	if (elected || role.leads || role.since >= m.Asked) && m.groups.unserved[memberKey{req.Group, req.MemberID}] >= m.Asked {
 		m.r.Verdict.Count(checker.GroupResponses, 1)

@@ -128,7 +128,8 @@ func (p *placements) checkMove(m automaticMove, operators int) error {
 	)
 }
 
-// movesIn counts the reassignments that no controller has chosen, and all that have a leader.
+// movesIn returns two counts of ongoing reassignments: those that operators started, and all whose partition
+// has a leader.
 func (p *placements) movesIn(image *meta.Image) (operators, inProgress int) {
 	for t := range image.Topics() {
 		for index, x := range t.Partitions {

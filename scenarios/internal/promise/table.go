@@ -97,20 +97,20 @@ func apis() []api {
 // withoutPromise lists the APIs on whose responses nobody may rely after a crash.
 func withoutPromise() []kmsg.Key {
 	return []kmsg.Key{
-		// They concern one connection.
+		// These APIs affect only one connection.
 		kmsg.ApiVersions, kmsg.SASLHandshake, kmsg.SASLAuthenticate,
-		// They show one node's view, which may be stale or not stored at all.
+		// These APIs return one node's view, which may be stale or not stored at all.
 		kmsg.FindCoordinator, kmsg.DescribeGroups, kmsg.ListGroups, kmsg.OffsetForLeaderEpoch, kmsg.DescribeProducers,
 		kmsg.DescribeConfigs, kmsg.ListConfigResources, kmsg.DescribeLogDirs, kmsg.DescribeCluster, kmsg.DescribeTopicPartitions,
 		kmsg.ListPartitionReassignments, kmsg.DescribeACLs, kmsg.DescribeClientQuotas, kmsg.DescribeUserSCRAMCredentials,
 		kmsg.DescribeDelegationToken,
-		// It relays the responses of other brokers.
+		// This API relays the responses of other brokers.
 		kmsg.DescribeShareGroupOffsets,
-		// It is always refused.
+		// This API is always refused.
 		kmsg.StreamsGroupTopologyDescriptionUpdate,
-		// They only start an asynchronous operation.
+		// These APIs only start an asynchronous operation.
 		kmsg.AlterReplicaLogDirs, kmsg.UpdateRaftVoter,
-		// Its contents are checked when the broker passes them on to its client.
+		// The response inside an Envelope is checked when the broker passes it on to its client.
 		kmsg.Envelope,
 	}
 }

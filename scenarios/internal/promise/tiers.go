@@ -173,13 +173,14 @@ func (w *watcher) evictionStored(s *harness.Server, folder string) {
 			}
 		}
 	}
-	// A start that empties a log withdraws the eviction first, and removes the old snapshots later.
+	// When startup empties a log, it first resets the remote log checkpoint, and removes the old snapshots later.
+	// Such a folder only looks like a restart from the remote log.
 	if withdrawn := e.Below == 0 && !s.Ready(); segments == 0 && snapshot != "" && !withdrawn {
 		w.restarted(s, log, m, folder, snapshot)
 	}
 }
 
-// evicted checks I36 for a segment that a replica leaves to the remote log.
+// evicted checks I36 for a segment that a replica deletes locally because the remote log has it.
 func (w *watcher) evicted(s *harness.Server, log *ledger.Log, m *remote.Log, path string) {
 	file, _ := s.Segments.Segment(path)
 	batches := file.Batches

@@ -127,7 +127,8 @@ func (w *watcher) completed(s *harness.Server, b *ledger.Batch, id string, t *co
 	}
 	for _, p := range t.Partitions {
 		err := w.marked(writeKey{t.ProducerID, t.ProducerEpoch, p}, t.Commits(), prepare.Event)
-		// A coordinator that lost the producer's newest epoch gives it to a marker, which the partition refuses.
+		// A coordinator that lost the record of the producer's newest epoch reuses that epoch for a marker, which the
+		// partition rejects.
 		newest := w.transactions.newest[writeKey{producer: t.ProducerID, Partition: p}]
 		switch {
 		case err == nil:

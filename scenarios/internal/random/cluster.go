@@ -111,7 +111,7 @@ func drawClusterKnobs(r *harness.Run, rng *rand.Rand, sh harness.Shape) {
 func drawFailureTimeouts(r *harness.Run) {
 	rng := r.Rand("failure timeouts")
 	timeout := harness.LogUniform[int64](rng, 700, 5000)
-	if rng.IntN(8) == 0 || r.Profile != nil && rng.IntN(4) == 0 { // only their lag then removes followers
+	if rng.IntN(8) == 0 || r.Profile != nil && rng.IntN(4) == 0 { // turn detection off, so that leaders remove followers only for lag
 		timeout = 0
 	}
 	r.Set("partial.failure.timeout.ms", strconv.FormatInt(timeout, 10))

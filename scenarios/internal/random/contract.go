@@ -34,7 +34,7 @@ func Contract(r *harness.Run) {
 	}
 	p := fault.NewContractPlan(r, rng, favorites)
 	r.Description += fmt.Sprintf("; %s; %s; %s; %s; %s", r.Cluster.Text, knobText(r), strings.Join(r.TopicText, ", "), &a.Clients, p)
-	end := r.World.Now().Add(harness.LogUniform(rng, 8*time.Second, 16*time.Second) * time.Duration(r.Ops) / 500) // the default is 500
+	end := r.World.Now().Add(harness.LogUniform(rng, 8*time.Second, 16*time.Second) * time.Duration(r.Ops) / 500) // r.Ops defaults to 500
 	r.RunSafetyPhase(func() {
 		p.Start()
 		p.InjectAtBranches()

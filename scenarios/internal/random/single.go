@@ -35,7 +35,7 @@ func drawKnobs(r *harness.Run, rng *rand.Rand) {
 		}
 	}
 	if r.Profile.Draws(rng, harness.SeveralDirs, 4) {
-		// With three, a replica can move between two directories that the node can run without.
+		// With three directories, a replica can move between two that do not hold the metadata log, and so may fail.
 		r.Set("log.dirs", []string{"/data,/more", "/data,/more,/third"}[r.Rand("log directories").IntN(2)])
 	}
 	maybe(1, "offsets.topic.num.partitions", 1+rng.Int64N(4))
@@ -62,14 +62,14 @@ func drawKnobs(r *harness.Run, rng *rand.Rand) {
 		maybe(1, "metadata.log.segment.ms", harness.LogUniform[int64](rng, 300, 1000))
 		maybe(1, "metadata.max.retention.bytes", 1<<10)
 	}
-	if rng.IntN(5) == 0 { // the coordinator's log, too
+	if rng.IntN(5) == 0 { // sync every append, including those of the group coordinator
 		r.Set("log.flush.interval.messages", "1")
 		r.Rec.OffsetsSynced = true
 	}
 	drawBackgroundSyncs(r, r.Rand("background syncs"))
 }
 
-// drawBackgroundSyncs makes them frequent in a quarter of the runs. A few runs have none.
+// drawBackgroundSyncs makes background syncs frequent in a quarter of the runs, and disables them in a few.
 func drawBackgroundSyncs(r *harness.Run, rng *rand.Rand) {
 	bytes, ms := harness.LogUniform[int64](rng, 512, 64<<10), harness.LogUniform[int64](rng, 100, 5000)
 	switch n := rng.IntN(16); {

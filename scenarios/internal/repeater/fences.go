@@ -105,7 +105,7 @@ func (f *fence) apply(req kmsg.Request, rng *rand.Rand) bool {
 	if fetch, ok := req.(*kmsg.FetchRequest); ok && f.fields[0] != "SessionEpoch" {
 		leaveSession(fetch)
 		if !slices.ContainsFunc(fetch.Topics, func(t kmsg.FetchRequestTopic) bool { return len(t.Partitions) > 0 }) {
-			return false // only a partition can have the error
+			return false // the error is reported per partition, and the request lists none
 		}
 	}
 	found := encodedFields(req, f.fields...)
@@ -140,7 +140,8 @@ func leaveSession(req *kmsg.FetchRequest) {
 // repairEpoch is a sentinel leader epoch that marks the Fetch of a repair.
 const repairEpoch = 0x7fff5eed
 
-// lower subtracts at least by, and stays at or above least. A field that may be -1 stays so.
+// lower returns a function that decreases a field by the amount by or more, but not below least. If least is
+// -1, a field with that value is left unchanged.
 func lower(by, least int64) func(field, *rand.Rand) bool {
 	return func(f field, rng *rand.Rand) bool {
 		if least < 0 && f.Int() == least {

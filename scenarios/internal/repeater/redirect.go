@@ -27,8 +27,8 @@ func readOnly(req kmsg.Request) bool {
 // sandbox is the state of the topic, group and transactional id that redirected requests go to.
 type sandbox struct {
 	topicID [16]byte
-	// granted holds what responses have given out, by field name. Later requests use it, and so get
-	// further than the first check.
+	// granted holds the ids and epochs from earlier responses, by field name. Later requests reuse them, so that
+	// they pass the broker's first validation.
 	granted map[string]reflect.Value
 }
 

@@ -68,7 +68,7 @@ func (r *Repeater) repeat(t *task.T, o *original) {
 	case !o.fromNode:
 		r.sendHarmless(t, o)
 	default:
-		// The client id numbers a node's request, so the controller can tell that it has seen it.
+		// Keep the client id: it holds the number of a node's request, by which the controller recognizes a duplicate.
 		if r.send(t, o.listener, o.clientID, o.request()) != nil {
 			r.run.World.Probe("repeated-duplicate")
 		}

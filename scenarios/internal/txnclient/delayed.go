@@ -30,7 +30,8 @@ func (p *Producer) sendLate(addr string, req kmsg.Request, within time.Duration)
 	})
 }
 
-// abandon leaves a Produce in flight, to race with the abort that follows. Its retry comes after that.
+// abandon leaves a Produce in flight, to race with the abort that follows. It sets p.retry to resend the
+// request after the abort.
 func (p *Producer) abandon(t *task.T, addr string, req kmsg.Request) {
 	p.sendLate(addr, req, time.Millisecond)
 	p.sleep(t, time.Millisecond, 50*time.Millisecond)

@@ -18,7 +18,8 @@ func (w *autoJoin) Setup(r *harness.Run, _ *Clients) {
 		return
 	}
 	for _, s := range r.Servers {
-		// The faults replace the disks of other nodes without counting votes.
+		// Unless the run changes voters freely, only initial voters may join: faults replace the disks of other nodes
+		// without checking that the quorum can spare them.
 		if (s.Voter || r.Cluster.Voting == harness.ChangingVoters) && rng.IntN(4) > 0 {
 			s.Settings["controller.quorum.auto.join.enable"] = "true" // from its next start on
 			w.joiners = append(w.joiners, s)

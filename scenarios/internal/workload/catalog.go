@@ -22,7 +22,7 @@ func All() []Workload {
 	tiered := &tiers{cleanup: cleanups}
 	moved := new(moves)
 	return []Workload{
-		checkOnly(moved.settle), // the checks of the others need replicas at rest
+		checkOnly(moved.settle), // first: the other checks need all reassignments to have ended
 		damages,                 // early: the checks of the others need repaired logs
 		cleanups,                // before the others, so that they use its topic
 		tiered,                  // also before the others, so that they use its topic

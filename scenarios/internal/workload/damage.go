@@ -136,7 +136,7 @@ func (d *damage) inflict(s *harness.Server, path string) {
 	}
 	content := []byte{data[at] ^ 1<<d.rng.IntN(8)}
 	if d.rng.IntN(3) == 0 {
-		// The place that a write missed holds zeros, and the place that it hit holds other batches.
+		// Imitate either end of a misdirected write: zeros at its intended location, or other batches where it landed.
 		site.kind, at = "misdirected-write", at/sectorBytes*sectorBytes
 		content = make([]byte, min(sectorBytes<<d.rng.IntN(4), end-at))
 		if other, _ := s.Disk.ReadFile(d.pickSegment(s)); len(other) > 1 && d.rng.IntN(2) == 0 {
@@ -280,7 +280,8 @@ func (d *damage) observe(s *harness.Server, e event.Event) {
 	}
 }
 
-// operate restores reported damage of which there is no other copy.
+// operate runs every second. It fails the run if damaged bytes were served, and undoes reported damage that no
+// other replica can repair.
 func (d *damage) operate() {
 	for _, site := range d.sites {
 		if site.Sent {

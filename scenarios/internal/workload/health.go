@@ -39,8 +39,8 @@ func requireNothingStuck(r *harness.Run) {
 	})
 }
 
-// removeSetAside is an operator who clears the brokers of all that the faults have left, in half of the
-// runs. No record may stay set aside, and the later checks find the logs complete.
+// removeSetAside asks each broker to delete the files that it has set aside, as an operator would, in half of
+// the runs. None of them may remain, and later checks verify that the logs are still complete.
 func removeSetAside(r *harness.Run) {
 	if r.Rand("set aside").IntN(2) == 0 {
 		return

@@ -86,7 +86,8 @@ func (w *longIdle) expect(r *harness.Run, topic *client.Topic, after string, wan
 	}
 }
 
-// ask repeats a step until it succeeds. Unless what is empty, the run fails if it never does.
+// ask retries a step and reports whether it succeeded. A step that never succeeds fails the run, unless its
+// description is empty.
 func (w *longIdle) ask(r *harness.Run, what string, step func(*model.Client) bool) (ok bool) {
 	r.Do("idle", 5*time.Minute, func(t *task.T, e *client.Env) {
 		m := &model.Client{Env: *e, Run: r, T: t}

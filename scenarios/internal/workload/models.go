@@ -30,7 +30,8 @@ func addModelClient(r *harness.Run, c *Clients, text string, run func(*model.Cli
 }
 
 func drawModels(r *harness.Run, c *Clients) {
-	// The cleanup workload's topic changes under a reader, and has settings of its own to check.
+	// Leave out the cleanup workload's topic: its records may vanish during a read, and that workload's checks
+	// depend on its settings.
 	topics := slices.DeleteFunc(slices.Clone(r.Topics), func(t *client.Topic) bool { return r.Rec.TopicConfigs(t.Name)["cleanup.policy"] != "" })
 	if len(topics) == 0 {
 		return

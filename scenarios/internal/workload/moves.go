@@ -100,8 +100,8 @@ func (w *moves) addOperator(r *harness.Run, rng *rand.Rand, c *Clients) {
 	c.Add(group, p.Name, func(t *task.T) { (&procedure.Operator{Env: e, Run: r, T: t}).Work(p) })
 }
 
-// settle removes the cordon, waits for the controller to finish and then stops it, so that later checks
-// find open brokers and replicas at rest.
+// settle removes the cordon, waits for automatic rebalancing to finish and then disables it, so that later
+// checks find no cordoned broker and no reassignment in progress.
 func (w *moves) settle(r *harness.Run) {
 	if w.operated != nil {
 		alterBroker(r, strconv.Itoa(int(w.operated.ID)), config.CordonedLogDirs, nil)

@@ -13,8 +13,8 @@ import (
 
 // procedures adds an operator who follows one of the manual's procedures, to half of the runs.
 type procedures struct {
-	rng *rand.Rand // nil if the run has none
-	// These are configured earlier, and rule some procedures out.
+	rng *rand.Rand // nil if the run does not have this workload
+	// These workloads are configured earlier, and rule some procedures out.
 	damage       *damage
 	transactions *transactions
 	groups       *mixedGroups

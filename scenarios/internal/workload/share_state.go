@@ -107,7 +107,8 @@ func nextEpoch(rng *rand.Rand, current *int32, mayRise bool) int32 {
 	return *current
 }
 
-// nextStamp returns no stamp, as Kafka sends, or one of metadata offset 0 that is sometimes late.
+// nextStamp returns the tagged field that orders initializations: metadata offset 0 and a sequence number that
+// is sometimes stale. In a quarter of the calls it omits the field, as Kafka does.
 func nextStamp(rng *rand.Rand, current *int32) (tags kmsg.Tags) {
 	const stampTag = 10000
 	if *current++; rng.IntN(4) > 0 {

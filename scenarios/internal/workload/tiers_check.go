@@ -48,7 +48,8 @@ func (w *tiers) checkOnceCompacted() {
 	}
 }
 
-// settle must come after the checks of all workloads, which may write.
+// settle waits until tiering has no work left, and checks that other programs' objects survive. It must run
+// after the checks of all workloads, because those may write.
 func (w *tiers) settle(r *harness.Run) {
 	if r.Tiers == nil {
 		return

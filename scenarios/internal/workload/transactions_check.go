@@ -38,7 +38,8 @@ func (w *transactions) Check(r *harness.Run) {
 	})
 }
 
-// readFinal returns what is not final yet, or "".
+// readFinal reads the final transaction states, offsets and records into the history. It returns a description
+// of anything that is still pending, or "".
 func (w *transactions) readFinal(t *task.T, r *harness.Run, c *txnclient.Client) (pending string) {
 	h := &w.history
 	h.States, h.Offsets, h.Tables = map[string]transaction.State{}, map[string]int64{}, map[string][]transaction.Record{}

@@ -97,13 +97,13 @@ func sharedMemory(r *harness.Run) {
 		})
 		s.Client("produce while another client does not read its response", func(t *task.T, deaf *client.Plain) {
 			all := deaf.Wide(topic, 2500, 0)
-			all.MaxBytes = 4 << 20 // more than the network holds
+			all.MaxBytes = 4 << 20 // more than the connection can buffer
 			if !s.NoError(deaf.Conn.Send(t, all, t.Now().Add(deaf.RequestTimeout)), "fetch") {
 				return
 			}
 			p := client.Open(t, deaf.Env)
 			defer p.Close()
-			for i := range 3 { // the first may overtake the fetch
+			for i := range 3 { // the first Produce may overtake the Fetch
 				if !produce(t, p, i) {
 					return
 				}

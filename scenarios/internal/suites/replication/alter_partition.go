@@ -32,7 +32,7 @@ func fencedReplica(r *harness.Run) {
 		s.ExpectCode(s.ProposeISR(topic, ids, s.BrokerEpochs(ids...)), kerr.IneligibleReplica, "an ISR with a fenced broker")
 		s.Reconnect()
 		s.AwaitISR(topic, 3)
-		// Node 5 shuts down, and follows until it ends.
+		// Node 5 begins a controlled shutdown, and keeps fetching until it exits.
 		inc := s.Node(5).Incarnation()
 		s.Node(5).Stop()
 		s.Until("node 5 leaves the ISR", 20*time.Second, func() bool { return !slices.Contains(s.Partition(topic).ISR, 5) })

@@ -171,9 +171,9 @@ func lateRegistration(r *harness.Run) {
 		if !s.Must(active != nil, checker.StepsSucceed, "there is no active controller") || !s.Node(4).Start() {
 			return
 		}
-		s.Wait(500 * time.Millisecond) // it retries, because its previous process still has a session
+		s.Wait(500 * time.Millisecond) // node 4 retries its registration, because its previous process still has a session
 		s.World.Net.StallAll(s.Node(4).Name, active.Name)
-		s.Wait(1500 * time.Millisecond) // it abandons that connection
+		s.Wait(1500 * time.Millisecond) // node 4 abandons the stalled connection
 		s.Kill(4)
 		s.Start(4)
 		s.AwaitISR(topic, 3)

@@ -134,7 +134,7 @@ func retriesAfterRestart(r *harness.Run) {
 	script.Cluster(r, script.SixNodes(1), func(sc *script.Script) {
 		s := newSequencer(sc, 4)
 		s.sendEight(4, -1)
-		s.restartWithout(4, ".producers") // as Kafka and earlier releases leave a log
+		s.restartWithout(4, ".producers") // Kafka and earlier releases do not write this file
 		s.retryEight(4)
 	})
 }
@@ -161,11 +161,11 @@ func retriesAfterLostSnapshots(r *harness.Run) {
 		s := newSequencer(sc, 4, 5)
 		s.sendEight(4, -1)
 		s.deleteEight(4)
-		s.restartWithout(5, ".snapshot") // a follower
+		s.restartWithout(5, ".snapshot") // node 5 is a follower
 		s.AwaitISR(s.topic, 2)
 		s.Stop(4)
 		s.retryEight(5)
-		s.restartWithout(5, ".snapshot") // the leader
+		s.restartWithout(5, ".snapshot") // node 5 is now the leader
 		s.Start(4)
 		s.AwaitISR(s.topic, 2)
 		s.Wait(time.Second) // until the leader knows that ISR

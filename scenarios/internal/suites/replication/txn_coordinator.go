@@ -15,7 +15,8 @@ import (
 	"seedlog/scenarios/internal/wiretap"
 )
 
-// isolatedTxnCoordinator sends an EndTxn of a producer that the coordinator does not know, and that its successor might.
+// isolatedTxnCoordinator checks that an isolated coordinator returns a retriable error for the EndTxn of an
+// unknown producer, because a newer coordinator might know that producer.
 func isolatedTxnCoordinator(r *harness.Run) {
 	script.Cluster(r, script.SixNodes(1), func(s *script.Script) {
 		s.ReplicatedTopic(coord.TxnTopic, []int32{4, 5, 6})

@@ -175,7 +175,7 @@ func unfinishedMove(r *harness.Run) {
 	script.Single(r, func(s *script.Script) {
 		topic, b := s.Topic("t", 1), s.ServerOn(s.Broker)
 		s.Fill(topic, 5)
-		if dir, _, _ := script.LocateReplica(b, "t-0"); dir == script.TwoDirs[0] { // where the metadata log is
+		if dir, _, _ := script.LocateReplica(b, "t-0"); dir == script.TwoDirs[0] { // this directory holds the metadata log, so it cannot be left out
 			s.Client("move away", func(t *task.T, p *client.Plain) { moveReplica(s, t, p, topic, script.TwoDirs[1]) })
 			awaitMove(s, b, topic, func() bool {
 				now, copied, _ := script.LocateReplica(b, "t-0")

@@ -20,7 +20,7 @@ func lostDirectory(r *harness.Run) {
 	script.Cluster(r, script.SixNodes(1), func(s *script.Script) {
 		b := s.Node(6)
 		var idle, busy *client.Topic
-		for _, name := range []string{"a1", "b1", "b2", "a2", "a3", "b3"} { // a's are led by 4, b's by 5
+		for _, name := range []string{"a1", "b1", "b2", "a2", "a3", "b3"} { // node 4 leads the "a" topics, and node 5 the "b" topics
 			topic := s.ReplicatedTopic(name, map[byte][]int32{'a': {4, 5, 6}, 'b': {5, 4, 6}}[name[0]])
 			if dir, _, _ := script.LocateReplica(b, name+"-0"); dir != script.TwoDirs[1] {
 				continue // the metadata log's directory must not fail

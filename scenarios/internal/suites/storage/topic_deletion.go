@@ -173,7 +173,7 @@ func (x *recreating) leftovers() (out []string) {
 			}
 		}
 		s.Disk.Walk(func(path string, _ int64) {
-			if strings.HasSuffix(path, ".deleted") && !strings.Contains(path, "/partition.metadata.") && !strings.Contains(path, "/leader-epoch-checkpoint.") { // those two are in use
+			if strings.HasSuffix(path, ".deleted") && !strings.Contains(path, "/partition.metadata.") && !strings.Contains(path, "/leader-epoch-checkpoint.") { // existing replicas use these two kinds of file despite the suffix
 				out = append(out, s.Where(path))
 			}
 		})

@@ -26,7 +26,7 @@ func lostMark(r *harness.Run) {
 		s.Kill(5)
 		s.AwaitISR(topic, 1)
 		s.Produce(4, topic, 1, 40, nil)
-		s.Wait(25 * time.Second) // its high watermark is stored
+		s.Wait(25 * time.Second) // let node 4 checkpoint its high watermark
 		s.PowerOff(4)
 		s.Start(4)
 		s.AwaitLeader(topic, 4)
