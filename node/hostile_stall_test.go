@@ -35,7 +35,7 @@ func TestAFullListenerServesOnlyAuthorizedNodes(t *testing.T) {
 		r.raw().ask(kmsg.NewPtrApiVersionsRequest())
 		follower := r.raw()
 		follower.send(kmsg.NewRequestFormatter(kmsg.FormatterClientID("node-2")).AppendRequest(nil, kmsg.NewPtrApiVersionsRequest(), 1))
-		if !served { // waiting clients displace the connection
+		if !served { // the connection counts as a client's, so later clients push it out of the queue
 			for range 300 {
 				w := r.raw()
 				w.send(w.frame(kmsg.NewPtrApiVersionsRequest()))

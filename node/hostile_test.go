@@ -96,7 +96,7 @@ func TestEveryPrefixOfEveryRequestIsRefused(t *testing.T) {
 	for what, n := range answered {
 		t.Errorf("%s bytes: answered with %d", what, n)
 	}
-	r.stop() // an event may be emitted after its connection has closed
+	r.stop() // stop before counting, because an event may follow the close of its connection
 	sink.mu.Lock()
 	defer sink.mu.Unlock()
 	if sink.closed < sent {

@@ -85,8 +85,9 @@ func newBrokerLifecycle(deps lifecycleDeps) *brokerLifecycle {
 			b.metadataEnd = log.LogEndOffset()
 		}
 		d.OnOffline(func(error) { b.dirFailed.Raise() })
-		// If the metadata directory fails, the node is about to stop or is freeing space on a full disk.
-		// The controller's resulting writes can then wait for the next regular heartbeat.
+		// Report a failed data directory at once, unless it also holds the metadata log. In that case the node is
+		// about to stop or is freeing space on a full disk, so the metadata writes that the report causes can wait for
+		// the next regular heartbeat.
 		if d.data && !d.metadata {
 			d.OnOffline(func(error) { b.due.Raise() })
 		}

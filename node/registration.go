@@ -30,14 +30,15 @@ func (b *brokerLifecycle) register(t *task.T) error {
 		until := t.Now().Add(timeout)
 		err := b.tryRegister(t, b.previousEpoch(), until)
 		if b.noteOutcome(err); t.Now() >= until {
-			// The controller still handles the abandoned request. At a fixed rate, retries could keep it behind.
+			// The controller still has to process the request that timed out. Wait longer next time, or the retries could
+			// keep it overloaded.
 			timeout = timeouts.Next(timeout)
 		}
 		switch {
 		case err == nil:
 			return nil
 		case errors.Is(err, kerr.UnsupportedVersion) && !t.Sleep(t.Now().Add(b.requestTimeout())):
-			return errStopped // replaying the metadata has failed meanwhile, with an error that names the level
+			return errStopped // the sleep lets the metadata replay stop the node, with an error that names the unsupported level
 		case errors.Is(err, ErrRefused) && (!errors.Is(err, kerr.DuplicateBrokerRegistration) || t.Now() >= giveUpAt):
 			return err
 		case !t.Sleep(t.Now().Add(pause)):

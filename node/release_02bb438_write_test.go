@@ -114,7 +114,7 @@ func fillPrices(t *testing.T, connect func(...kgo.Opt) *kgo.Client, nodes int16)
 	pollUntil(t, "compaction of every replica", func() error {
 		dirs, err := admin.DescribeAllLogDirs(timeout(t), kadm.TopicsSet{"prices": {0: {}}})
 		for _, broker := range dirs {
-			if size := broker.Size(); size > 1500 { // of about 4,700 bytes
+			if size := broker.Size(); size > 1500 { // about 4,700 bytes before compaction
 				err = fmt.Errorf("one has %d bytes", size)
 			}
 		}

@@ -23,7 +23,7 @@ const (
 	releasePort       = 24050 // the first of two ports per node
 	releasePartitions = 2
 	releaseRecords    = 50 // per partition
-	releaseLogStart   = 3  // of partition 0 of "orders"
+	releaseLogStart   = 3  // the log start offset of partition 0 of "orders"
 )
 
 var (

@@ -350,7 +350,8 @@ func TestALeaderWithoutItsFilesContinuesTheRemoteLog(t *testing.T) {
 	}
 }
 
-// The reassignment could complete while the new replica still waits for the store. A restart makes it forget the wait.
+// The reassignment must not complete while the new leader still waits for the store. After a restart, a sole
+// replica would lead without reading the store.
 func TestAnUncleanLeaderThatBecomesTheSoleReplicaContinuesTheRemoteLog(t *testing.T) {
 	c := newTiered(t, 3, nil, 1)
 	c.set("unclean.leader.election.enable=true")
@@ -523,7 +524,7 @@ func TestADiskFromABackupEvictsNothingByANewerRemoteLog(t *testing.T) {
 		if err := errors.Join(os.RemoveAll(m.dir), os.Rename(backup, m.dir)); err != nil {
 			t.Fatal(err)
 		}
-		c.store.down.Store(true) // until the log has passed the remote end
+		c.store.down.Store(true) // keep the store down until the local log is longer than the remote log
 	})
 	c.visible = c.visible[:30]
 	c.produce(40)

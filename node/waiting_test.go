@@ -2,7 +2,8 @@ package node_test
 
 import "testing"
 
-// One of three voters starts. A broker that finds no leader through it waits too.
+// Only one of three voters starts, so no leader is elected. Both that voter and a broker report what they wait
+// for.
 func TestNodesWithoutAQuorumSayWhatTheyWaitFor(t *testing.T) {
 	c := newCluster(t, 3, false, nil)
 	broker := c.addBroker(4, freePorts(t, 1)[0])

@@ -92,7 +92,7 @@ func (s *Service) produce(t *task.T, r *conn.Request, reply *conn.Reply) {
 		op.authorize(c)
 	}
 	if op.Transactional && s.Txns != nil {
-		r.Conn.Prompt() // the next request may wait for the coordinator too
+		r.Conn.Prompt() // do not hold this response for the next request, which may also wait for the coordinator
 		op.enlist(t)
 	}
 	op.TxnID = nil

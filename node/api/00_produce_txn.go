@@ -46,7 +46,7 @@ func (op *produceOp) enlist(t *task.T) {
 	op.s.Txns.Enlist(t, tx, writes...)
 }
 
-// lookup finds a topic that has not been resolved yet.
+// lookup returns the topic's metadata, or nil. It works before resolve has run.
 func (op *produceOp) lookup(topic *wire.ProduceTopic) *meta.Topic {
 	if op.Version >= 13 {
 		return op.image.TopicByID(topic.ID)

@@ -276,7 +276,7 @@ func (op *fetchOp) bound(target *fetchsession.Target) storage.Bound {
 	return storage.ToHighWatermark
 }
 
-// boundOffset returns the offset at which the bound stood during the read f.
+// boundOffset returns the offset that b stood for at the time of the read f.
 func boundOffset(b storage.Bound, f *storage.Fetched) int64 {
 	switch b {
 	case storage.ToLogEnd:

@@ -37,8 +37,9 @@ func (op *fetchOp) idle(target *fetchsession.Target, result *wire.FetchResult) b
 	case result.Code != 0, result.Diverges, result.HasPreferred, target.Request.Offset < target.End:
 		return false
 	case op.fromReplica():
-		// Joining the ISR and advancing the high watermark also depend on time and on other brokers.
+		// Keep reading until the follower is in the ISR and everything is committed. Both also depend on time and on
+		// other brokers, so they may become possible without a change of this partition.
 		return result.HighWatermark >= target.End && target.Replica.InSync(op.ReplicaID)
 	}
-	return !target.Leads || !op.otherRack() // a closer replica may catch up
+	return !target.Leads || !op.otherRack() // keep reading if a replica in the consumer's rack may catch up
 }

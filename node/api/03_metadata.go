@@ -108,7 +108,7 @@ func (s *Service) autoCreate(t *task.T, r *conn.Request, req *kmsg.MetadataReque
 		if c := callerOf(r); !c.canDescribeTopic(*topic.Topic) || !c.CanCreate(*topic.Topic) {
 			continue
 		}
-		// The topic of share state is created only for a broker that needs it.
+		// A Metadata request never creates __share_group_state. A broker creates that topic when it needs it.
 		if name := *topic.Topic; controller.CheckTopicName(name) == "" && (!isInternal(name) || name == coord.Topic || name == coord.TxnTopic) {
 			missing = append(missing, name)
 		}

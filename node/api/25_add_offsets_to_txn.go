@@ -19,7 +19,8 @@ func (s *Service) addOffsetsToTxn(t *task.T, r *conn.Request, req *kmsg.AddOffse
 	if code := callerOf(r).Authorize(acl.Read, acl.Group(req.Group)); code != 0 {
 		return denial(req, code)
 	}
-	// The topic decides the group's partition, and a marker for an unknown topic would be skipped.
+	// __consumer_offsets must exist first. Its partition count determines the group's partition, and the
+	// coordinator would skip a marker for an unknown topic.
 	s.ensureTopic(t, coord.Topic)
 	index := coord.GroupPartition(s.Image(), req.Group)
 	if index < 0 {

@@ -37,7 +37,7 @@ func (c *configsResponse) overflow() (int16, string) {
 func (c *configsResponse) add(resource kmsg.DescribeConfigsResponseResource) {
 	one := kmsg.DescribeConfigsResponse{Version: c.Version, Resources: []kmsg.DescribeConfigsResponseResource{resource}}
 	c.scratch = one.AppendTo(c.scratch[:0])
-	encoded := c.scratch[4+4:] // after the throttle time and the count
+	encoded := c.scratch[4+4:] // skip the throttle time and the array length
 	if c.IsFlexible() {
 		encoded = c.scratch[4+1 : len(c.scratch)-1] // a flexible response also ends with tags
 	}

@@ -59,7 +59,7 @@ func New(d Deps, role Role) *Service {
 	s.nodes.init(d.RT, d.DecodeBytesMax, -1)
 	s.slow.init(d.RT, d.DecodeBytesMax, queuedBudgets*d.DecodeBytesMax)
 	s.wideFetches.init(d.RT, d.DecodeBytesMax, queuedBudgets*d.DecodeBytesMax)
-	s.wideProduces.init(d.RT, d.DecodeBytesMax, 0) // never waits: its frame may hold memory that followers' fetches need
+	s.wideProduces.init(d.RT, d.DecodeBytesMax, 0) // no queue: a waiting Produce could hold frame memory that followers need
 	s.sessions.Init(d.RT, d.Rand, d.Config().FetchSessionSlots)
 	s.attempts.mu.Init(d.RT, "api.attemptLedger")
 	s.denials.mu.Init(d.RT, "api.denials")

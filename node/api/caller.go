@@ -66,8 +66,8 @@ func (s *Service) prepare(c *caller, e *entry, clientID string) bool {
 	return s.refreshACLs(c)
 }
 
-// refreshACLs gives a caller the newest committed ACLs, and reports whether they are loaded.
-// Deps.Image would lag behind while replicas recover.
+// refreshACLs gives a caller the newest committed ACLs, and reports whether they are loaded. It reads the
+// quorum's image, because Deps.Image lags behind while replicas recover.
 func (s *Service) refreshACLs(c *caller) bool {
 	if !c.Restricted() {
 		return true

@@ -83,7 +83,7 @@ func (s *Service) forClient(c *caller, req kmsg.Request) *control.ClientRequest 
 func (s *Service) submitForClient(t *task.T, r *conn.Request, req kmsg.Request, until clock.Instant) (kmsg.Response, int64, error) {
 	_, isRouter := s.Control.(forwarder)
 	_, isHost := s.Control.(epochProposer)
-	if r == nil || !isRouter && !isHost && !callerOf(r).Restricted() { // other Proposers expect kmsg's types
+	if r == nil || !isRouter && !isHost && !callerOf(r).Restricted() { // other Proposers expect an unwrapped request
 		return s.submit(t, r, req, until)
 	}
 	var delayMs task.Int64
@@ -102,8 +102,8 @@ func optionalTimeout(timeoutMs int32) int32 {
 	return timeoutMs
 }
 
-// awaitEffect waits until this broker's metadata satisfies shows. It is for decisions of another node, whose
-// response does not carry a metadata offset.
+// awaitEffect waits until shows returns true for this broker's metadata. It is used when the active controller
+// is another node, whose response carries no metadata offset to wait for.
 func (s *Service) awaitEffect(t *task.T, shows func(*meta.Image) bool, until clock.Instant) {
 	for {
 		image := s.Image()

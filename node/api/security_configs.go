@@ -101,7 +101,7 @@ func (s *Service) checkOwnSecurity(t *task.T, overrides map[string]string) error
 	for _, name := range slices.Sorted(maps.Keys(overrides)) {
 		old, set := stored.Get(name)
 		if d := config.BrokerDef(name); (!set || old != overrides[name]) && (d == nil || d.Scope == config.ReadOnly) {
-			delete(overrides, name) // the controller refuses it, so its URL must not be fetched
+			delete(overrides, name) // the controller will reject this setting, so do not fetch a URL in it
 		}
 	}
 	next := s.Config().WithDynamic(overrides, s.Image().Config(meta.BrokerResource, "").Map())

@@ -23,7 +23,8 @@ func (d *Def) Check(value string) error {
 	return nil
 }
 
-// holdsSecret recognizes a secret in the wrong setting, which errors and DescribeConfigs would show.
+// holdsSecret reports whether a value appears to contain a secret. In the wrong setting, a secret would be
+// exposed by error messages and DescribeConfigs.
 func holdsSecret(value string) bool {
 	return slices.ContainsFunc([]string{"PRIVATE KEY-----", "sasl.jaas.config=", "LoginModule required", ".password=", ".secret="},
 		func(mark string) bool { return strings.Contains(value, mark) })

@@ -10,7 +10,7 @@ type Cleaner struct {
 	RetentionInitialDelayMs int64
 	CleanerThreads          int // 0 switches compaction off
 	CleanerBackoffMs        int64
-	CleanerMapBytes         int64 // of all threads together
+	CleanerMapBytes         int64 // the total for all threads
 	CleanerMapLoadPPM       int64 // parts per million
 	CleanerBytesPerSecond   int64 // math.MaxInt64 is no limit
 }

@@ -121,8 +121,8 @@ func TrimListenerName(addr string) string {
 	return addr
 }
 
-// splitHostPort splits "host:port", where an IPv6 host is in brackets. The result what names the invalid part,
-// or is empty.
+// splitHostPort splits "host:port", where an IPv6 host is in brackets. The last result names the invalid part,
+// and is empty on success.
 func splitHostPort(addr string) (host string, port int32, what string) {
 	addr = TrimListenerName(addr)
 	colon := strings.LastIndexByte(addr, ':')

@@ -199,7 +199,7 @@ const (
 // millis reads a duration in milliseconds that is safe to convert to a time.Duration.
 func (c *Config) millis(name string) int64 { return min(max(c.num(name), 0), foreverMs) }
 
-// numOr reads a limit that Kafka switches off when it is 0 or negative.
+// numOr returns a numeric limit, capped at unlimited. As in Kafka, a value of 0 or less means unlimited.
 func (c *Config) numOr(name string, unlimited int64) int64 {
 	if n := c.num(name); n > 0 {
 		return min(n, unlimited)

@@ -120,8 +120,8 @@ func (c *Config) DescribeDynamic(overrides map[string]string, source Source) []E
 	return out
 }
 
-// layers lists the values of broker settings that are synonyms, each in its own unit. As in
-// Kafka, the list starts at the first value of the first name, and is empty if it has none.
+// layers lists the values of a setting's synonyms in order of precedence, each in its own unit. As in Kafka,
+// it skips all values before the first value of names[0]. The list is empty if names[0] has no value.
 func (c *Config) layers(names []synonym) []Synonym {
 	var out []Synonym
 	add := func(name, value string, source Source) {

@@ -61,7 +61,7 @@ func (o ObjectStore) Check() error {
 		return errors.New("remote.storage.dir and remote.storage.s3.bucket are both set: remove one")
 	case o.Bucket == "" && (o.Endpoint != "" || o.Region != "" || o.Prefix != "" || o.InstanceMetadata):
 		return errors.New("the settings remote.storage.s3.* need remote.storage.s3.bucket")
-	case !matches(`^https?://[^/@?#\s]+$`, o.Endpoint): // not quoted, because it may hold a password
+	case !matches(`^https?://[^/@?#\s]+$`, o.Endpoint): // the error omits the URL, which may hold a password
 		return errors.New("remote.storage.s3.endpoint must be http://host[:port] or https://host[:port], without a user, a bucket or a path")
 	case !matches(`^[\w.-]+$`, o.Bucket):
 		return &ValueError{Name: "remote.storage.s3.bucket", Value: o.Bucket, Why: "Expected only the bucket's name; a path belongs in remote.storage.s3.prefix"}

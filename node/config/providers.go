@@ -61,7 +61,7 @@ func resolve(name string, props map[string]string, env ProviderEnv) (resolved st
 	resolved = placeholder.ReplaceAllStringFunc(props[name], func(text string) string {
 		m := placeholder.FindStringSubmatch(text)
 		p := provider{env, props, providerPrefix + m[1]}
-		value, err := text, error(nil) // other text of this shape may be part of a password
+		value, err := text, error(nil) // keep a ${...} that names no provider: it may be part of a password
 		if isDeclared(text) {
 			value, err = p.get(m[2], m[3])
 		} else if p.setting("class") != "" || slices.Contains([]string{"env", "file", "dir", "directory"}, m[1]) {

@@ -14,13 +14,13 @@ const Unthrottled = math.MaxInt64
 // Replication holds the settings of replication and leader election.
 type Replication struct {
 	ReplicaLagTimeMaxMs          int64
-	ReplicaFetchMaxBytes         int32 // of one partition
+	ReplicaFetchMaxBytes         int32 // per partition
 	ReplicaFetchResponseMaxBytes int32
 	ReplicaFetchWaitMaxMs        int32
 	ReplicaFetchMinBytes         int32
 	ReplicaFetchBackoffMs        int32
 	ReplicaSocketTimeoutMs       int32
-	NumReplicaFetchers           int32 // from each source broker
+	NumReplicaFetchers           int32 // per source broker
 	// RackAware means that consumers are directed to a replica in their rack.
 	RackAware bool
 

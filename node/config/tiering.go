@@ -10,7 +10,7 @@ import (
 // disabled. Clients cannot alter it.
 const TieringGeneration = "internal.remote.storage.generation"
 
-// followsTotal is the value of a local retention that equals the total one.
+// followsTotal is the value of local.retention.{ms,bytes} that means "the same as retention.{ms,bytes}".
 const followsTotal = -2
 
 // Tiering is the broker's settings of tiered storage.
@@ -49,7 +49,7 @@ func (c *Config) resolveTiering() error {
 		FetchMaxWaitMs:       c.millis("remote.fetch.max.wait.ms"),
 		ListOffsetsTimeoutMs: c.millis("remote.list.offsets.request.timeout.ms"),
 	}
-	if !c.Tiering.Enabled || len(c.perBroker)+len(c.allBrokers) > 0 { // an error would drop all dynamic settings
+	if !c.Tiering.Enabled || len(c.perBroker)+len(c.allBrokers) > 0 { // with dynamic settings, an error would discard all of them
 		return nil
 	}
 	r := topicResolver{c: c}

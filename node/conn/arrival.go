@@ -60,7 +60,7 @@ type arrival struct {
 	received         task.Int64    // the clock.Instant at which alive last advanced
 
 	began         clock.Instant
-	deadline      clock.Instant // of the whole frame
+	deadline      clock.Instant // when the whole frame must have arrived
 	pieceDeadline clock.Instant
 	pieceEnd      int
 
@@ -190,7 +190,7 @@ func (c *Conn) grace(bytes int) time.Duration {
 func (c *Conn) enlarge(t *task.T, full []byte, budget *Budget) ([]byte, error) {
 	a := &c.in.arrival
 	charged := a.charge.bytes > 0
-	a.watch(0, a.began) // a full buffer is progress
+	a.watch(0, a.began) // filling a buffer counts as progress
 	next := budget.tryGrow(a)
 	if next == nil && a.read < firstBytes {
 		next = make([]byte, firstBytes)

@@ -52,7 +52,7 @@ type Mechanism struct {
 type session struct {
 	mechanism string        // "" until a SASL exchange has succeeded
 	expires   clock.Instant // when the client must have re-authenticated, or clock.Never
-	deadline  clock.Instant // of the authentication in progress, or clock.Never
+	deadline  clock.Instant // when the authentication in progress times out, or clock.Never
 	token     bool          // see UsedToken
 }
 

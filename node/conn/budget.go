@@ -129,7 +129,7 @@ func (b *Budget) grow(t *task.T, a *arrival) []byte {
 func (b *Budget) allocateAndUnlock(a *arrival) []byte {
 	n := int(a.charge.bytes)
 	buf := b.free.take(n)
-	b.grantAndUnlock() // a frame that moves to the overflow leaves room
+	b.grantAndUnlock() // if the frame has moved to the overflow buffer, others may fit now
 	if buf == nil {
 		buf = make([]byte, n)
 	}
@@ -145,10 +145,11 @@ func (b *Budget) admit(a *arrival) bool {
 	if a.read < firstBytes {
 		return false
 	}
-	// Waiting frames cannot be closed as stalled, and may hold all the room for growing buffers.
+	// A frame of ordinary size may get its whole buffer at once. Otherwise waiting frames could block it: they may
+	// hold all the room for growing buffers, and cannot be closed as stalled.
 	ordinary := whole.bytes <= b.shares.limit/ordinaryParts
 	if ordinary && len(b.queue) > 0 && b.purging == 0 && b.exchange(a, whole) {
-		return true // each further buffer would cost a wait and a copy
+		return true // while frames are queued, each step of growth would cost a wait and a copy
 	}
 	return b.exchange(a, a.nextCharge()) || ordinary && b.exchange(a, whole) || b.admitOverflow(a)
 }
@@ -251,7 +252,7 @@ func (b *Budget) finish(a *arrival, bytes []byte) buffer {
 	return buffer{bytes, b, held}
 }
 
-// recycle keeps a buffer that is no longer charged for reuse.
+// recycle puts a buffer on the free list. Its charge must have ended.
 func (b *Budget) recycle(buf []byte) {
 	b.mu.Lock()
 	defer b.mu.Unlock()

@@ -114,7 +114,8 @@ func (c *Conn) serve(t *task.T, size int, key, version int16) error {
 	if key == keyProduce {
 		limit, bytes = c.s.cfg.PipelineMax-1, max(c.s.cfg.PipelineBytes-int64(size), 0)
 	}
-	// Held responses are complete, so no client can tell that a small Fetch ran before they were written.
+	// A small Fetch need not wait until the held responses are written. Their requests have finished, so the
+	// client cannot observe the difference.
 	if key != keyFetch || c.held.responses == 0 || 4+size > smallMax {
 		if err := c.await(t, limit, bytes); err != nil {
 			return err

@@ -32,7 +32,7 @@ func (c *Conn) hold(r *Reply, key int16, requestBytes int) bool {
 	}
 	next := held{responses: c.held.responses + 1, bytes: c.held.bytes + requestBytes}
 	c.mu.Lock()
-	// Behind a response that is still open, another task may write r at any time.
+	// Hold r only if all earlier replies are held too. If one is still open, another task may write r at any time.
 	ok := !c.writing && len(c.queue) == next.responses && r.state != replyClose
 	if ok {
 		for _, p := range r.parts {

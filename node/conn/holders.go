@@ -36,7 +36,8 @@ func (h *holders) init(rt task.Runtime, what string, limit int) {
 	h.mu.Init(rt, "conn.holders")
 }
 
-// add counts a holding, and closes connections until there is room for it or it is alone.
+// add records memory that a connection holds. It closes the connections of earlier holdings until the total is
+// within the limit or none of them is left.
 func (h *holders) add(added holding) {
 	var evicted []holding
 	h.mu.Lock()
@@ -54,7 +55,8 @@ func (h *holders) add(added holding) {
 	}
 }
 
-// victim returns the index of the holding that makes room for added.
+// victim returns the index of the holding to evict: the oldest one of the owner with the most bytes, counting
+// added.
 func (h *holders) victim(added holding) int {
 	byOwner := map[string]int{added.owner: added.bytes}
 	for _, held := range h.list {

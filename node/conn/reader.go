@@ -73,7 +73,7 @@ func (c *Conn) read(t *task.T, p []byte) (int, error) {
 			return n, err
 		}
 		now := t.Now()
-		if now < c.in.until { // not this deadline: after a TLS handshake times out, every read returns a timeout
+		if now < c.in.until { // another deadline expired: after a TLS handshake times out, every read returns a timeout
 			return n, err
 		}
 		idleAt := c.idleAt(now)

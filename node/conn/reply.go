@@ -118,7 +118,7 @@ func (r *Reply) complete(state int) {
 	r.state = state
 	if !r.served {
 		c.mu.Unlock()
-		return // the reading task sees it when Serve returns
+		return // the reading task handles the completed reply when Serve returns
 	}
 	dead := c.closed
 	first := len(c.queue) > 0 && c.queue[0] == r

@@ -142,7 +142,8 @@ func TestOnlyTheLargestLaggingFrameGivesWay(t *testing.T) {
 	}
 }
 
-// The queue is longer than one search of it, and the frames at its head are over their owner's share.
+// A scan of the queue stops before it reaches the last frame, because too many earlier frames exceed their
+// owner's share.
 func TestAFrameBehindALongQueueGetsFreeMemory(t *testing.T) {
 	onSim(t, 2, calm, nil, func(_ *env, t *task.T) error {
 		b := NewBudget(t.Runtime(), 4<<20)

@@ -88,7 +88,7 @@ func (c *controllers) route(t *testing.T, lines int, body func(t *task.T, r *con
 	}
 }
 
-// The requests of alter and unregister are not repeatable. That of allocate is.
+// alter and unregister return requests that must not be applied twice. allocate returns a repeatable request.
 func alter() kmsg.Request      { return kmsg.NewPtrAlterPartitionRequest() }
 func unregister() kmsg.Request { return kmsg.NewPtrUnregisterBrokerRequest() }
 func allocate() kmsg.Request   { return kmsg.NewPtrAllocateProducerIDsRequest() }
@@ -176,7 +176,7 @@ func TestOnlySafeRetriesReachTheNextController(t *testing.T) {
 	refusal := answer{kerr.NotController.Code, nil}
 	for name, x := range map[string]struct {
 		req     func() kmsg.Request
-		answers []answer // the first controller's responses; it loses the leadership with the last
+		answers []answer // the first controller's responses, after which it loses the leadership
 		asked   string
 	}{
 		"lost":                 {unregister, []answer{{0, errLost}}, "[node-1/ab/test1#1@5]"},

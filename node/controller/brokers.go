@@ -79,7 +79,7 @@ func (s *State) Activate(now clock.Instant, bootstrap []meta.Record) []meta.Reco
 		out = append(out, meta.Record{Body: &meta.BeginTransactionRecord{Name: &name}})
 		out = append(out, bootstrap...)
 		if finalizesELR(bootstrap) {
-			first := *s // the bootstrap records may set min.insync.replicas
+			first := *s // apply the bootstrap records to a copy, because they may set min.insync.replicas
 			first.image = mustApply(meta.Empty(), bootstrap)
 			out = append(out, first.elrBegins()...)
 		}

@@ -128,7 +128,8 @@ func (s *State) assignDir(broker int32, dir, topic meta.UUID, id int32) ([]meta.
 	if !replaced || p.Leader >= 0 {
 		return records, nil
 	}
-	// The last known ELR may have changed. Brokers without log reports send nothing else that starts an election.
+	// The last known ELR may have changed, so try an election now. If the brokers send no log reports, nothing
+	// else would trigger one.
 	next := s.after(records)
 	return next.appendChange(records, next.newChange(next.image.TopicByID(topic), id)), nil
 }

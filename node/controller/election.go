@@ -27,10 +27,10 @@ func (c *change) elect() (leader int32) {
 	case unclean:
 		c.isr, c.targetELR, c.recovery = []int32{leader}, nil, 1
 		c.givesUp = c.election == electUnclean || c.election == electForced
-		if !c.acceptable(leader) { // a replaced log; its broker will name the directory
+		if !c.acceptable(leader) { // the log replaces a lost one, and its broker will report the new directory
 			c.movedBroker, c.movedTo = leader, c.defaultDir(leader)
 		}
-	case leader >= 0 && len(c.isr) == 0: // from the ELR
+	case leader >= 0 && len(c.isr) == 0: // the leader was elected from the ELR
 		c.isr, c.targetELR = []int32{leader}, without(c.targetELR, leader)
 		c.dropNeedlessELR()
 	}

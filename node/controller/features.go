@@ -37,7 +37,7 @@ func (s *State) updateFeatures(r *kmsg.UpdateFeaturesRequest, in Input) Decision
 	if r.ValidateOnly {
 		records = nil
 	}
-	if len(records) > 0 && level <= in.KRaftVersion { // else the quorum may refuse, and nothing is appended
+	if len(records) > 0 && level <= in.KRaftVersion { // a higher kraft.version may still be rejected, appending nothing
 		s.minISRSetAt = in.NextOffset + int64(len(records)) - 1
 	}
 	return Decision{Records: records, Response: resp, KRaftVersion: level}

@@ -132,7 +132,8 @@ func (s *State) appendBypass(to []meta.Record, c *change) []meta.Record {
 	leader, followers := s.bypass(c)
 	switch {
 	case len(followers) >= c.effectiveMinISR():
-		// A leader's high watermark waits for a recent follower outside the ISR, until its epoch ends.
+		// Start a new leader epoch. In the old one, the high watermark would keep waiting for a follower that was
+		// recently caught up, even outside the ISR.
 		c.isr, c.newEpoch = within(c.isr, followers), true
 	case !s.diskStalled(c.partition.Leader):
 		return to // no change would let writes resume
@@ -143,8 +144,10 @@ func (s *State) appendBypass(to []meta.Record, c *change) []meta.Record {
 	return s.appendChange(to, c)
 }
 
-// bypass chooses a leader and the replicas that can follow it, itself included. A leader stays if a majority of
-// the ISR follows it. Replicas outside the ISR count only if the leader has too few even with them.
+// bypass chooses a leader and the replicas that can follow it, itself included. The current leader stays if a
+// majority of the ISR, and at least min.insync.replicas, can follow it. Replicas outside the ISR are
+// considered only as a last resort: no candidate has enough followers in the ISR, and the current leader has
+// too few among all replicas.
 func (s *State) bypass(c *change) (leader int32, followers []int32) {
 	leader, least := c.partition.Leader, c.effectiveMinISR()
 	if followers = s.followers(leader, c.isr); 2*len(followers) > len(c.isr) && len(followers) >= least {
@@ -170,7 +173,8 @@ func (s *State) bestLeader(c *change, members []int32) (best int32, most []int32
 		if !c.mayBeElected(candidate) || slices.Contains(c.removing, candidate) {
 			continue
 		}
-		// Nobody fetches from a candidate yet, so a link that fails one way is assumed to fail both ways.
+		// No broker fetches from the candidate yet. If the candidate cannot reach a broker, assume that the reverse
+		// direction fails too.
 		followers := slices.DeleteFunc(s.followers(candidate, members), func(b int32) bool { return s.cannotReach(candidate, b) })
 		if len(followers) > len(most) || len(followers) == len(most) && len(most) > 0 && s.complaints(candidate) < s.complaints(best) {
 			best, most = candidate, followers

@@ -9,8 +9,9 @@ import (
 	"seedlog/node/meta"
 )
 
-// A crash takes only the last records of a replica. An old copy of a disk may lack any number of them, so
-// even a replica that left the ISR long ago may have more. The election then waits for every replica.
+// A crash loses only a replica's last records, but a disk restored from an old copy may lack any number of
+// them. Even a replica that left the ISR long ago may then have a longer log, so the election waits for every
+// replica.
 
 // outdatedDisk reports whether a registering broker's disk is older than its previous incarnation was:
 // it shows an earlier clean shutdown, or less of the metadata log than that incarnation had read.

@@ -173,8 +173,8 @@ func TestACancelThatWouldLoseRecordsIsRefused(t *testing.T) {
 	}
 }
 
-// Without the last known ELR, nothing says which replica has the longest log. After a cancellation, the only
-// replica would be in no set from which a leader is elected.
+// Without a last known ELR, the controller does not know which replica has the longest log. A cancellation
+// would leave one replica that is not in the ISR, the ELR or the last known ELR, and so could not be elected.
 func TestACancelIsRefusedWhileNoReplicaIsKnownToBeComplete(t *testing.T) {
 	w := newWorld(t, nil)
 	w.start(2)

@@ -72,7 +72,7 @@ func (c *change) losesData() bool {
 		return !kept(p.ISR) && !slices.ContainsFunc(within(p.ELR, c.replicas), c.acceptable)
 	case len(p.ELR) > 0:
 		return !kept(p.ELR)
-	case len(p.LastKnownELR) == 0: // as after the ELR was disabled, or the quorum recovered
+	case len(p.LastKnownELR) == 0: // happens after the ELR is disabled or the quorum is recovered
 		return !containsAll(c.replicas, p.Replicas)
 	}
 	return !containsAll(c.replicas, p.LastKnownELR) // any of them may have the longest log

@@ -110,8 +110,8 @@ func count(counts map[int32]int, brokers []int32, by int) {
 	}
 }
 
-// startMoves takes moves from the queue while there is room. It gives up a plan whose brokers have
-// changed, and a balance as soon as an operator reassigns anything.
+// startMoves starts queued moves, up to the limit on concurrent moves. It discards the queue if the brokers
+// have changed. It also discards a balance plan as soon as an operator starts a reassignment.
 func (s *State) startMoves(now clock.Instant) (records []meta.Record) {
 	x := &s.rebalancer
 	moving, operator := s.movesInProgress()

@@ -110,7 +110,7 @@ func (s *State) sendsNoReports(broker int32) bool {
 func (c *change) recoveredLeader() (leader candidate, ok bool) {
 	r := c.logs
 	if r == nil {
-		return leader, false // the next report decides
+		return leader, false // the election waits for the next log report
 	}
 	unclean := c.election == electUnclean && !r.first
 	if unclean || c.election == electForced {
@@ -119,14 +119,14 @@ func (c *change) recoveredLeader() (leader candidate, ok bool) {
 		leader, ok = c.longest(r.reported)
 	}
 	if c.election == electForced {
-		// A log that is not reported yet is no worse than a replaced one.
+		// Prefer a replica that has not reported yet to the empty replacement of a lost log.
 		if i := slices.IndexFunc(r.unreported, func(x candidate) bool { return c.acceptable(x.broker) }); i >= 0 && (!ok || leader.Replaced) {
 			return r.unreported[i], true
 		}
 		return leader, ok
 	}
 	ok = ok && leader.active && (leader.Replaced || c.acceptable(leader.broker))
-	// A broker reports before it is unfenced, so a longer log may not be among the active ones yet.
+	// Compare with the logs of inactive brokers too, because a broker reports its log before it is unfenced.
 	overall, _ := c.longest(r.reported)
 	if !ok || leader.Replaced && (len(r.unreported) > 0 || !overall.Replaced) {
 		return leader, false

@@ -29,7 +29,8 @@ func (s *State) recordRemovals(r *kmsg.AlterPartitionRequest) Decision {
 			codes[i] = kerr.InvalidRequest.Code
 		default:
 			seen[p] = true
-			// Each expiry is written, because only a commit proves that this controller's ISR is current.
+			// Write an expiry even if it changes nothing. Only a commit proves that this controller is still active, and
+			// so has checked the current ISR.
 			if next := withRemoval(p.Removals, e); next != p.Removals || e.Kind == removal.Expiry {
 				change := meta.RemovalsChange{PartitionID: e.Partition, TopicID: e.Topic, Removals: next}
 				records = append(records, meta.Record{Body: &meta.NoOpRecord{Change: change}})
@@ -40,9 +41,10 @@ func (s *State) recordRemovals(r *kmsg.AlterPartitionRequest) Decision {
 	return Decision{Records: records, Response: resp}
 }
 
-// checkRemoval requires the current leader epoch, so that every later leader reads the record before it leads.
-// An expiry also requires a full ISR. A replica can then lack the offsets only after a later restart,
-// election or assignment, and has read the record by then.
+// checkRemoval validates a removal. It requires the current leader epoch, so that every later leader reads the
+// removal's record before it leads. An expiry also requires all replicas to be in the ISR. A replica can then
+// lack the expired offsets only after a later restart, election or assignment, and by then it has read the
+// record.
 func checkRemoval(broker int32, p *meta.Partition, e removal.Entry) *kerr.Error {
 	switch {
 	case p == nil:

@@ -248,9 +248,9 @@ func TestALoneBrokerComesBack(t *testing.T) {
 	w.want("t", "leader=1 isr=[1] elr=[] last=[] recovering=0")
 	epoch := w.state.image.Broker(1).Epoch
 
-	// After a kill, the node is also a new controller. Its broker holds the old directory, so it need not wait for
-	// the old session. It may have lost records, so it is elected as the last known leader and marked as
-	// recovering.
+	// The only node is killed, so its controller restarts too. The new broker has the same log directory, and need
+	// not wait for the old session to expire. It may have lost records, so it is elected as the last known leader
+	// and marked as recovering.
 	w.state.Activate(w.now, nil)
 	w.register(1, 2, -1, "")
 	w.want("t", "leader=-1 isr=[] elr=[] last=[1] recovering=0")
@@ -342,7 +342,7 @@ func TestEligibleLeaderReplicas(t *testing.T) {
 	w := newWorld(t, map[string]string{"min.insync.replicas": "2"})
 	w.start(3)
 	w.create("t", 1, 2, 3)
-	timeout := func(id int32) { // id falls silent, the others do not
+	timeout := func(id int32) { // expires the session of broker id only
 		w.now += clock.Instant(10 * time.Second)
 		for b := int32(1); b <= 3; b++ {
 			if x := w.state.image.Broker(b); b != id && !x.Fenced {

@@ -79,7 +79,7 @@ func (c *change) soleMayLackTiered(kept []int32) bool {
 	return c.recovery == 1 || !complete || !c.acceptable(kept[0])
 }
 
-// checkInheritedCompaction refuses a default of brokers that would make a tiered topic a compacted one.
+// checkInheritedCompaction rejects a log.cleanup.policy from which a tiered topic would inherit compaction.
 func (s *State) checkInheritedCompaction(c meta.ConfigEntry) *apiError {
 	if c.Name != "log.cleanup.policy" || !slices.Contains(config.SplitList(c.Value), "compact") {
 		return nil

@@ -34,8 +34,8 @@ func tokenBytes(t *meta.DelegationTokenRecord) int {
 
 // tokens is what the controller keeps about delegation tokens besides the image.
 type tokens struct {
-	// ids finds a token by the SHA-256 of its HMAC, so that the time of a search tells nothing about
-	// the HMAC. It is nil until needed, and may have ids that the image lacks.
+	// ids maps the SHA-256 of a token's HMAC to its id. Hashing keeps the lookup's timing from leaking the HMAC.
+	// The map is nil until needed, and may have ids that the image lacks.
 	ids map[[sha256.Size]byte]string
 	// bytes is the memory of the tokens by requester. It is nil until needed.
 	bytes   map[string]int

@@ -83,8 +83,8 @@ type newTopic struct {
 func (s *State) createTopics(r *kmsg.CreateTopicsRequest, in Input) Decision {
 	resp := r.ResponseKind().(*kmsg.CreateTopicsResponse)
 	var records []meta.Record
-	// Topics of one request must not collide either: each is decided on the image that has
-	// the earlier ones.
+	// Validate each topic against an image that includes the request's earlier topics, so that these cannot
+	// collide with each other.
 	img, taken := s.image, &collisionIndex{img: s.image}
 	named := make(map[string]int, len(r.Topics))
 	for i := range r.Topics {

@@ -74,7 +74,7 @@ type shareEffects = effects[[]sharestate.Op, sharestate.Job]
 type shareCore struct {
 	shard  *sharestate.Shard
 	config func() sharestate.Config
-	ticket ticket // of the request being handled
+	ticket ticket // identifies the request being handled
 }
 
 func (c *shareCore) Replay(offset, _ int64, key, value []byte) error {
@@ -96,7 +96,7 @@ func (c *shareCore) loaded(now moment) shareEffects {
 
 func (c *shareCore) handle(now moment, k ticket, ops []sharestate.Op) shareEffects {
 	c.ticket = k
-	c.refresh() // the request may have arrived after the host's refresh, with a topic that is new
+	c.refresh() // the request may name a topic that was created since the host's last refresh
 	return c.convert(c.shard.Handle(ops, sharestate.Now(now)))
 }
 

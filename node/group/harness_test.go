@@ -56,7 +56,8 @@ func (h *host) boot() {
 	h.finish(h.shard.Loaded(h.now))
 }
 
-// loseAfterCompaction loads the log without the records that write appends, and without those that they replace.
+// loseAfterCompaction simulates losing the records that write appends, after compaction has removed the older
+// records of their keys. It then reloads the shard.
 func (h *host) loseAfterCompaction(write func()) {
 	cut := len(h.log)
 	write()

@@ -153,8 +153,8 @@ func (s *Shard) proposeChange(id string, out membership.Outcome, err *membership
 	}
 }
 
-// stageChange is proposeChange for a caller that adds to the batch. If ok is false, the step has
-// ended without records.
+// stageChange is like proposeChange, but returns the staged records so that the caller can add more before
+// proposing them. If ok is false, the step has ended without records.
 func (s *Shard) stageChange(id string, out membership.Outcome, err *membership.Error, step step) (st stage, ok bool) {
 	if err == nil && step.member != "" && !s.hasRoom(id, out.Growth, s.hostedMember(id, step.member) == nil) {
 		err = s.memoryFull()

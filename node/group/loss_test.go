@@ -96,7 +96,8 @@ func (g *lossyGroup) converge(t rapid.TB, shared bool) {
 	}
 }
 
-// The replacement of a static member writes no epoch, so its loss leaves a target that seems up to date.
+// Replacing a static member does not raise the group epoch. If the replacement's records are lost, the target
+// assignment is incomplete but still has the current epoch.
 func TestALostTargetIsAssignedAgain(t *testing.T) {
 	for name, send := range map[string]sendHeartbeat{"consumer": sendConsumerHeartbeat, "streams": sendStreamsHeartbeat} {
 		t.Run(name, func(t *testing.T) {

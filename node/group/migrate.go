@@ -1,7 +1,7 @@
 package group
 
-// Conversion between classic groups and consumer groups. Offsets stay, and the epoch continues from
-// the generation or the other way round.
+// This file converts between classic groups and consumer groups. Offsets are kept. The classic generation and
+// the group epoch continue each other's numbering.
 
 import (
 	"slices"

@@ -59,8 +59,8 @@ func (s *Shard) joinHosted(g *group, c Join) {
 	}
 }
 
-// joinEmptyGroup makes the group an empty classic group and joins that, which writes no
-// further record before the initial delay ends.
+// joinEmptyGroup converts g to an empty classic group, and then handles the JoinGroup. The join itself writes
+// no record before the initial rebalance delay ends.
 func (s *Shard) joinEmptyGroup(g *group, c Join) {
 	fail := func(code int16) { s.reply(c.Ticket, joinError(c.Req.Version, c.Req.MemberID, code)) }
 	if c.Req.MemberID != "" {

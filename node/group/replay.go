@@ -202,7 +202,7 @@ func (g *group) apply(v *kmsg.GroupMetadataValue, value []byte) {
 	g.subscribed, g.subscribedOK = g.subscriptions()
 }
 
-// restore appends a member of the record, unless a damaged record names it twice.
+// restore adds a member from a replayed record. It ignores a duplicate, which only a damaged record can have.
 func (g *group) restore(m *member) {
 	if g.byID[m.id] != nil {
 		return

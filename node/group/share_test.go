@@ -200,7 +200,8 @@ func TestShareGroupRefusesOffsetCommits(t *testing.T) {
 	h.expect("transactional", errName(h.shard.checkTxnCommit(req)), "GROUP_ID_NOT_FOUND")
 }
 
-// Kafka leaves this record when it fails while it alters an offset.
+// The record lists a partition as both initializing and initialized. Kafka leaves such a record if it fails
+// while altering an offset.
 func TestInitializedPartitionIsNotInitializedAgain(t *testing.T) {
 	const topic = "02" + "01000000000000000000000000000000" + "0274" + "0200000000" + "00"
 	key, _ := hex.DecodeString("000f000167")

@@ -4,8 +4,9 @@ package meta
 // do not raise the required ISR size. It is never finalized, and clients are not told of it.
 const MovesFeature = "seedlog.moves.version"
 
-// WritableMovesTag is an empty tagged field of ListPartitionReassignments. The controller returns it
-// to a request that has it, unless [Image.MovesPauseWrites].
+// WritableMovesTag is an empty tagged field of ListPartitionReassignments. A client sends it to learn whether
+// partitions stay writable during a reassignment. The controller echoes it unless [Image.MovesPauseWrites] is
+// true.
 const WritableMovesTag = 10050
 
 // WithMoves is the same levels with MovesFeature.

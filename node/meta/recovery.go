@@ -36,7 +36,7 @@ func (i *Image) Recovery() Recovery {
 	if id == "" {
 		return Recovery{}
 	}
-	generation, _ := strconv.ParseInt(i.hiddenSetting(recoveryGenerationSetting), 10, 32) // written with the ID
+	generation, _ := strconv.ParseInt(i.hiddenSetting(recoveryGenerationSetting), 10, 32) // always set if the ID is
 	offset, _ := strconv.ParseInt(i.hiddenSetting(recoveryOffsetSetting), 10, 64)
 	return Recovery{id, int32(generation), offset}
 }

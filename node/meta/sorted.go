@@ -64,7 +64,8 @@ func (m *sorted[K, V]) get(k K) (v V, ok bool) {
 	return v, ok
 }
 
-// owned returns the map with a list of chunks of its own, for a series of setOwned and deleteOwned.
+// owned returns a copy of the map whose list of chunks is not shared, so that setOwned and deleteOwned may
+// modify it.
 func (m sorted[K, V]) owned() sorted[K, V] {
 	m.chunks = slices.Clone(m.chunks)
 	return m

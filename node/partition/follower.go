@@ -92,7 +92,8 @@ func AfterAnswer(local Replica, a Answer, epochs EpochCache) Decision {
 	case a.Diverges:
 		at := truncationOffset(local, a, epochs)
 		if a.LogStart > 0 && (at < a.LogStart || at == a.LogStart && !a.ChecksStart) {
-			// The leader could not confirm what is left, because it has deleted those offsets.
+			// Discard the whole log. The leader has deleted the offsets that a truncation would keep, and so cannot
+			// confirm them.
 			return Decision{Step: RestartAt, Offset: a.LogStart}
 		}
 		return Decision{Step: Truncate, Offset: at}

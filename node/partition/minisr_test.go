@@ -29,7 +29,8 @@ func TestAddedReplicasDoNotChangeTheRequiredISR(t *testing.T) {
 	}
 }
 
-// Kafka's controller makes the replica that left an eligible leader, and only the metadata shows that.
+// When a replica leaves the ISR, Kafka's controller adds it to the ELR. The leader learns that only from the
+// metadata, not from the AlterPartition response.
 func TestAShrunkISRCommitsNothingUntilTheELRIsKnown(t *testing.T) {
 	reg, now := three(1, 2), clock.Instant(time.Minute)
 	reg.Adding = 2

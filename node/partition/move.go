@@ -137,11 +137,11 @@ func Newer(a, b Held) bool {
 	switch {
 	case a.Damaged || b.Damaged: // the damage may hide that the log is the longer one
 		return a.Assigned && !b.Assigned
-	case a.LatestEpoch != b.LatestEpoch && min(a.LatestEpoch, b.LatestEpoch) >= 0: // an empty log may know none
+	case a.LatestEpoch != b.LatestEpoch && min(a.LatestEpoch, b.LatestEpoch) >= 0: // an empty log may have no epoch
 		return a.LatestEpoch > b.LatestEpoch
 	case a.LogEnd != b.LogEnd:
 		return a.LogEnd > b.LogEnd
-	case a.Assigned != b.Assigned: // a higher start may be that of an incomplete copy
+	case a.Assigned != b.Assigned: // checked before the log start, which may be higher in an incomplete copy
 		return a.Assigned
 	}
 	return a.LogStart > b.LogStart

@@ -149,7 +149,7 @@ func (l *Leader) Answered(to Proposal, code int16, now Registration, at clock.In
 		}
 		return Accepted
 	case kerr.IneligibleReplica.Code, kerr.OperationNotAttempted.Code:
-		// The controller knew this partition epoch and did not make the change.
+		// These codes mean that the partition epoch was current, so no attempt of this proposal has been applied.
 		l.pending = nil
 		return Refused
 	case kerr.InvalidUpdateVersion.Code, kerr.FencedLeaderEpoch.Code, kerr.InvalidRequest.Code, kerr.NewLeaderElected.Code,

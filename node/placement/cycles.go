@@ -71,7 +71,7 @@ func (g *graph) negativeCycle() []int32 {
 
 // cycleOf returns a cycle of parents in the direction of the edges, or nil.
 func cycleOf(parent []int32) []int32 {
-	walk := make([]int, len(parent)) // the walk that reached each node first, from 1
+	walk := make([]int, len(parent)) // 1 + the start of the first walk that reached each node, or 0
 	for start := range parent {
 		n := int32(start)
 		for ; n >= 0 && walk[n] == 0; n = parent[n] {

@@ -7,15 +7,17 @@ import "slices"
 type graph struct {
 	*layout
 	edges [][]int8 // the cost by source and destination
-	held  [][]int  // by broker; may list partitions that have moved on
-	next  []int    // by broker: where the search in held continues
+	held  [][]int  // each broker's partitions; may still list some that have moved away
+	next  []int    // for each broker, the index in held at which the search resumes
 }
 
-// newGraph reads the partitions once and in order, which is several times faster than by broker.
+// newGraph builds the graph of a layout in one pass over the partitions. That is several times faster than
+// going broker by broker.
 func newGraph(l *layout) *graph {
 	n := len(l.brokers)
 	g := &graph{layout: l, edges: make([][]int8, n), held: make([][]int, n), next: make([]int, n)}
-	// pending[copies][from] lists, by rack, the destinations that have no edge yet for such a replica.
+	// pending[copies][from] lists, by rack, the destinations that still need an edge from the broker from. copies
+	// is the result of layout.copies for the replica that would move.
 	pending := [2][][][]int32{make([][][]int32, n), make([][][]int32, n)}
 	for _, from := range l.open {
 		g.edges[from], g.held[from] = slices.Repeat([]int8{forbidden}, n), make([]int, 0, l.load[from])
@@ -59,8 +61,9 @@ func (g *graph) addEdge(p int, from, to int32) bool {
 	return cost != forbidden
 }
 
-// addEdgesToRacks returns the brokers that the replica cannot move to. One move per destination is
-// enough, and racks are ruled out as a whole, so the time does not grow with replicas times brokers.
+// addEdgesToRacks adds an edge to each broker in racks that the replica can move to, and returns the remaining
+// brokers. Each destination needs only one edge, and whole racks are ruled out at once, so the time does not
+// grow with replicas times brokers.
 func (g *graph) addEdgesToRacks(p int, from int32, racks [][]int32) [][]int32 {
 	rest := racks[:0]
 	for _, rack := range racks {

@@ -93,8 +93,8 @@ func (h *history) commit(t *task.T, end int64) error {
 	return nil
 }
 
-// stamp returns the CRC of the span's first batch if that begins the epoch, and else 0. A batch that cannot be
-// read is left to the replay, which fails if it needs it.
+// stamp returns the CRC of the span's first batch if that batch begins the epoch, and otherwise 0. It ignores
+// read errors, because the replayer reports them if it needs the batch.
 func (h *history) stamp(t *task.T, s lineage.Span) (crc uint32) {
 	b, err := h.log.ReadInto(t, s.From, 1, storage.ToLogEnd, true, nil)
 	it := record.NewBatches(b)
@@ -123,7 +123,7 @@ func snapshotHistory(generation int32, id raft.SnapshotID) lineage.History {
 	return lineage.History{Generation: generation, Spans: []lineage.Span{{Epoch: id.Epoch, From: id.EndOffset - 1, To: id.EndOffset}}}
 }
 
-// continuedBy reports whether a leader's snapshot may contain what this node has committed.
+// continuedBy reports whether a leader's snapshot is consistent with the history that this node has committed.
 func (h *history) continuedBy(generation int32, id raft.SnapshotID) bool {
 	known := h.current()
 	return generation >= known.Generation && !known.Contradicts(snapshotHistory(generation, id))

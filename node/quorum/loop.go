@@ -91,8 +91,8 @@ func (l *raftLoop) run(t *task.T) error {
 // one chunk of the log. If there was no work, it waits for some.
 func (l *raftLoop) turn(t *task.T) error {
 	seen := l.inbox.work.Generation()
-	// The core acts on a deadline in any step at or after it. Messages that are waiting may have
-	// arrived before it, so they are stepped at an earlier time.
+	// Handle the queued messages at a time before the core's next deadline. They may have arrived in time, and any
+	// step at or after the deadline would trigger the timeout.
 	began := l.clock.Progress(t.Now())
 	l.now = max(l.now, min(began, l.core.NextDeadline()-1))
 	in := l.inbox.take()

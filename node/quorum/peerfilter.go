@@ -122,7 +122,7 @@ func (f *peerFilter) classify(t *task.T, from *processInfo) (objection, ticket) 
 	f.mu.Unlock()
 	next, own := ticket{f.process, number}, key == f.voterKey(f.self.key)
 	switch {
-	case from.registered && !own: // admit it: it may have replaced a hung broker, which the controller now rejects
+	case from.registered && !own: // a registered broker may have replaced a hung process, which the controller rejects
 	case verdict == clones.Clone, own && p.Ticket > 0 && p.Started > f.started:
 		return provenClone, next
 	case verdict == clones.Hold, own:

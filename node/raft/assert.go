@@ -13,8 +13,8 @@ import (
 type Assertions struct {
 	state         ElectionState
 	highWatermark int64
-	// since is when the node became leader or the voters changed, and fetched when each replica
-	// last contacted the leader.
+	// since is when the node became leader or the voters last changed. fetched holds the time of each replica's
+	// last request to the leader.
 	since   clock.Instant
 	voters  int64
 	fetched map[int32]clock.Instant

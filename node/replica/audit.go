@@ -29,7 +29,7 @@ type audited struct {
 	minInSync int
 	broker    *config.Config
 	overrides meta.Config
-	// before is a time before the partition epoch became epoch.
+	// epoch is the last partition epoch seen. The partition entered that epoch after the time in before.
 	epoch  int32
 	before clock.Instant
 }
@@ -59,7 +59,8 @@ type DelayedAudited struct{ Waiting, Deferred int }
 
 // delayedOperations asserts that no operation waits although it is ready.
 func (a *auditor) delayedOperations() {
-	// A sync task that waits for more appends reports another task's sync only afterwards.
+	// Exempt the operations of a partition whose sync task is gathering appends. If another task syncs the log
+	// meanwhile, they are woken only when the gathering ends.
 	deferred := map[*Delayed]bool{}
 	for _, p := range a.partitions() {
 		if p.gatherTarget > 0 {

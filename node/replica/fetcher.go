@@ -43,7 +43,7 @@ type fetcher struct {
 	// Only the fetcher's task uses the remaining fields.
 	session   fetchSession
 	req       kmsg.FetchRequest
-	revisit   []Key             // in the last response, or paused
+	revisit   []Key             // the partitions that were in the last response or are paused
 	lacking   []*followed       // left out of the last request for lack of producer state
 	requested map[Key]*followed // the partitions in the last request or its session
 	failures  int               // consecutive failed requests

@@ -26,7 +26,7 @@ func (e replicaEpochs) EndOffsetForEpoch(epoch int32) (int32, int64) {
 // position is the point in its log from which a follower fetches.
 type position struct {
 	offset    int64
-	lastEpoch int32 // of the record before offset, -1 if there is none
+	lastEpoch int32 // the leader epoch of the record before offset, or -1
 	logStart  int64
 }
 
@@ -95,7 +95,7 @@ func (p *Partition) cutDiverged(t *task.T, d partition.Decision) error {
 	_, epoch := p.Leader()
 	this := truncation{d, epoch}
 	if d.Step == partition.Truncate && d.Offset < p.log.HighWatermark() && this == p.lastTruncation {
-		// Each repetition would set the same records aside.
+		// Fail rather than repeat the truncation, which would set aside another copy of the same records each time.
 		return fmt.Errorf("%w: the leader sends records from offset %d on, and then denies them; stop it, remove the partition's leader-epoch-checkpoint and start it",
 			storage.ErrCorrupt, d.Offset)
 	}

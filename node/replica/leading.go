@@ -56,7 +56,7 @@ func (p *Partition) FollowerFetched(epoch int32, f partition.FollowerFetch) erro
 	joins := p.leader.Joins(f.Replica, p.standings()) && f.Now >= p.proposeAfter
 	p.mu.Unlock()
 	if !p.advanceHighWatermark() && startMoved {
-		p.notifyWaiters() // the low watermark may have moved; if this fetch was stale, the follower's session corrects it
+		p.notifyWaiters() // wakes DeleteRecords, and the follower's session, which corrects a stale log start
 	}
 	if joins {
 		p.isr.enqueue(p)
@@ -122,7 +122,7 @@ func (p *Partition) proposal(t *task.T, lagMax time.Duration, ownEpoch int64) (p
 	}
 	end, now := p.ownEnd(), t.Now()
 	if p.lagging(end, lagMax, now) {
-		p.env.purgatory.Check(&p.Appended) // sessions in which the partition is idle call FollowerCaughtUp
+		p.env.purgatory.Check(&p.Appended) // makes idle fetch sessions report their followers as caught up
 		p.excuseStalls(now, lagMax)
 	}
 	p.mu.Lock()

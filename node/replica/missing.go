@@ -30,8 +30,8 @@ func (o *logOpener) checkMissing(a assignment, state *meta.Partition) error {
 	return nil
 }
 
-// checkShortened is checkMissing for a log that has lost durable records. After a clean stop it would
-// still be eligible, and the other replicas would truncate to it.
+// checkShortened applies checkMissing to a log that has lost durable records from its tail. After a clean
+// shutdown the replica could otherwise be elected, and the other replicas would truncate their logs to match.
 func (o *logOpener) checkShortened(t *task.T, a assignment, state *meta.Partition, log *storage.Log) error {
 	if !log.LostTail() {
 		return nil
@@ -39,7 +39,7 @@ func (o *logOpener) checkShortened(t *task.T, a assignment, state *meta.Partitio
 	if err := o.checkMissing(a, state); err != nil {
 		return err
 	}
-	_ = log.AcceptLostTail(t) // a failure takes the directory offline, or the next checkpoint makes up for it
+	_ = log.AcceptLostTail(t) // after a failure, either the directory is offline or the next checkpoint records this
 	return nil
 }
 

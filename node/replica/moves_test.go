@@ -248,13 +248,14 @@ func TestOfTwoLogsOfAReplicaTheLongerIsTaken(t *testing.T) {
 		if p := h.partition(7); !h.in(p, paths[1]) || p.Log().LogEndOffset() != 5 {
 			t.Errorf("in %s: %+v", p.Log().Dir().Path(), p.Log().Offsets())
 		}
-		if names := dirNames(t, paths[0]); !strings.HasSuffix(names, "-stray") { // the longer one may be damaged
+		if names := dirNames(t, paths[0]); !strings.HasSuffix(names, "-stray") { // kept in case the longer log is damaged
 			t.Errorf("left behind: %q", names)
 		}
 	})
 }
 
-// A follower that began at its leader's log start has not stored it, and a tiered log needs that.
+// A follower that restarts its log at the leader's log start does not checkpoint that offset. A tiered log
+// needs the checkpoint.
 func TestEnablingTieringStoresTheLogStart(t *testing.T) {
 	paths := [2]string{t.TempDir(), t.TempDir()}
 	image, _ := withRecords(t, meta.Empty(), placedTopic("a", 7, meta.UUID{1})...)
@@ -387,7 +388,7 @@ func TestADirectoryThatFailsEndsTheMove(t *testing.T) {
 			h.until("told", func() bool { return h.lastReported() == meta.UUID{2} })
 			h.m.Dirs()[failing].Dir.Fail(errors.New("the disk burns"))
 			h.until("told of the old one", func() bool { return h.lastReported() == meta.UUID{1} })
-			h.assign(7, meta.UUID{2}) // too late
+			h.assign(7, meta.UUID{2}) // a late assignment to the target must not complete the move
 			if !h.in(p, paths[0]) || (p.Log().Err() == nil) != (failing == 1) {
 				t.Errorf("in %s: %v", p.Log().Dir().Path(), p.Log().Err())
 			}

@@ -180,7 +180,7 @@ func (r *reconciler) assignFailed(a assignment, err error) {
 	case isDeferred(err) && isDeferred(previous), errors.Is(err, errMissing) && errors.Is(previous, errMissing):
 		// An earlier attempt emitted the event.
 	case errors.Is(err, errMissing):
-		if r.env.expectsRecords(a.state()) { // otherwise it may have been assigned while this broker was down
+		if r.env.expectsRecords(a.state()) { // otherwise the replica may just have been assigned while this broker was down
 			r.env.emit(replicaMissing{a.topic.Name, a.index})
 		}
 	default:

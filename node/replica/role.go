@@ -74,9 +74,9 @@ func (p *Partition) lead(t *task.T, reg partition.Registration) error {
 	p.env.emit(event.LeaderBegan{Topic: p.topic, Partition: p.key.Partition, LeaderEpoch: reg.LeaderEpoch, Offset: start})
 	p.mu.Lock()
 	p.leader = partition.NewLeader(p.env.self, reg, start, p.log.HighWatermark(), t.Now())
-	p.leader.RequireLogStart(p.log.LogStartOffset()) // an earlier leader may have acknowledged it
+	p.leader.RequireLogStart(p.log.LogStartOffset()) // an earlier leader may have acknowledged a DeleteRecords
 	p.reg = reg
-	p.raiseHighWatermark() // before a consumer can see a stale one from the checkpoint
+	p.raiseHighWatermark() // consumers must not see the stale high watermark from the checkpoint
 	p.mu.Unlock()
 	p.syncTail(t)
 	p.advanceHighWatermark()

@@ -67,7 +67,8 @@ func (r *reconciler) configsChanged(t *task.T, d *meta.Delta) {
 			r.resumeElection(t, p)
 		}
 	})
-	// The first segment's name no longer gives the log start of these logs.
+	// Checkpoint the log start offsets. A tiered log cannot derive its start from the name of its first local
+	// segment.
 	for _, dir := range newlyTiered {
 		_ = dir.CheckpointLogStarts(t) // a failure takes the directory offline
 	}

@@ -54,8 +54,8 @@ func (r FollowerRead) End(t *task.T) {
 	s.note(r.read, now, lagMax)
 }
 
-// stallMin is the shortest delay that is a stall. A follower needs two fetches to catch up, so shorter
-// delays leave it half of its time.
+// stallMin returns the shortest delay that counts as a stall. A follower needs two fetches to catch up, and
+// two shorter delays use less than half of lagMax.
 func stallMin(lagMax time.Duration) time.Duration { return lagMax / 4 }
 
 // note records a delay that has lasted until now, if it is a stall. The caller holds mu.

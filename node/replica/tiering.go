@@ -176,8 +176,8 @@ func (p *Partition) mayLackTiered(reg partition.Registration) bool {
 		open := p.log.OngoingTxns()
 		unfinished := len(open) > 0 && open[0].FirstOffset < p.log.LocalStartOffset() // a crash ended the last recovery
 		suspect = p.log.LatestEpoch() < 0 && p.log.HasEvicted() || p.log.LostTail() && !r.done || unfinished || r.waiting
-		// A recovery of the quorum may have brought back a copy of the disk that is older than the store.
-		// The gap in the epochs shows that nothing was written since.
+		// A quorum recovery may have used a copy of the disk that is older than the object store. A recovery skips
+		// many leader epochs, so a large gap shows that the log has had no appends since then.
 		last := max(p.log.LatestEpoch(), 0)
 		unwritten := reg.LeaderEpoch-last > meta.RecoveryEpochGap(last)/2
 		suspect = suspect || reg.Recovering && unwritten && p.env.image.Load().Recovery().ID != ""

@@ -84,7 +84,7 @@ func (r *remoteLogs) missing(t *task.T, m *remotelog.Manifest) (entries []remote
 			if r.listed(key) {
 				continue
 			}
-			// The old cluster may have written it since the listing.
+			// Check the object directly, because the old cluster may have written it after the listing.
 			if _, _, err := r.store.Get(t, key, 0, nil, t.Now().Add(bucket.RequestTimeout)); errors.Is(err, objstore.ErrNotExist) {
 				entries = append(entries, e)
 				break

@@ -217,7 +217,7 @@ func TestAnInterruptedRestoreContinues(t *testing.T) {
 			t.Logf("interrupted at each of %d calls", calls-1)
 			return
 		}
-		// The last calls come after the restore is complete.
+		// If one of the last calls was interrupted, the restore was already complete, and the retry gets ErrFormatted.
 		if _, err := w.restore(1); err != nil && !errors.Is(err, quorum.ErrFormatted) {
 			t.Fatalf("after call %d: %v", calls, err)
 		}

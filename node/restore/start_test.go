@@ -78,7 +78,7 @@ func TestTheRestoredClusterStarts(t *testing.T) {
 				PatternType: 3, Principal: "User:bob", Host: "*", Operation: 3, PermissionType: 3})
 		}
 		w := newWorld(t, 1, more...)
-		w.store.Remove(remotelog.Location{Topic: orders}.ManifestKey()) // its objects have no contents
+		w.store.Remove(remotelog.Location{Topic: orders}.ManifestKey()) // this manifest lists only dummy objects
 		for id := int32(1); id <= 3; id++ {
 			w.mustRestore(id)
 		}

@@ -32,7 +32,8 @@ func (c End) repeats(e *entry) bool {
 func (c End) repeat(s *Shard, k Ticket, e *entry) {
 	switch {
 	case c.V2 && c.Commit && e.state == completeAbort:
-		// The coordinator aborted it after a timeout. Kafka Streams recovers only from this code (KAFKA-20785).
+		// The coordinator aborted the transaction after a timeout. Kafka Streams recovers only if the error is
+		// PRODUCER_FENCED (KAFKA-20785).
 		s.reply(k, Failed(kerr.ProducerFenced.Code))
 	case c.Commit != (e.state == completeCommit):
 		s.reply(k, Failed(kerr.InvalidTxnState.Code))
@@ -40,7 +41,7 @@ func (c End) repeat(s *Shard, k Ticket, e *entry) {
 		s.reply(k, Result{Producer: e.producer})
 	case c.UnusedID == NoProducerID:
 		s.reply(k, Result{NeedsID: true})
-	default: // a timeout used up the reserved epoch
+	default: // an abort after a timeout used the last epoch, so the producer needs a new id
 		m := s.transition(e)
 		m.producer = Producer{c.UnusedID, 0}
 		s.proposeFor(k, c.ID, m, func(e *entry) { s.reply(k, Result{Producer: e.producer}) })

@@ -118,8 +118,8 @@ func (p *Partition) Report(r *wire.FetchResult) bool {
 // Subscribe makes changes of the replica r mark p for the next read. Call it before each read of r.
 func (p *Partition) Subscribe(r *replica.Partition) { p.subscription.Subscribe(&r.Appended, p) }
 
-// Changed implements replica.Subscriber. Between requests one mark is enough, so an abandoned
-// session costs a partition nothing after its first change.
+// Changed implements replica.Subscriber. It marks the partition for the next read. Between requests it also
+// unsubscribes, so an abandoned session is notified at most once per partition.
 func (p *Partition) Changed() (keep bool) {
 	s := p.session
 	s.mu.Lock()
@@ -172,7 +172,7 @@ func (s *Session) update(q *wire.FetchRequest) {
 			part = s.add(partitionKey{topic, p.ID, p.Index})
 		}
 		if part.request.CurrentEpoch != p.CurrentEpoch {
-			part.hw = -1 // resend it: a follower discards responses to requests of an earlier leader epoch
+			part.hw = -1 // resend the high watermark: a follower discards responses from an earlier leader epoch
 		}
 		part.request = *p
 		part.request.Name = nil

@@ -20,7 +20,7 @@ func TestLayoutsFindAllNames(t *testing.T) {
 		for version := oldest[key]; layout != nil && version <= key.Request().MaxVersion(); version++ {
 			req := apitest.Filled(key.Int16(), version, 3)
 			if page, ok := req.(*kmsg.DescribeTopicPartitionsRequest); ok {
-				page.Cursor = nil // follows the list
+				page.Cursor = nil // the layout ends before the cursor
 			}
 			encode := kbin.AppendString
 			if req.IsFlexible() {

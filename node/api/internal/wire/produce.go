@@ -17,7 +17,7 @@ type ProduceRequest[S any] struct {
 	Acks          int16
 	TimeoutMs     int32
 	Topics        []ProduceTopic
-	Parts         []ProducePart[S] // of all topics, in order
+	Parts         []ProducePart[S] // the partitions of all topics, in request order
 	ThrottleMs    int32            // the throttle time of the response
 }
 

@@ -41,9 +41,12 @@ func (c *Clock) Progress(real clock.Instant) clock.Instant {
 	return c.At(real)
 }
 
-// Idle notes that the task has nothing to do before the deadline, and returns the real time at which
-// it must wake and call Progress. A long wait ends halfway: only waking late shows that the process
-// was paused, and the other half is then left to read what arrived during the pause.
+// Idle notes that the task has nothing to do before the deadline, and returns the real time at which it must
+// wake and call Progress.
+//
+// For a long wait, that time is halfway to the deadline. The task can detect a pause of the process only by
+// waking late. It then still has the other half of the wait to read the messages that arrived during the
+// pause.
 func (c *Clock) Idle(real, deadline clock.Instant) (wake clock.Instant) {
 	now := c.Progress(real)
 	if deadline == clock.Never {

@@ -13,7 +13,7 @@ type counting uint8
 const (
 	warnings counting = iota // events at WARN and ERROR
 	always
-	never // but Repeat, Hold and probes may still report the kind
+	never // no event counts, but Repeat, Hold and probes may still report the failure
 )
 
 // rule adjusts how a kind of event is judged. Zero fields take the defaults in table.go.
@@ -22,7 +22,7 @@ type rule struct {
 	attempts int
 	after    time.Duration
 	silence  time.Duration
-	remedy   string // unless the event has its own
+	remedy   string // used if the event has no "remedy" field
 }
 
 func (r rule) counts(e event.Event) bool {
@@ -44,7 +44,8 @@ func ruleFor(kind string) rule {
 		"group-memory-exhausted", "share-limit-reached", "share-state-memory-exhausted",
 		"group-append-refused", "txn-append-refused", "share-state-append-refused":
 		return rule{counting: never}
-	// These report a finished step, and restarts or changes of settings repeat them.
+	// These events report completed work. They recur after restarts or changes of settings, without anything being
+	// stuck.
 	case "leader-elected", "leader-recovered", "log-cut", "log-truncated", "log-stray", "index-rebuilt", "foreign-file", "log-repaired",
 		"records-set-aside", "listener-warning", "setting-not-applied", "dead-letters-dropped", "share-state-lost",
 		"group-record-skipped", "txn-record-skipped", "share-state-record-skipped":

@@ -58,7 +58,7 @@ func (e *entry) lapsed(now clock.Instant) bool {
 type table struct {
 	after    time.Duration
 	entries  map[key]*entry
-	subjects map[string]int // by kind
+	subjects map[string]int // the number of entries of each kind
 }
 
 func newTable(after time.Duration) table {

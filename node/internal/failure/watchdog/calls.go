@@ -9,7 +9,7 @@ import "seedlog/clock/task"
 // current has drained. The zero value is ready, and a nil DiskCalls counts nothing.
 type DiskCalls struct {
 	generation task.Int64
-	shards     [32]struct { // by task, so that cores do not share a counter
+	shards     [32]struct { // sharded by task, so that cores do not share a counter
 		_       task.Padding
 		running [2]task.Int64
 	}

@@ -139,7 +139,7 @@ func (v *view) status() (s Status) {
 	s.Isolated = v.controllerSilent > v.sessionTicks && (alone || v.fenced)
 	s.DiskStalled = v.diskHold > 0
 	s.Withdrawn = s.Isolated || v.diskBusy >= timeoutTicks && len(v.peers) > 0
-	if v.missesController() { // the next heartbeat that arrives comes over a network that has just healed
+	if v.missesController() { // once a heartbeat gets through, the network has healed and the list is stale
 		s.Unreachable = nil
 	}
 	return s

@@ -60,10 +60,11 @@ func New(rt task.Runtime, env Env) *Watchdog {
 	return w
 }
 
-// sessionTicks is at least two, because the first tick after a heartbeat may come at once.
+// sessionTicks converts the session timeout to ticks. It returns at least two, because a tick may follow a
+// heartbeat immediately.
 func sessionTicks(session, tick time.Duration) int { return max(int(session/tick), 2) }
 
-// heartbeatTicks allows a quarter of the interval for the response.
+// heartbeatTicks converts the heartbeat interval to ticks, adding a quarter of the interval for the response.
 func heartbeatTicks(interval, tick time.Duration) int { return int((interval+interval/4)/tick) + 1 }
 
 // Status returns the status as of the last tick.

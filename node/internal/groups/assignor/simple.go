@@ -99,7 +99,7 @@ func (p *pool) fill(limit int) {
 	next := 0
 	for _, part := range p.partitions {
 		for tried := 0; p.open[part] > 0 && tried < len(p.members); tried++ {
-			// A partition has several members only where no member has more than two partitions.
+			// Checking held[0] is enough to avoid a duplicate: if partitions are shared, no member gets more than two.
 			if held := p.held[next]; len(held) < limit && (len(held) == 0 || held[0] != part) {
 				p.give(next, part)
 			}

@@ -77,13 +77,14 @@ type claim struct {
 	strength int64
 }
 
-// The strengths of claims that beat any reported offset.
+// A thread that had the task in the last assignment outranks one that only reports a changelog offset for it.
 const (
 	wasActive  = math.MaxInt64
 	wasStandby = math.MaxInt64 - 1
 )
 
-// rankThreads puts the first thread of every process before any second one. It returns the number of processes.
+// rankThreads numbers the threads within each process, so that ties spread tasks over the processes. It
+// returns the number of processes.
 func (s *sticky) rankThreads() (processes int) {
 	seen := map[string]int{}
 	for _, th := range s.threads {

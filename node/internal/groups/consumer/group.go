@@ -15,7 +15,7 @@ type current = membership.Progress[partition]
 // Group is one consumer group.
 type Group struct {
 	*membership.Group[*Subscription, partition]
-	hash     int64               // of the subscribed topics, from the record of the epoch
+	hash     int64               // the hash of the subscribed topics, stored with the group epoch
 	resolved map[string][]string // regular expression to sorted topic names
 
 	// Indexes.
@@ -23,7 +23,7 @@ type Group struct {
 	topics    membership.Counts[string] // subscribed by name or matched by an expression
 	regexes   membership.Counts[string]
 	assignors membership.Counts[string]
-	protocols membership.Counts[string] // of classic members
+	protocols membership.Counts[string] // how many classic members support each protocol
 	classic   int
 
 	// checked is one past the metadata offset at which the group was last found up to date, or 0.

@@ -116,7 +116,8 @@ func reportedPartitions(req *kmsg.ConsumerGroupHeartbeatRequest) partitions {
 	return owned
 }
 
-// admit lets a joining member take the instance id of a classic member at once.
+// admit calls Admit, except for a member that joins with the instance id of a classic member. Such a member
+// replaces the classic one at once.
 func (c *Change) admit(id string, req *kmsg.ConsumerGroupHeartbeatRequest, owned partitions) *membership.Error {
 	if holder := c.HolderOf(req.InstanceID); req.MemberEpoch == membership.EpochJoin && holder != "" && holder != id && c.Members[holder].IsClassic() {
 		c.Replace(holder, id)

@@ -21,7 +21,7 @@ func (c *Change) refresh(changed bool) {
 		c.Put(typeEpoch, "", &epochValue{c.Epoch() + 1, hash})
 		c.Put(typePartitionMetadata, "", nil)
 	}
-	if len(c.Outcome.Records) == 0 { // otherwise the log may still refuse the records
+	if len(c.Outcome.Records) == 0 { // cache the check only if it wrote no records, which the log could reject
 		c.checked = c.env.Image.Offset + 1
 	}
 }

@@ -40,7 +40,8 @@ func (g *Group) describeMember(id string) kmsg.StreamsGroupDescribeResponseGroup
 	return d
 }
 
-// describe shows the derived partition counts once all topics exist.
+// describe converts a subtopology for a response. It includes the derived partition counts once all topics
+// exist.
 func (l *layout) describe(s subtopology) kmsg.StreamsGroupDescribeResponseGroupTopologySubtopology {
 	topics := func(list []topicInfo) []kmsg.TopicInfo {
 		out := convert(list, func(t topicInfo) kmsg.TopicInfo {

@@ -39,7 +39,7 @@ func Summarize(names []string) string {
 
 // layout is a topology applied to the topics of the cluster.
 type layout struct {
-	hash   int64 // of the required topics
+	hash   int64 // the metadata hash of the required topics
 	offset int64 // the metadata offset at which hash was last checked
 
 	// invalid is set if the topology cannot work with any topics. problem is set if it cannot work with the
@@ -115,7 +115,7 @@ func (p planner) findSources() {
 // The result depends on the order, which is Kafka's: it makes passes over all subtopologies.
 func (p planner) sizeRepartitionTopics() {
 	n := len(p.order)
-	turns := make([]int, n) // ascending; a turn is pass*n + place in the order
+	turns := make([]int, n) // the pending visits in ascending order, each encoded as pass*n + index in p.order
 	for place, s := range p.order {
 		turns[place] = place
 		for _, t := range s.RepartitionSourceTopics {

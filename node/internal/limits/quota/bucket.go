@@ -42,11 +42,11 @@ func scale(d time.Duration, mul, div int64) time.Duration {
 	return time.Duration(min(quotient, uint64(delayMax)))
 }
 
-// Bucket is a token bucket that can go into debt. Its balance is time at the quota's rate, and
-// grows with the clock up to the length of all windows.
+// Bucket is a token bucket that can go into debt. Its balance is a duration: one second pays for one second's
+// worth of the quota. The balance grows as time passes, up to the total length of the quota windows.
 type Bucket struct {
 	balance, capacity, debtMax time.Duration
-	unitCost                   time.Duration // at a quota of 1
+	unitCost                   time.Duration // the cost of one unit if the quota is 1
 	rate                       Rate
 	at                         clock.Instant
 }

@@ -49,7 +49,7 @@ type Cleaner struct {
 	busy     map[Replica]bool
 	failures map[Replica]failure
 	workers  int
-	paidAt   clock.Instant // when the I/O so far will be within the throttle's rate
+	paidAt   clock.Instant // the throttle delays further I/O until this time
 }
 
 // New returns a cleaner that has not started.

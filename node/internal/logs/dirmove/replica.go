@@ -51,7 +51,7 @@ type Replica struct {
 
 	mu        *task.Mutex // shared with the host
 	closed    bool
-	move      *move // or nil
+	move      *move // the move in progress, or nil
 	announced bool  // the wanted assignment is the move's target directory
 	confirmed bool  // the controller has accepted the wanted assignment
 }

@@ -36,7 +36,8 @@ func (r *Repairer) ask(t *task.T, broker int32, req kmsg.Request) kmsg.Response 
 	return resp
 }
 
-// peer reads from the partition's replica on a broker, until that fails to respond.
+// peer returns a storage.Peer that reads the partition's replica on a broker. It stops trying after one
+// request gets no response.
 func (r *Repairer) peer(p Replica, broker int32) storage.Peer {
 	reachable := true
 	return func(t *task.T, offset int64) (data storage.PeerData) {
@@ -58,7 +59,7 @@ func (r *Repairer) peer(p Replica, broker int32) storage.Peer {
 		for _, a := range got.AbortedTransactions {
 			data.Aborted = append(data.Aborted, storage.AbortedTxn{ProducerID: a.ProducerID, FirstOffset: a.FirstOffset})
 		}
-		if broker == p.Registration().Leader { // only the leader says what is deleted
+		if broker == p.Registration().Leader { // only the leader's log start offset is authoritative
 			data.LogStart = got.LogStartOffset
 		}
 		return data
@@ -79,7 +80,8 @@ func (r *Repairer) dropDiverged(t *task.T, p Replica, peers []storage.Peer) bool
 		return false
 	}
 	if common > first.From {
-		// What a peer has in another form is fetched again, once the replica has left the ISR.
+		// If the peers' batches cannot repair the damage, truncate and fetch again, but only after this replica has
+		// left the ISR.
 		if repaired, err := p.Log().RepairBelow(t, common, peers); repaired || err != nil || slices.Contains(reg.ISR, r.env.Self) {
 			return false
 		}

@@ -92,7 +92,7 @@ func (r *Repairer) Wake() { r.due.Raise() }
 func (r *Repairer) Run(t *task.T) {
 	var retries map[*storage.Log]schedule
 	for !t.Stopping() {
-		seen, next := r.due.Generation(), t.Now().Add(time.Second) // unloaded logs come without a signal
+		seen, next := r.due.Generation(), t.Now().Add(time.Second) // poll too: an unloaded log raises no signal
 		hosted := map[*storage.Log]schedule{}
 		for p := range r.env.Replicas {
 			s := retries[p.Log()]

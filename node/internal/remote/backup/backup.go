@@ -188,7 +188,7 @@ func (w *Writer) update(t *task.T, key string, at position, stamp bucket.Stamp, 
 	delete(w.stored, key)
 	var old bucket.Backup
 	version, err := bucket.Read(t, w.store, key, &old)
-	if errors.Is(err, bucket.ErrDamaged) { // perhaps only in transit
+	if errors.Is(err, bucket.ErrDamaged) { // retry once, in case the damage happened in transit
 		version, err = bucket.Read(t, w.store, key, &old)
 	}
 	damaged := errors.Is(err, bucket.ErrDamaged)
@@ -196,7 +196,7 @@ func (w *Writer) update(t *task.T, key string, at position, stamp bucket.Stamp, 
 		return err
 	}
 	if !damaged && old.Owner == stamp.Owner && old.MetadataOffset > stamp.MetadataOffset {
-		return nil // another broker has taken over, or this one will catch up
+		return nil // the stored backup is newer: another broker has taken over, or this one lags
 	}
 	next, err := current(&old)
 	if err != nil {

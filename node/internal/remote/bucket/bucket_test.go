@@ -237,7 +237,7 @@ func TestAStoreThatIsNewerThanTheDisksIsRefused(t *testing.T) {
 			w.Errorf("a broker that may only lag: %v", err)
 		}
 		w.refuses(w.start(first, 1), "newer than this cluster")
-		store(nil) // as when the metadata has grown past the backup
+		store(nil) // the refusal must last even when the backup no longer shows the rollback
 		w.refuses(w.start(first, 1), "newer than this cluster")
 	})
 }

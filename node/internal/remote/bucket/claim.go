@@ -87,8 +87,8 @@ func (g *Guard) check(t *task.T) (self Owner, err error) {
 	return self, err
 }
 
-// precedes reports whether self takes the prefix over from owner: from the restore that created the
-// cluster, or from the same cluster before its quorum was recovered.
+// precedes reports whether owner is a predecessor whose prefix self may take over. A predecessor is the
+// restore that created this cluster, or this cluster before a quorum recovery.
 func precedes(owner, self Owner, image *meta.Image) bool {
 	return owner.ClusterID == self.ClusterID && owner.RestoreID == self.RestoreID &&
 		(owner.InstanceID == "" || slices.Contains(image.FormerInstanceIDs(), owner.InstanceID))
@@ -119,7 +119,8 @@ func (g *Guard) mayClaim(t *task.T, image *meta.Image, self Owner) error {
 	} else if !errors.Is(err, disk.ErrNotExist) {
 		return err
 	}
-	// A broker that is added with a wrong prefix must not begin a second store.
+	// Only one broker may claim an empty prefix. Otherwise a new broker with a wrong prefix would start a second
+	// store.
 	if writer := Writer(image); writer != g.env.Self {
 		return fmt.Errorf("%w: waiting for the active broker with the lowest ID to claim it", errWaiting)
 	}

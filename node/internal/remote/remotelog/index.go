@@ -14,7 +14,7 @@ const ChunkBytes = 4 << 20
 // Chunk is consecutive whole batches of a remote segment. It is the unit of downloads and checksums.
 type Chunk struct {
 	Base, End    int64 // offsets
-	Pos, Bytes   int64 // in the segment object
+	Pos, Bytes   int64 // the byte range within the segment object
 	MaxTimestamp int64
 	CRC          uint32
 }

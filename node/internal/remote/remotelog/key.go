@@ -91,7 +91,8 @@ func ParseKey(key string) (o Object, ok bool) {
 	if len(parts) != 5 {
 		return Object{}, false
 	}
-	// A field that does not parse is zero or clipped, so the key no longer matches at the end.
+	// Parse errors can be ignored. A bad field becomes zero or is clipped, which fails the final comparison with
+	// key.
 	number := func(s string) int64 { n, _ := strconv.ParseUint(s, 10, 63); return int64(n) }
 	topic, _ := hex.DecodeString(parts[1])
 	copy(o.Topic[:], topic)

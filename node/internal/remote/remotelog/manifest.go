@@ -41,7 +41,7 @@ type Manifest struct {
 	ID          ID
 	Location    Location
 	TopicName   string
-	LeaderEpoch int32 // of the writer
+	LeaderEpoch int32 // the epoch of the leader that wrote this manifest
 	// Start is the log start offset, and End the first offset that is not uploaded. Neither decreases.
 	Start, End int64
 	// Epochs are the leader epochs of the offsets [Start-1, End), as far as they are known.

@@ -223,7 +223,7 @@ func (c *chunkCache) open(t *task.T, p *Partition, at remotelog.Location, e remo
 	if errors.Is(err, disk.ErrTooManyFiles) {
 		return nil, nil, ErrPending
 	}
-	if !errors.Is(err, disk.ErrNotExist) { // otherwise it was evicted meanwhile
+	if !errors.Is(err, disk.ErrNotExist) { // a missing file only means that the chunk was just evicted
 		c.noDiskUntil.Store(int64(t.Now().Add(diskPause)))
 	}
 	from.Forget(t, key)

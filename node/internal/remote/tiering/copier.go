@@ -25,7 +25,7 @@ var (
 
 // copierState is the state that a partition keeps between passes of maintain.
 type copierState struct {
-	view     view // of the last pass
+	view     view // the view that the last pass used
 	failures int
 	// divergedAt is the end offset of a remote log that has diverged from the local log. It is remembered because
 	// leader epochs may not reveal the divergence once the local log is longer: disks restored from a backup reuse
@@ -196,7 +196,7 @@ func (p *Partition) prepare(t *task.T, v view, s *stored, l plan.Log) (again clo
 	if due {
 		if d := p.m.delay(&p.m.copyQuota, p.m.config().CopyBytesPerSecond, plan.Backlog(&s.Manifest, l)[0].Size, t.Now()); d > 0 {
 			due, again = false, t.Now().Add(d)
-		} else if task.Buggify(t.Runtime(), "upload-postponed") { // as a quota would, so that a sweep comes first
+		} else if task.Buggify(t.Runtime(), "upload-postponed") { // imitate a quota delay, so that a sweep runs first
 			due, again = false, t.Now().Add(p.m.backoff(1))
 		}
 	}
@@ -261,15 +261,15 @@ func (p *Partition) commit(t *task.T, v view, x *change) error {
 	return errRaced
 }
 
-// sweep deletes the partition's obsolete objects. If an abandoned attempt could still be committed, it
-// sets a pending change that rules that out.
+// sweep deletes the partition's obsolete objects. If the manifest write of an abandoned upload could still
+// succeed, sweep schedules another manifest change, after which that write must fail.
 func (p *Partition) sweep(t *task.T, v view, s *stored) error {
 	var obsolete []string
 	c, undecided, seen := &p.copier, false, p.m.env.Image().Offset
 	err := p.m.list(t, v.at.Prefix(), func(o remotelog.Object) error {
 		if s.Obsolete(o) {
 			obsolete = append(obsolete, o.Key())
-		} else if o.ID.Sequence == s.ID.Sequence+1 { // abandoned, unless it comes from a leader with newer metadata
+		} else if o.ID.Sequence == s.ID.Sequence+1 { // an abandoned upload, or that of a leader with newer metadata
 			undecided = undecided || o.ID.MetadataOffset <= seen || o.ID.Cluster != remotelog.ClusterTag(p.m.env.ClusterID)
 		}
 		return nil
@@ -290,7 +290,7 @@ func (p *Partition) sweep(t *task.T, v view, s *stored) error {
 func (p *Partition) evict(t *task.T, v view) error {
 	c, log, topic := &p.copier, p.replica.Log(), p.replica.Settings()
 	checkEvery := millis(p.m.env.Config().RetentionCheckMs)
-	c.evictAt = t.Now().Add(checkEvery * 3 / 4) // a pass may come a little earlier than the last one did
+	c.evictAt = t.Now().Add(checkEvery * 3 / 4) // a full interval would skip a pass that starts slightly early
 	if !topic.Tiering.Enabled {
 		return nil
 	}

@@ -49,7 +49,7 @@ func (p *Partition) UploadedEnd(t *task.T, until clock.Instant) (end int64, err 
 			return ErrPending
 		}
 		if s.LeaderEpoch > v.LeaderEpoch {
-			return ErrPending // this leader is replaced, and may not have the uploaded offsets
+			return ErrPending // a newer leader wrote the manifest, so this replica may lack the uploaded offsets
 		}
 		if end = s.End; s.Empty() {
 			end = -1

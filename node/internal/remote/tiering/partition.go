@@ -58,7 +58,7 @@ type Partition struct {
 	gaps         []gap     // the most recent last
 	restart      *restartRequest
 	wroteIn      int32 // the last leader epoch in which this process has begun a change, or -1
-	failure      error // of the last pass
+	failure      error // the error of the last pass
 	failingSince clock.Instant
 	suspect      *suspect
 }
@@ -110,7 +110,8 @@ func (p *Partition) known(at remotelog.Location) *stored {
 	return p.stored
 }
 
-// errManifestLost is an error because an unknown remote log is not an empty one.
+// errManifestLost means that the store lacks a manifest that must exist. The remote log is then unknown, and
+// must not be treated as empty.
 var errManifestLost = errors.New("the manifest is missing, or older than one that this replica has relied on; check the bucket and its prefix")
 
 // refresh reads the manifest.

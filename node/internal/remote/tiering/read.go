@@ -52,7 +52,7 @@ func (p *Partition) Read(t *task.T, offset int64, maxBytes int32, bound storage.
 			return err
 		case r.offset < s.Start:
 			if p.m.copiers.add(p); p.replica.Role().Leads {
-				return ErrPending // until the replica adopts the manifest's start, ListOffsets would send the consumer back here
+				return ErrPending // an offset reset would loop until this replica adopts the manifest's log start
 			}
 			return fmt.Errorf("%w: the remote log starts at %d, asked for %d", storage.ErrOffsetOutOfRange, s.Start, r.offset)
 		case r.offset >= s.End:

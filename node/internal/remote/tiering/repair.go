@@ -12,7 +12,7 @@ func (p *Partition) RepairPeer() storage.Peer {
 	if !p.replica.Log().Config().Tiered {
 		return nil
 	}
-	v, _ := p.view() // the log may be out of service
+	v, _ := p.view() // use the view even if the damaged log is out of service
 	r := &repairSource{p: p, view: v}
 	return func(t *task.T, offset int64) storage.PeerData {
 		if r.err == nil && (offset < r.chunk.Base || offset >= r.chunk.End) {

@@ -87,7 +87,7 @@ func (p *Partition) restartFollower(t *task.T, v view, r *restartRequest) error 
 		return fmt.Errorf("the remote log [%d, %d) does not reach the leader's local start, %d", s.Start, s.End, r.leaderLocalStart)
 	}
 	index, err := p.readProducers(t, v, e)
-	if errors.Is(err, errIndexLost) { // any later entry will do
+	if errors.Is(err, errIndexLost) { // restart after the newest remote segment instead
 		e = s.Entries[len(s.Entries)-1]
 		index, err = ReadIndex(t, p.m.env.Objects, v.at, e)
 	}
@@ -102,7 +102,7 @@ func (p *Partition) restartFollower(t *task.T, v view, r *restartRequest) error 
 	})
 }
 
-// errIndexLost means that an index is not worth waiting for.
+// errIndexLost means that an index was missing or damaged in indexLostAfter consecutive attempts.
 var errIndexLost = errors.New("an index stays missing or damaged")
 
 // indexLostAfter is how many attempts in a row must find an index missing or damaged. By default they take a minute.

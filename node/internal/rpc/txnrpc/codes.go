@@ -36,7 +36,7 @@ func partitionCode(err error) int16 {
 // partitionCodes holds the codes of another broker's response.
 type partitionCodes struct {
 	codes   map[txn.Partition]int16
-	missing int16 // for a partition that the response does not name
+	missing int16 // the code for a partition that the response omits
 }
 
 func (c *partitionCodes) set(topic string, index int32, code int16) {

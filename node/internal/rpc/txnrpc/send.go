@@ -31,7 +31,7 @@ type delivery struct {
 // SendMarkers implements coord.TxnEnv.SendMarkers. It skips deleted partitions.
 func (b *Broker) SendMarkers(t *task.T, m txn.Markers, coordinatorEpoch int32) bool {
 	warnAt := t.Now().Add(warnEvery)
-	var failing MarkerDelayed // of the last attempt
+	var failing MarkerDelayed // describes the last failed attempt
 	pauses := retry.Backoff{Min: backoffMin, Max: backoffMax}
 	for backoff := pauses.Min; !t.Stopping(); backoff = pauses.Next(backoff) {
 		deliveries := b.route(m.Partitions)

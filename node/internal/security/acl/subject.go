@@ -88,8 +88,8 @@ func (s *Subject) Operations(r Resource) Operations {
 	return v.allowed &^ v.denied
 }
 
-// addWiderPatterns adds the wildcard and every prefix of the name. Each search skips the prefix
-// lengths that cannot have an ACL.
+// addWiderPatterns adds to v the wildcard ACLs, and the prefixed ACLs that match the resource's name. Each
+// search skips the prefix lengths that cannot have an ACL.
 func (s *Subject) addWiderPatterns(v *verdict, r Resource) {
 	s.addPattern(v, literal, Resource{r.Type, wildcard})
 	for n := 0; n <= len(r.Name); n++ {
@@ -151,7 +151,7 @@ func (s *Subject) isAt(host string) bool {
 // CanWriteSomeTopic reports whether the subject may write to any topic name. That is enough for
 // an idempotent producer's id (KIP-679).
 func (s *Subject) CanWriteSomeTopic() bool {
-	if s.Can(Write, Topic("")) { // only the wildcard and the default apply to this name
+	if s.Can(Write, Topic("")) { // only wildcard ACLs and allow.everyone.if.no.acl.found apply to the empty name
 		return true
 	}
 	const topic = int8(kmsg.ACLResourceTypeTopic)

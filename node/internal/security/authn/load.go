@@ -19,9 +19,9 @@ var errNoProvider = errors.New("TLS and OAUTHBEARER need node.Host.Security")
 
 // state is the immutable configuration for a listener's new connections.
 type state struct {
-	started  config.Security // in effect when the node began to serve; nil before
+	started  config.Security // the settings with which the node began to serve; nil until then
 	cfg      *config.Config  // the settings that the SASL mechanisms were loaded from
-	settings config.Security // in effect
+	settings config.Security // the current settings
 	server   conn.Security
 	login    login
 }

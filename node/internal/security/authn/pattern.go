@@ -13,7 +13,8 @@ import (
 // which RE2 would give another result are refused.
 type javaPattern struct {
 	first, whole *regexp.Regexp
-	// next skips one character, which gives ^ and \b their context. Its group 1 is the match.
+	// next finds the matches after the first, in its group 1. It begins by consuming the preceding character, so
+	// that ^ and \b behave as they do in the whole text.
 	next *regexp.Regexp
 	// ambiguous has the characters that Java's ., $, \s or (?i) treat differently.
 	ambiguous string

@@ -82,8 +82,9 @@ func (r peerRole) checkReplacement(old, next net.TLS) error {
 	return nil
 }
 
-// checkRequest adds Kafka's rules for a request, which changes one node while the others keep their
-// stores. Files are exempt, because a rotation replaces them on all nodes and must not get stuck.
+// checkRequest applies Kafka's rule for a config request that replaces key or trust stores. The new stores
+// must work with the old ones, which the other nodes still use. Changes to the files themselves are not
+// checked this way, because a rotation replaces the files on all nodes and must not get stuck.
 func (l *listener) checkRequest(old, next *state) error {
 	if old.server.TLS == next.server.TLS {
 		return nil

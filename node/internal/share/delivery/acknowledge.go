@@ -116,7 +116,7 @@ func (w *Window) check(h Holder, r run) error {
 	}
 	for i := w.find(r.first); i < len(w.spans) && w.spans[i].First <= r.last; i++ {
 		switch s := &w.spans[i]; {
-		case s.State == Archived && r.kind == Gap: // the leader has seen the gap first
+		case s.State == Archived && r.kind == Gap: // the leader has already archived this gap
 		case s.State != Acquired:
 			return ErrNotAcquired
 		case s.holder != h:

@@ -16,7 +16,7 @@ type Batch struct {
 // Request holds a ShareFetch's parameters for one partition.
 type Request struct {
 	Holder   Holder
-	Deadline clock.Instant // of the locks
+	Deadline clock.Instant // when the acquired locks expire
 	// MaxRecords may be exceeded to complete a batch, unless Exact is set (KIP-1206).
 	MaxRecords int64
 	Exact      bool

@@ -60,7 +60,7 @@ type span struct {
 	Range
 	storage  storage
 	rejected bool // an Archiving span was rejected, and did not reach the delivery limit
-	// width is the size of the range in which the offsets were first delivered. Redeliveries shrink from it.
+	// width is the size of the range in which the offsets were first delivered; see redeliverySize.
 	width    int32
 	holder   Holder
 	deadline clock.Instant
@@ -69,7 +69,8 @@ type span struct {
 // SpanBytes is the memory of one range in a window.
 const SpanBytes = 48
 
-// acquirable is false for a released record until the release is stored, so that a new leader repeats at most one attempt.
+// acquirable reports whether the span may be delivered. A released span must wait until its release is stored,
+// so that a leader change loses at most one attempt from the delivery count.
 func (s *span) acquirable() bool { return s.State == Available && s.storage == stored }
 
 // become changes the state, which must then be written.
@@ -103,7 +104,7 @@ type Window struct {
 
 // summary is derived from the spans by settle.
 type summary struct {
-	firstAcquirable int64 // or the window's end
+	firstAcquirable int64 // the window's end if no offset is acquirable
 	expiry          clock.Instant
 	acquired        int64
 	archiving       int64

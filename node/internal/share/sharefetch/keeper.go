@@ -237,8 +237,9 @@ func (k *keeper) read(t *task.T) {
 	k.startDeadLetters()
 }
 
-// replacedBy reports whether a state is not the one that the keeper has stored. A group that is deleted and created
-// again can repeat the state epoch and the start offset, but it has no ranges. Only Seedlog gives it another stamp.
+// replacedBy reports whether s differs from the state that the keeper has stored. A recreated group can have
+// the same state epoch and start offset. It is recognized by its stamp or, since Kafka writes no stamps, by
+// its missing ranges.
 func (k *keeper) replacedBy(s sharestate.State) bool {
 	return s.Stamp != k.stamp || s.StateEpoch != k.stateEpoch || s.StartOffset != k.storedStart || k.storedEnd > max(s.StartOffset, endOf(s.Batches))
 }

@@ -89,8 +89,8 @@ type Failure struct {
 	Message string
 }
 
-// reserve charges a new session, entry or partition. They leave a quarter of the limit to the windows, whose growth
-// cannot be refused.
+// reserve charges the memory of a new session, entry or partition, and reports whether it fits. It leaves a
+// quarter of the limit for the delivery windows, whose growth cannot be refused.
 func (m *Manager) reserve(bytes int64) bool {
 	if m.memory.Add(bytes) <= m.env.Config().ShareDelivery.MemoryMaxBytes/4*3 {
 		return true

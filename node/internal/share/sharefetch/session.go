@@ -30,7 +30,7 @@ type session struct {
 	opener *Connection
 
 	turn      task.Gate // held by the current request; guards the next group of fields
-	epoch     int32     // of the next request
+	epoch     int32     // the session epoch that the next request must have
 	entries   map[replica.Key]*entry
 	forgotten []*entry // entries that the client has removed, but that still hold locks
 	settings  settingsCache
@@ -45,8 +45,9 @@ type session struct {
 	contenders  int      // requests that wait for the turn
 }
 
-// entry is a partition of a session. Unless it is forgotten, it is in one place: among the session's ready entries, with
-// the fetch that visits it, or in a queue of its partition. So a fetch costs nothing for idle partitions.
+// entry is one partition of a session. Until the client removes it, it is in exactly one place: in
+// session.ready, with the fetch that is visiting it, or in a queue of its partition. A fetch visits only ready
+// entries, so idle partitions cost nothing.
 type entry struct {
 	session   *session
 	key       replica.Key
@@ -243,7 +244,8 @@ type offer struct {
 	to   *entry
 }
 
-// wake makes an entry ready. If from is not nil and a fetch is waiting, it gets an offer, and wake returns true.
+// wake marks an entry as ready. If from is not nil and a fetch is waiting, wake offers that partition's
+// records to the fetch and returns true.
 func (s *session) wake(e *entry, from *partition) (offered bool) {
 	s.mu.Lock()
 	s.ready = append(s.ready, e)

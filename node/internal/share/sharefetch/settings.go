@@ -25,7 +25,7 @@ type settings struct {
 type settingsCache struct {
 	settings
 	config *config.Config
-	offset int64 // of the metadata
+	offset int64 // the metadata offset of the cached settings
 }
 
 func (c *settingsCache) get(env *Env, group string) *settings {

@@ -109,7 +109,7 @@ func (c *Change) refresh(resubscribed bool) {
 			states.plan(t, allPartitions(t))
 		}
 	})
-	if len(c.Outcome.Records) == 0 { // otherwise the log may still refuse the records
+	if len(c.Outcome.Records) == 0 { // cache the check only if it wrote no records, which the log could reject
 		c.checked = c.env.Image.Offset + 1
 	}
 }

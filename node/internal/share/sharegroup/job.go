@@ -145,7 +145,7 @@ func (c *Change) Finish(job Job, results []sharestate.Result) {
 		switch r := results[i]; {
 		case r.Code == 0:
 			done[in.Topic] = append(done[in.Topic], in.Partition)
-		case in.StartOffset == -1: // the partition would later count as one added to a known topic
+		case in.StartOffset == -1: // retry the whole topic, or this partition would count as added later and start at 0
 			incomplete[in.Topic] = true
 		}
 		if Outdated(results[i]) {

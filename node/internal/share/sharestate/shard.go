@@ -51,7 +51,7 @@ type entry struct {
 	advanced       bool // see Record.Advanced
 	snapshotEpoch  int32
 	snapshotOffset int64         // the entry needs no record below it
-	updates        int           // since the snapshot
+	updates        int           // the number of update records since the snapshot
 	stampedAt      clock.Instant // when Stamp was stored, or 0 if it was loaded
 }
 
@@ -120,7 +120,7 @@ func (s *Shard) replace(r Record, offset int64) {
 	s.set(r.Key, e)
 }
 
-// advancedAt reports whether the state is advanced once a leader has changed it to next.
+// advancedAt returns the value that e.advanced has after a leader writes next.
 func (e *entry) advancedAt(next State) bool {
 	return e.advanced || next.StartOffset != e.StartOffset || len(next.Batches) > 0
 }

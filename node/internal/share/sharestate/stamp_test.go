@@ -15,7 +15,8 @@ func stampedWorld(t *testing.T) (*world, Key) {
 	return w, Key{"g", topicA, 0}
 }
 
-// tidy runs the upkeep beside a busy share-partition, and loads what is left of the log.
+// tidy lengthens the log with the records of another share-partition, runs the upkeep jobs, and reloads the
+// pruned log.
 func (w *world) tidy() {
 	busy := Key{"busy", topicA, 0}
 	w.want(nil, Initialize, busy, State{})

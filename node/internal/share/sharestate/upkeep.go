@@ -29,7 +29,7 @@ type Timer struct {
 type upkeep struct {
 	scheduled bool
 	coldBelow int64 // the log end when findCold last ran
-	queue     []Key // for rewrite
+	queue     []Key // the entries that the rewrite job has yet to handle
 	prunable  int64 // the first offset that was needed when prune last ran
 }
 

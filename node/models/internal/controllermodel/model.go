@@ -146,7 +146,7 @@ func (m *machine) proposeISR() {
 	a.Partition, a.LeaderEpoch, a.PartitionEpoch = k.id, p.LeaderEpoch, p.PartitionEpoch
 	l := m.truth(k)
 	for _, b := range p.Replicas {
-		// Members may stay while they lag, for a while; others must have caught up.
+		// A lagging ISR member may stay in the ISR. Any other replica must have caught up to join.
 		may := slices.Contains(p.ISR, b) || l.leo[b] == l.leo[p.Leader] && m.serves(p, b)
 		if x := m.image.Broker(b); b == p.Leader || may && x != nil && m.t.OneIn(2, "in") {
 			a.NewEpochISR = append(a.NewEpochISR, isrOf(int64(b), x.Epoch)...)
@@ -385,7 +385,7 @@ func (m *machine) finish() {
 		m.boot(id, -1)
 		m.heartbeat(id, nil)
 	}
-	for range 3 { // an election may have to wait for a directory, an ISR for its leader
+	for range 3 { // a directory assignment, an election and an ISR change may each need a round
 		for id := int32(1); id <= brokers; id++ {
 			m.heartbeat(id, nil)
 		}

@@ -114,7 +114,7 @@ func (m *machine) features() {
 	u := kmsg.NewUpdateFeaturesRequestFeatureUpdate()
 	u.Feature, u.MaxVersionLevel, u.UpgradeType = meta.ELRVersionFeature, 1, upgrade
 	if m.elrEnabled() {
-		if model.Range(m.t, "off", 0, 9) > 0 { // it is on most of the time
+		if model.Range(m.t, "off", 0, 9) > 0 { // keep the ELR enabled most of the time
 			return
 		}
 		u.MaxVersionLevel, u.UpgradeType = 0, safeDowngrade

@@ -27,7 +27,7 @@ type world struct {
 	static *config.Config
 	now    clock.Instant
 	log    []meta.Record
-	view   // of a broker that has read the whole log
+	view   // the metadata as a fully caught-up broker sees it
 }
 
 func newWorld(t *model.T) *world {

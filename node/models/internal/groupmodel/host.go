@@ -49,7 +49,8 @@ func (h *host) boot() {
 	h.finish(h.shard.Loaded(h.now))
 }
 
-// loseAfterCompaction loads the log without the records that write appends, and without those that they replace.
+// loseAfterCompaction simulates losing the records that write appends, after compaction has removed the older
+// records of their keys. It then reloads the shard.
 func (h *host) loseAfterCompaction(write func()) {
 	cut := len(h.log)
 	write()
@@ -160,8 +161,7 @@ func timerText(k group.TimerKey) string {
 	return fmt.Sprintf("%s timer %s %s", [...]string{"session", "join", "sync", "retention", "group"}[k.Kind], k.Group, k.Member)
 }
 
-// compact keeps the newest record of each key among the first n, and tombstones only as long
-// as the rest may need them.
+// compact compacts the first n records: it keeps only the newest record of each key, and drops tombstones.
 func compact(log []group.Record, n int) []group.Record {
 	last := map[string]int{}
 	for i, r := range log[:n] {

@@ -32,7 +32,7 @@ type leader struct {
 // follower is the leader's view of a follower, from its fetches in this leader epoch.
 type follower struct {
 	offset, brokerEpoch   int64 // -1 before the first fetch
-	leaderEnd             int64 // at fetchedAt
+	leaderEnd             int64 // the leader's log end offset at fetchedAt
 	fetchedAt, caughtUpAt clock.Instant
 	logStart              int64
 }

@@ -205,7 +205,7 @@ func (n *node) step(e raft.Event, records *envelope) {
 
 // apply performs the core's effects. The node may crash between any two of them.
 func (n *node) apply(out raft.Effects, records *envelope) {
-	voters := n.storedVoters() // read first, because the commit may release a waiting voter change that follows it
+	voters := n.storedVoters() // the voters that decided this step's commit; the same step may append new ones
 	stages := []func(){
 		func() { n.persist(out.Persist) },
 		func() { n.resigned(out) },

@@ -50,8 +50,8 @@ func (h *host) writeMarkers(x *transactionalID) {
 	}
 }
 
-// step gives the shard a command, and calls specify for the expected result. Appends may start to fail, at the
-// same record for both.
+// step gives the shard a command, and calls specify for the expected result. Sometimes appends start to fail,
+// at the same record for the shard and the specification.
 func (h *host) step(x *transactionalID, c txn.Command, specify func()) {
 	accepts, checked := 1000, len(x.log)
 	if h.t.Rand.IntN(7) == 0 {

@@ -57,7 +57,7 @@ func ReadHistory(t *task.T, dirs []HistoryDir, skipped func(dir string, err erro
 		one, err := dir.Read(t)
 		switch {
 		case err == nil, errors.Is(err, disk.ErrNotExist):
-		case i > 0, errors.Is(err, lineage.ErrDamaged): // a broker starts with a failing data directory
+		case i > 0, errors.Is(err, lineage.ErrDamaged): // an unreadable data directory must not prevent startup
 			if skipped != nil {
 				skipped(dir.Path, err)
 			}

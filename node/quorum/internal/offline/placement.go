@@ -21,7 +21,7 @@ func CheckMoved(t *task.T, d disk.Disk, metadataLogDir string, logDirs []string)
 		if dir == metadataLogDir {
 			continue
 		}
-		if there, _ := holdsMetadata(t, d, dir); !there { // a broker starts without a failed data directory
+		if there, _ := holdsMetadata(t, d, dir); !there { // an unreadable data directory must not prevent startup
 			continue
 		}
 		if here, err := holdsMetadata(t, d, metadataLogDir); here || err != nil {

@@ -84,7 +84,7 @@ func ApplyRecovery(t *task.T, d disk.Disk, n StoppedNode, p *RecoveryPlan, o App
 	if err := n.giveUpHistory(t, d, image.Recovery().Generation); err != nil {
 		return nil, err
 	}
-	// Deletions of the old generation may be among the lost records.
+	// Forget the pending topic deletions. Their records may be lost, in which case the topics exist again.
 	if err := checkpoint.Remove(t, d, n.logPath()+"/"+metadir.DeletedFile); err != nil {
 		return nil, err
 	}
@@ -159,7 +159,7 @@ func (n *StoppedNode) unassigned(t *task.T, d disk.Disk, image *meta.Image) (pat
 		list, err := d.ReadDir(t, dir)
 		if err != nil && dir == n.MetadataLogDir {
 			return nil, err
-		} // a broker starts without a failed data directory
+		} // an unreadable data directory is skipped, as at startup
 		for _, f := range list {
 			index, err := strconv.ParseInt(f.Name[strings.LastIndexByte(f.Name, '-')+1:], 10, 32)
 			if !f.Dir || err != nil || f.Name == metadir.LogFolder {

@@ -216,7 +216,7 @@ func (c *Cache[K, V]) remove(x *item[K, V], gone []V) []V {
 	if x.err == nil {
 		gone = append(gone, x.value)
 	}
-	x.value = *new(V) // unread may still list the item
+	x.value = *new(V) // free the value, because c.unread may still reference the item
 	return gone
 }
 

@@ -58,8 +58,8 @@ func Backlog(m *remotelog.Manifest, l Log) []Segment {
 	return nil
 }
 
-// UploadDue reports whether the first segment of the backlog is stable and has waited for one of the
-// copy lags (KIP-1241).
+// UploadDue reports whether to upload the first segment of the backlog. The segment must be below the last
+// stable offset, and either lag.Ms old or followed by lag.Bytes of newer data (KIP-1241).
 func UploadDue(m *remotelog.Manifest, l Log, lag Limits, nowMs int64) bool {
 	backlog := Backlog(m, l)
 	if len(backlog) == 0 || backlog[0].End > l.LastStable {
