@@ -126,7 +126,7 @@ func (w *writer) duplicate(first *producer.Batch, info AppendInfo) AppendInfo {
 	info.LogStartOffset = w.start
 	info.MustSync = w.cfg.FlushMessages == 1 && first.LastOffset >= w.synced
 	if w.staged != nil && first.LastOffset >= w.leo.offset {
-		info.MustSync = true // staged before flush.messages changed
+		info.MustSync = true // the original was staged before flush.messages changed
 	}
 	return info
 }

@@ -16,8 +16,8 @@ import (
 //	───────┼─────────────┼───────────────┼────────────────┤
 //	       └─────────── uncovered: a recovery reads this ─┘
 
-// A segment point costs four more syncs. It is stored only if it covers 1/pointShare of a scheduler step, plus the
-// same amount for every producersPerShare producers in it.
+// A segment point costs four more syncs, so it must cover a minimum of new bytes. The minimum is
+// syncScheduler.step divided by pointShare, and grows by that amount for every producersPerShare producers.
 const pointShare, producersPerShare = 16, 64
 
 // backgroundSync tracks one log's appends, queues the log with its directory's syncScheduler, and stores its segment
@@ -60,8 +60,8 @@ type growth struct {
 // loaded records how many bytes of a recovered log follow its segment point.
 func (b *backgroundSync) loaded(uncovered int64) { b.growth.uncovered = uncovered }
 
-// begin queues a loaded log if it needs a segment point. Loading cannot do that, because it does not hold the Gate,
-// and closes the log again if another one fails.
+// begin queues a loaded log if it needs a segment point. This cannot happen during loading, which does not
+// hold the Gate, and which closes all logs again if one fails to load.
 func (b *backgroundSync) begin(t *task.T) { b.uncover(t, b.growth.uncovered) }
 
 // reset forgets the queues of the old directory after the log has moved.

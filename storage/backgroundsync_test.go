@@ -84,7 +84,7 @@ func (e *events) checkedBytes() (n int64) {
 func writeAroundPoint(m *machine) (want derivedState, covered, size int64) {
 	withSyncedLog(m, DirConfig{SyncBytes: 1 << 20, SyncMs: 1000}, func(t *task.T, l *Log) {
 		appendTxns(t, l, 100)
-		l.SetHighWatermark(l.LogEndOffset() - 7) // below a marker
+		l.SetHighWatermark(l.LogEndOffset() - 7) // leaves a transaction marker above the high watermark
 		covered = l.Size()
 		pause(t, 3*time.Second)
 		appendTxns(t, l, 7)

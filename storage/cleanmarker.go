@@ -15,8 +15,9 @@ import (
 type cleanMarker struct {
 	Version     int   `json:"version"`
 	BrokerEpoch int64 `json:"brokerEpoch"`
-	// RecoveryPointsCRC reveals an old recovery point checkpoint, beside which old logs would seem complete.
-	// A directory with the metadata log omits it, because that log's end reveals the same.
+	// RecoveryPointsCRC detects a recovery point checkpoint restored from an old copy, which would make equally
+	// old logs seem complete. A directory with the metadata log omits it, because that log's end offset reveals an
+	// old copy.
 	RecoveryPointsCRC uint32 `json:"recoveryPointsCrc,omitempty"`
 }
 
@@ -27,7 +28,7 @@ func writeCleanMarker(t *task.T, dk disk.Disk, dir string, brokerEpoch int64, wi
 			return err
 		}
 	}
-	b, _ := json.Marshal(m) // numbers cannot fail
+	b, _ := json.Marshal(m) // a struct of integers always encodes
 	return checkpoint.Replace(t, dk, dir+"/"+checkpoint.CleanShutdownFile, b)
 }
 

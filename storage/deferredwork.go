@@ -20,7 +20,7 @@ const (
 type deferredWork struct {
 	owner deferredOwner
 
-	mu           *task.Mutex   // the log's; guards the fields below
+	mu           *task.Mutex   // the log's mutex; guards the fields below
 	index, flush clock.Instant // 0 if nothing is scheduled
 	listed       bool
 }

@@ -64,7 +64,7 @@ type Dir struct {
 	marks      map[string]int64
 	cleaned    map[string]int64
 	compacted  bool             // the directory has a cleaner checkpoint, or needs one
-	stale      map[string]int64 // checkpointed names that may belong to deleted logs, each with the staleMarks of its marking
+	stale      map[string]int64 // checkpointed names that may belong to deleted logs; the value is staleMarks when added
 	staleMarks int64
 	rand       *rand.Rand
 	pending    []*deferredWork
@@ -152,7 +152,7 @@ func (d *Dir) open(t *task.T) (err error) {
 		return err
 	}
 	if pointsMissing {
-		d.prevEpoch = -1 // nothing shows whether the logs are still complete
+		d.prevEpoch = -1 // without recovery points, the logs may be incomplete
 	}
 	return d.space.Open(t, len(d.points) > 0)
 }

@@ -28,7 +28,7 @@ func (d *Dir) Load(t *task.T, cfgOf func(topic string, id [16]byte) Config, prog
 	logs := r.logs
 	if err := d.each(t, "recover", d.cfg.RecoveryThreads, len(logs), r.load); err != nil {
 		for _, l := range logs {
-			err = errors.Join(err, l.closeSegments(t)) // those that were loaded before the failure
+			err = errors.Join(err, l.closeSegments(t)) // some logs were loaded before the failure
 		}
 		return nil, d.fault(t, err)
 	}
@@ -204,7 +204,7 @@ func (d *Dir) loadLog(t *task.T, l *Log, files []disk.Info, onSegment func()) er
 	l.observe(Event{Kind: LogCorrupt, From: min(got.End, got.Point), Offset: got.Point, Err: err})
 	if got.StorePoint {
 		d.mu.Lock()
-		d.points[name] = got.Point // for Reload
+		d.points[name] = got.Point // Reload uses this point after the repair
 		d.mu.Unlock()
 	}
 	l.mu.Lock()

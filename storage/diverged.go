@@ -39,12 +39,12 @@ func (l *Log) CutDiverged(t *task.T, d Divergence) error {
 	return w.giveUpTail(t, d, func() error { return w.truncateTo(t, d.Offset) })
 }
 
-// giveUpTail calls cut, which removes the records from the offset on. It sets them aside unless the
-// policy lets them be destroyed.
+// giveUpTail calls cut, which removes the records from d.Offset on. It keeps them in a -stray folder unless
+// destroy.Check allows destroying them.
 func (w *writer) giveUpTail(t *task.T, d Divergence, cut func() error) error {
 	o, from := w.Offsets(), max(d.Offset, w.LocalStartOffset())
 	if w.Unloaded() {
-		o.LogEnd, o.HighWatermark = o.SyncedEnd, o.SyncedEnd // all that was durable may be committed
+		o.LogEnd, o.HighWatermark = o.SyncedEnd, o.SyncedEnd // any durable record may have been committed
 	}
 	why := destroy.Election{HighWatermark: o.HighWatermark, Unclean: max(w.EpochAt(from), 0) < d.UncleanEpoch}
 	if destroy.Check(from, o.LogEnd, why) == nil {

@@ -12,8 +12,8 @@ import (
 	"seedlog/storage/internal/segment"
 )
 
-// StoredEpoch returns the leader epoch in the header of the first batch that reaches the offset. It is -1 if
-// that has none. found is false if the local log has no such batch.
+// StoredEpoch returns the leader epoch in the header of the first batch whose last offset is at least offset,
+// or -1 if the header has no epoch. found is false if the local log has no such batch.
 func StoredEpoch(t *task.T, l *Log, offset int64) (e int32, found bool, err error) {
 	data, err := l.ReadInto(t, offset, 1, ToLogEnd, true, nil)
 	if errors.Is(err, ErrOffsetOutOfRange) || errors.Is(err, ErrNotLocal) {
@@ -26,8 +26,9 @@ func StoredEpoch(t *task.T, l *Log, offset int64) (e int32, found bool, err erro
 	return b.LeaderEpoch, err == nil, err
 }
 
-// EpochlessEnd returns the offset to which a replica without any leader epoch must be truncated, given its
-// log end offset. That is end itself if the replica agrees with l. Otherwise it must be compared again.
+// EpochlessEnd returns the offset to which a replica without any leader epoch must be truncated, given its log
+// end offset. It returns end if the replica agrees with l. Otherwise the replica must be compared again after
+// the truncation.
 func EpochlessEnd(t *task.T, l *Log, end int64) (int64, error) {
 	if l.EpochAt(end-1) < 0 {
 		return end, nil

@@ -140,7 +140,7 @@ func TestReplicaThatBeginsInsideAnOldMessageIsCompacted(t *testing.T) {
 	eachOldFormat(t, func(m *machine, messages [][]byte) {
 		m.boot(func(tk *task.T, env Env) {
 			l := oldReplica(tk, env, 1, 2, messages[2*len(messages)/24:])
-			want := consumedOffsets(tk, l)[1:] // offset 23 has the key of 2
+			want := consumedOffsets(tk, l)[1:] // compaction drops offset 2, whose key recurs at offset 23
 			check(l.Roll(tk))
 			compactNow(tk, l)
 			expect("damage", len(findDamage(tk, l)), 0)

@@ -144,7 +144,7 @@ func (w *writer) takeSegments(f *writer, path string) (gone []*segment.Segment) 
 	segs, leo, synced, marked := *f.segs.Load(), f.leo, f.synced, f.marked
 	f.segs.Store(new([]*segment.Segment))
 	f.closed = true
-	f.pointMax = leo.offset - 1 // a concurrent checkpoint may still store f's point for the log, which stays open
+	f.pointMax = leo.offset - 1 // a concurrent checkpoint may store f's recovery point, which must suit an open log
 	f.mu.Unlock()
 	w.mu.Lock()
 	defer w.mu.Unlock()

@@ -154,7 +154,7 @@ func restoreFromPeer(t *testing.T, cfg Config, segment int64, alsoLost ...string
 }
 
 func TestOldFilesOverALogChangeNothing(t *testing.T) {
-	for _, old := range []string{checkpoint.LeaderEpochFile, ""} { // a suffix of the names
+	for _, old := range []string{checkpoint.LeaderEpochFile, ""} { // restores the files with this suffix; "" means all
 		for _, compact := range []bool{false, true} {
 			m, cfg := newMachine(t, 1), Config{SegmentBytes: 1000, Compact: compact}
 			write := func(epoch int32, batches int) {

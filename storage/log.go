@@ -24,7 +24,7 @@ type Log struct {
 	partition int32
 	future    bool // see Future
 
-	dir    task.Published[Dir] // changed by Exchange, under gate; not initialized, so that loads are no scheduling points
+	dir    task.Published[Dir] // changed by Exchange, under gate; Init is skipped, so that Load never yields in simulation
 	folder folder.Folder
 	// segs is sorted by offset, and the last segment is active. It is copied on write, under gate and mu.
 	segs          task.Published[[]*segment.Segment]
@@ -274,9 +274,8 @@ func (l *Log) beginEpoch(t *task.T, e int32, mayDefer bool) (start int64, err er
 	return start, w.assignEpoch(t, e, start)
 }
 
-// deferEpoch adds the epoch to the cache without storing it, if the log has no recent appends. It reports
-// whether the log has none. A busy log stores the epoch at once, so that its next append does not wait for the
-// file.
+// deferEpoch caches the epoch without storing it, and returns true, if the log has no recent appends. For a
+// busy log the caller stores the epoch at once, so that the next append does not wait for the file.
 func (w *writer) deferEpoch(e int32, offset int64) bool {
 	w.mu.Lock()
 	defer w.mu.Unlock()

@@ -24,7 +24,7 @@ type readView struct {
 	dir      *task.Published[Dir] // used only by reader
 	metadata bool                 // reads of the metadata log are neither verified nor throttled
 
-	mu      *task.Mutex // the log's; guards the fields below
+	mu      *task.Mutex // the log's mutex; guards the fields below
 	offsets *offsetState
 	cfg     *Config
 }

@@ -111,7 +111,7 @@ func TestHoleDoesNotEndAtADamagedOffset(t *testing.T) {
 	m := newMachine(t, 9)
 	m.boot(func(tk *task.T, env Env) {
 		l, good := newReplica(tk, env, 1), newReplica(tk, env, 2)
-		m.rot(l, 11, 9, 1) // a length
+		m.rot(l, 11, 9, 1) // damages the batch's length field
 		m.rot(l, 18, 7, 2) // offset 18 becomes 16
 		damage := findDamage(tk, l)
 		check(l.Repair(tk, peersOf(good)))
@@ -138,7 +138,7 @@ func TestRepeatedFetchIsVerified(t *testing.T) {
 	m := newMachine(t, 2)
 	m.boot(func(tk *task.T, env Env) {
 		l := newReplica(tk, env, 1)
-		m.d.FlipBits(layout.SegmentName(l.Path(), 0, layout.LogSuffix), 70, 1) // in the page cache too
+		m.d.FlipBits(layout.SegmentName(l.Path(), 0, layout.LogSuffix), 70, 1) // also damages the cached page
 		must(l.ReadInto(tk, 0, 1000, ToHighWatermark, true, nil))
 		tk.Sleep(tk.Now().Add(time.Second))
 		_, err := l.ReadInto(tk, 0, 1000, ToHighWatermark, true, nil)
@@ -150,7 +150,7 @@ func TestUnloadedReplicasRepairEachOther(t *testing.T) {
 	m := newMachine(t, 3)
 	var want []byte
 	m.boot(func(tk *task.T, env Env) {
-		for i, at := range []int{70, 10, 7} { // a value, a length, an offset
+		for i, at := range []int{70, 10, 7} { // positions in a record value, the length field and the base offset
 			l := newReplica(tk, env, i)
 			want = readAll(tk, l, ToLogEnd)
 			m.rot(l, 4+i, at, 2)
@@ -283,7 +283,7 @@ func TestSalvageLosesOnlyDamagedBatches(t *testing.T) {
 		l := newReplica(tk, env, 1)
 		check(l.Dir().CloseClean(tk, 1))
 		path, size := layout.SegmentName(l.Path(), 0, layout.LogSuffix), int64(len(numberedBatch(0)))
-		for _, at := range []int64{3*size + 70, 8*size + 7, 19*size + 10} { // a value, an offset, the last length
+		for _, at := range []int64{3*size + 70, 8*size + 7, 19*size + 10} { // damages a record value, a base offset and the last batch's length
 			m.d.FlipBits(path, at, 2)
 		}
 		before, _ := m.d.ReadFile(path)

@@ -15,7 +15,8 @@ import (
 	"seedlog/storage/internal/space"
 )
 
-// sealRecords seals one segment of 10 kB records with the keys [from, to), after an older value of the first.
+// sealRecords writes and seals a segment of 10 kB records with the keys [from, to). It writes the first key
+// twice, so that compaction has a record to remove.
 func sealRecords(t *task.T, l *Log, from, to int) {
 	pairs := []string{fmt.Sprintf("%d=old", from)}
 	for i := from; i < to; i++ {
@@ -230,7 +231,7 @@ func TestAFullDiskStartsWithoutSummaries(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			const logs = 2 * space.BallastInodes
 			m := newMachine(t, 1)
-			m.boot(func(tk *task.T, env Env) { // as a release without summaries and without a ballast of inodes
+			m.boot(func(tk *task.T, env Env) { // imitates an earlier release, without summaries or inode ballast
 				d := must(OpenDir(tk, env, lossDir, DirConfig{BallastBytes: 8 << 10}))
 				for i := range int32(logs) {
 					l := must(d.Create(tk, "a", [16]byte{1}, i, Config{}))

@@ -25,7 +25,7 @@ type writer struct {
 // offsetState is where a log begins and ends.
 //
 //   - start ≤ hw.offset ≤ leo.offset, and leo is at the end of the active segment.
-//   - start is below the first segment only in a tiered log, and hw never does.
+//   - start is below the first segment only in a tiered log, and hw never is.
 //   - The positions in hw, lso and recent are of the current generation, or unresolved.
 type offsetState struct {
 	start       int64
@@ -36,12 +36,12 @@ type offsetState struct {
 	lso         position // of the last stable offset, if resolved
 	recent      recent
 	truncations int64 // the generation; reads and syncs are retried if it changes under them
-	audited     int64 // Audit has reported the generations below this one
+	audited     int64 // Audit has reported all lower generations
 }
 
 // historyState is the state derived from all batches, including staged ones.
 //
-//   - An epoch is durable before its first batch is written. Only BeginEpoch sets epochs before it is durable.
+//   - An epoch is durable before its first batch is written. Only BeginEpoch caches an epoch before storing it.
 //   - fence never goes back.
 type historyState struct {
 	epochs    epoch.Cache

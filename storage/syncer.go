@@ -22,7 +22,7 @@ type syncer struct {
 	folder *folder.Folder
 	segs   *task.Published[[]*segment.Segment]
 
-	mu      *task.Mutex   // the log's; guards the fields below
+	mu      *task.Mutex   // the log's mutex; guards the fields below
 	offsets *offsetState  // read only
 	service *serviceState // read only
 	state   *syncState
@@ -180,7 +180,7 @@ func (s *syncer) syncOnce(t *task.T) error {
 	indexes := s.indexSyncs
 	s.mu.Unlock()
 
-	summaries := s.folder.SummarizeSealed(segs, sealed, to) // first, so that they describe nothing unsynced
+	summaries := s.folder.SummarizeSealed(segs, sealed, to) // built before the sync, so that they cover only synced data
 	err := s.folder.SyncFiles(t, segs, sealed, from, path)
 	if active := segs[len(segs)-1]; err == nil && indexes.pending() {
 		err = cmp.Or(active.SyncIndexes(t), active.SyncTxns(t))
@@ -191,7 +191,7 @@ func (s *syncer) syncOnce(t *task.T) error {
 	if err == nil {
 		err = s.folder.StoreSummaries(t, summaries)
 	}
-	if n := len(sealed); err == nil && n > 0 && sealed[n-1] == segs[len(segs)-1] { // a clean shutdown
+	if n := len(sealed); err == nil && n > 0 && sealed[n-1] == segs[len(segs)-1] { // only a clean shutdown seals the last segment
 		err = s.folder.PruneSummaries(t)
 	}
 	s.mu.Lock()

@@ -16,7 +16,7 @@ type tier struct {
 	folder *folder.Folder
 	segs   *task.Published[[]*segment.Segment]
 
-	mu      *task.Mutex   // the log's; guards the fields below
+	mu      *task.Mutex   // the log's mutex; guards the fields below
 	offsets *offsetState  // only start is used
 	service *serviceState // read only
 
@@ -79,7 +79,7 @@ func (r *tier) takeForgotten() (start int64, ok bool) {
 // storeEviction durably records that the segments below an offset are evicted, because a power loss may bring back any
 // of their files. The caller holds the log's Gate.
 func (r *tier) storeEviction(t *task.T, generation, below int64) error {
-	if r.evicted.Happened && r.evicted.Generation != generation { // so far only the old record implies the raised log start
+	if r.evicted.Happened && r.evicted.Generation != generation { // checkpoint the raised log start, which only the old eviction record implies
 		if err := r.owner.checkpointStart(t); err != nil {
 			return r.owner.failed(t, err)
 		}

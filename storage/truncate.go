@@ -48,7 +48,8 @@ func (w *writer) truncateTo(t *task.T, offset int64) (err error) {
 		return w.truncateFully(t, min(offset, l.LogStartOffset()))
 	}
 	if cut.offset == l.LogStartOffset() && !w.knowsEpochBelowStart() {
-		// Without that epoch, no leader can confirm the deleted records or the producer state that they left.
+		// Without the epoch below the log start, no leader can confirm the deleted records, so drop their producer
+		// state.
 		return w.truncateFully(t, cut.offset)
 	}
 	if err := w.prepareCut(t, cut.base); err != nil {
@@ -114,7 +115,7 @@ func (w *writer) cutAt(t *task.T, segs []*segment.Segment, offset int64) (positi
 }
 
 // lowerRecoveryPoint durably lowers the recovery point before a truncation to offset. Otherwise the next
-// startup would mistake a lost new tail for damage to synced data. The point stays at or below most until
+// startup would mistake a lost new tail for damage to synced data. The argument most caps the point until
 // liftRecoveryPoint. This is needed even if only unsynced records are removed: the stored point may equal
 // offset, and it must not equal the log end (see syncer.recoveryPoint).
 func (w *writer) lowerRecoveryPoint(t *task.T, offset, most int64) error {

@@ -26,7 +26,8 @@ func (l *Log) repairable() error {
 	return l.Err()
 }
 
-// surveyUnloaded reads the segments, newest first, until one has holes. Recovery reads only the newest.
+// surveyUnloaded reads the segments until one has holes. It starts with the newest, because recovery reads
+// only the newest segments.
 func (l *Log) surveyUnloaded(t *task.T) error {
 	w := l.enter(t)
 	defer l.gate.Leave(t)

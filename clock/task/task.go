@@ -81,7 +81,7 @@ type T struct {
 
 	watch stopwatch
 
-	// Impl belongs to the Runtime.
+	// Impl holds the Runtime's own state for the task.
 	Impl any
 }
 
@@ -146,5 +146,5 @@ func (t *T) Stopping() bool { return t.group.stopping.Load() }
 // Go starts a sibling task in t's group.
 func (t *T) Go(name string, fn func(t *T)) *T { return t.group.Go(name, fn) }
 
-// stopFlag is separate so that a park reads it without the group's Mutex.
+// stopFlag is atomic so that Park can read it without the group's Mutex.
 type stopFlag = atomic.Bool

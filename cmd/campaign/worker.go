@@ -42,7 +42,7 @@ type outcome struct {
 
 	// PatchIdle is set if the run's mutant can be switched and none of its functions was called.
 	PatchIdle bool
-	// Hits is set if the request has Guards, and Sites if it has Sites.
+	// Hits is set if request.Guards was set, and Sites if request.Sites was.
 	Hits  guard.Hits
 	Sites []guard.Site
 

@@ -107,7 +107,7 @@ func TestARetryWithoutIdempotenceIsReported(t *testing.T) {
 			_ = c.within(time.Second).produce("tea", "milk")
 			gzip := record.NewOptions(0)
 			gzip.Codec = record.Gzip
-			c.must(c.produceBatch(1, -1, nil, c.batch(gzip, "tea", "milk", "bread"))) // another batch, with other timestamps
+			c.must(c.produceBatch(1, -1, nil, c.batch(gzip, "tea", "milk", "bread"))) // the retry has a new batch and new timestamps
 			time.Sleep(time.Minute)
 			c.expectReport(seedlogtest.DuplicateRecords, "stored 2 records", "offset 2", "enable.idempotence=true")
 		})
@@ -178,7 +178,7 @@ func (c client) produceEach(values ...string) {
 func TestACommitPastUnfetchedRecordsIsReported(t *testing.T) {
 	virtual(t, func(t *testing.T, c client) {
 		c.produceEach("0", "1", "2", "3")
-		c.expectStored("0", "1", "2", "3") // by a client outside the group
+		c.expectStored("0", "1", "2", "3") // reads with a client outside the group
 		c.fetchOne(0)
 		c.commit(1)
 		c.expectNoFindings()

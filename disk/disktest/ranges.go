@@ -144,7 +144,7 @@ func releaseDuringPiece(c *C) {
 	}
 	r.Release()
 	c.close(f)
-	c.create("g", "other") // must not get the descriptor of the piece in progress
+	c.create("g", "other") // must not reuse the descriptor that r is still reading
 	b := make([]byte, 5)
 	_, err := r.File().(disk.Pinned).ReadPinned(c.T, b, 0)
 	c.ok(err)

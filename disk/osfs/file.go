@@ -75,7 +75,8 @@ func (f *file) end() {
 	}
 }
 
-// lastLocked reports once that nothing uses the descriptor any more.
+// lastLocked reports whether the descriptor is now unused, so that the caller must close it. It returns true
+// only once.
 func (f *file) lastLocked() bool {
 	if f.done || !f.unpin || f.users > 0 {
 		return false

@@ -128,7 +128,7 @@ func (d *Disk) Open(t *task.T, name string, mode disk.Mode) (disk.File, error) {
 		return nil, fail("open", name, err)
 	}
 	if mode == disk.Read {
-		// The kernel opens directories for reading; the contract does not.
+		// The kernel allows opening a directory for reading, but disk.Disk requires ErrIsDir.
 		var st unix.Stat_t
 		if err = unix.Fstat(fd, &st); err == nil && st.Mode&unix.S_IFMT == unix.S_IFDIR {
 			err = unix.EISDIR

@@ -2,8 +2,8 @@ package tcp
 
 import "seedlog/net"
 
-// receiveMinBytes, which Linux doubles, holds the window that the handshake has offered. With a smaller buffer,
-// a connection that is already established can fall to about 100 kB/s.
+// receiveMinBytes is the smallest receive buffer. Linux doubles it, which covers the window offered in the TCP
+// handshake. With a smaller buffer, an established connection can slow to about 100 kB/s.
 const receiveMinBytes = 32 << 10
 
 // SetBuffers implements net.BufferSetter. If the system refuses a size, the buffer stays as it is.

@@ -8,7 +8,7 @@ import (
 	"unicode/utf8"
 )
 
-// attributeSET is a relative distinguished name. encoding/asn1 reads the suffix of the type's name.
+// attributeSET is a relative distinguished name. The suffix SET makes encoding/asn1 treat it as a SET OF.
 type attributeSET []struct {
 	Type  asn1.ObjectIdentifier
 	Value asn1.RawValue

@@ -128,7 +128,7 @@ func deadline(t *task.T, until clock.Instant) time.Time {
 	if until == clock.Never {
 		return time.Time{}
 	}
-	left := until.Sub(t.Now()) // first, so that a pause between the two clocks cannot make the deadline early
+	left := until.Sub(t.Now()) // read t.Now first, so that a pause cannot make the deadline early
 	return time.Now().Add(left)
 }
 

@@ -102,7 +102,7 @@ var recordPool = sync.Pool{New: func() any {
 
 // encrypt sends plaintext through secure, which writes to w.
 func (w *recordWriter) encrypt(secure *tls.Conn, plaintext []byte) error {
-	if err := secure.Handshake(); err != nil { // its records must not be held back
+	if err := secure.Handshake(); err != nil { // handshake records must be sent at once, not batched
 		return err
 	}
 	batch := recordPool.Get().(*[]byte)

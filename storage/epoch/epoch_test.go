@@ -63,7 +63,7 @@ func TestConflictingEntriesAreRemoved(t *testing.T) {
 // Batches correct a cache that a power loss has left inconsistent with them.
 func TestConfirmFollowsTheBatches(t *testing.T) {
 	c := of(3, 0, 4, 50, 5, 100)
-	c.Confirm(4, 100) // the truncation before epoch 5 came undone
+	c.Confirm(4, 100) // the power loss undid the truncation that preceded epoch 5
 	c.Confirm(4, 120)
 	if got := c.Entries(); !slices.Equal(got, []Entry{{3, 0}, {4, 50}}) {
 		t.Fatal(got)

@@ -83,9 +83,9 @@ type State struct {
 	end          int64                   // see End
 	verifying    map[int64]*Verification // by producer id
 	refusals     map[int64]refusal       // by producer id
-	markers      map[int64]Attempt       // the newest admitted one, by producer id
+	markers      map[int64]Attempt       // the newest admitted attempt, by producer id
 	nowMs        int64                   // see SetClock
-	// incompleteMs is when the state began without the producers of earlier offsets, or 0.
+	// incompleteMs is the time since which the state has been incomplete (see Incomplete), or 0.
 	incompleteMs int64
 	// span numbers the gapless runs of applied offsets, from 1. It increases wherever compaction has removed
 	// batches.

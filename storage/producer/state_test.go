@@ -142,13 +142,13 @@ func TestLastStableOffsetWaitsForTheMarkerToBeReplicated(t *testing.T) {
 		}
 	}
 	unstable(-1)
-	must(1, 0)         // 0-4
-	must(2, 0)         // 5-9
-	must(1, 5)         // 10-14
-	l.must(3, 0, 0, 1) // 15
+	must(1, 0)         // offsets 0-4
+	must(2, 0)         // offsets 5-9
+	must(1, 5)         // offsets 10-14
+	l.must(3, 0, 0, 1) // offset 15
 	l.s.OnHighWatermark(16)
 	unstable(0)
-	done, ok, err := l.mark(1, 0, 7, true) // 16
+	done, ok, err := l.mark(1, 0, 7, true) // offset 16
 	want := producer.Completed{ProducerID: 1, FirstOffset: 0, LastOffset: 16, Aborted: true, LastStableOffset: 5}
 	if err != nil || !ok || done != want {
 		t.Errorf("%+v %v %v", done, ok, err)
@@ -161,7 +161,7 @@ func TestLastStableOffsetWaitsForTheMarkerToBeReplicated(t *testing.T) {
 	if open := l.s.Ongoing(); len(open) == 0 || open[0].FirstOffset != 5 {
 		t.Errorf("the open transactions are %v", open)
 	}
-	done, ok, _ = l.mark(2, 0, 7, false) // 17
+	done, ok, _ = l.mark(2, 0, 7, false) // offset 17
 	if !ok || done.LastStableOffset != 18 || done.Aborted {
 		t.Errorf("%+v", done)
 	}

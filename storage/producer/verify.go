@@ -8,11 +8,10 @@ import (
 	"seedlog/storage/record"
 )
 
-// Verification guards the first write of a transaction to a partition (KIP-890). The leader takes
-// one, asks the coordinator whether the partition is in the transaction, and presents it with the
-// batch. A marker in between revokes it, because the coordinator's answer may then be about a
-// transaction that is over. Verifications are compared by identity: a later one does not revive
-// an earlier one.
+// Verification is a token that guards the first write of a transaction to a partition (KIP-890). The leader
+// creates it, checks with the coordinator that the partition is in the transaction, and passes the token with
+// the batch. A marker in between revokes the token, because the coordinator's response may then concern a
+// finished transaction. Tokens are compared by identity, so a new token does not revive a revoked one.
 type Verification struct {
 	epoch     int16
 	lowestSeq int32 // lowest base sequence of the batches that requested it
@@ -37,8 +36,8 @@ type Attempt struct {
 	Serial           int64 // above 0, and higher in each request
 }
 
-// admitAttempt refuses a marker that its retry has overtaken. A marker is bound to one leader epoch, so
-// the attempts need not outlive that.
+// admitAttempt rejects a marker that arrives after its own retry. A marker is valid in only one leader epoch,
+// so attempts need not be remembered across epochs.
 func (s *State) admitAttempt(id int64, a Attempt) error {
 	if a.Serial == 0 {
 		return nil

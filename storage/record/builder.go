@@ -210,7 +210,7 @@ func recordBodySize(r *Record, offsetDelta int32, timestampDelta int64) int {
 
 func appendNullable(dst, b []byte) []byte {
 	if b == nil {
-		return append(dst, 1) // -1
+		return append(dst, 1) // the length -1, zigzag-encoded
 	}
 	return append(appendVarint(dst, int32(len(b))), b...)
 }

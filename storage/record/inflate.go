@@ -29,8 +29,8 @@ const (
 	keepWindowBytes    = 8 << 20 // a codec that grew beyond this is not kept
 )
 
-// SmallWindowBytes is the zstd window of nearly all batches: up to level 19 of the reference
-// encoder, and every level of the others.
+// SmallWindowBytes is a zstd window size that suffices for nearly all batches. It covers the reference encoder
+// up to level 19, and other encoders at every level.
 const SmallWindowBytes = 8 << 20
 
 // InflateNeeds returns an upper bound for the memory needed to decompress the batch, and the WindowMaxBytes
@@ -48,7 +48,7 @@ func InflateNeeds(batch []byte) (bytes int64, windowMaxBytes int) {
 		return slack + min(DefaultBlockMaxBytes, 22*int64(len(batch))), 0
 	case Lz4:
 		if l := (lz4Blocks{}); l.reset(batch[HeaderSize:]) {
-			return slack + int64(l.max)*5/4, 0 // with the smaller buffers that it outgrows
+			return slack + int64(l.max)*5/4, 0 // the extra quarter covers the buffers discarded while growing
 		}
 		return slack + 2*(4<<20), 0 // the largest block, and the one before
 	case Zstd:

@@ -9,12 +9,13 @@ import (
 // which walkRecord and walk.record then check. It never rejects a record itself.
 
 const (
-	// shortMax bounds the varints of up to three bytes, before their zigzag is undone.
+	// shortMax is above every varint of up to three bytes, before zigzag decoding.
 	shortMax = 1 << 21
 	// skimSlack bytes must follow the start and the end of a record, so that its varints can be
 	// loaded as words.
 	skimSlack = 20
-	// crcPieceBytes fit the first-level cache, and are a whole number of hash/crc32's strides.
+	// crcPieceBytes is how much is checksummed at a time. It fits the L1 cache, and is a multiple of hash/crc32's
+	// block size.
 	crcPieceBytes = 6 * 3 * 1344
 )
 

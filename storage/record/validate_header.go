@@ -25,8 +25,8 @@ func ValidateHeader(batch []byte, lim Limits) (info Info, ok bool) {
 	return Info{Header: h, Count: h.Count, MaxTimestamp: h.MaxTimestamp}, true
 }
 
-// timestampsSuffice reports whether the header's timestamps are plausible and within the limits.
-// It does not have the smallest one, and some clients leave the largest one unset.
+// timestampsSuffice reports whether the header alone shows that the timestamps are plausible and within the
+// limits. A header lacks the smallest timestamp, and some clients leave the largest unset.
 func timestampsSuffice(h *Header, lim *Limits) bool {
 	if h.TimestampType() == LogAppendTime {
 		return false

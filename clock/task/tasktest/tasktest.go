@@ -63,7 +63,7 @@ func Run(t *testing.T, w World) {
 	}
 }
 
-// in is a deadline d from now; waits that should succeed use a generous one.
+// in returns the deadline d from now. Waits that should succeed pass a generous d.
 func in(t *task.T, d time.Duration) clock.Instant { return t.Now().Add(d) }
 
 const long = 10 * time.Minute

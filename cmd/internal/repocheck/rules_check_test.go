@@ -116,7 +116,7 @@ func (w *walker) under(e ast.Expr) types.Type {
 		return nil
 	}
 	if p, ok := t.(*types.TypeParam); ok {
-		// A type parameter of core type map ranges like one.
+		// Use the core type, so that a range over a type parameter such as ~map[K]V counts as a range over a map.
 		if i, ok := p.Constraint().Underlying().(*types.Interface); ok && i.NumEmbeddeds() == 1 {
 			if u, ok := i.EmbeddedType(0).(*types.Union); ok && u.Len() == 1 {
 				return u.Term(0).Type().Underlying()

@@ -29,7 +29,8 @@ var destructive = words(`
 // asksPolicy lists destroy.Check, and the functions that call it on behalf of their callers.
 var asksPolicy = words(`destroy.Check storage.writer.giveUpTail storage.writer.startAfterDeletion`)
 
-// needsNoDecision are the functions that use a destructive one without destroying records, by what they remove.
+// needsNoDecision lists the functions that call a destructive function but destroy no records, grouped by what
+// they remove.
 var needsNoDecision = map[string][]string{
 	"indexes, producer snapshots and markers": words(`
 		segment.Segment.EmptyIndexes segment.Segment.StoreTxns segment.txnFile.reset segment.indexFile.seal segment.indexFile.save
@@ -54,7 +55,7 @@ func TestOnlyThePolicyDestroysRecords(t *testing.T) {
 	declared := map[string]bool{}
 	for _, pkg := range load(t, "./storage/...", "./node/...") {
 		if class(strings.TrimPrefix(pkg.PkgPath, "seedlog/")) == "S" {
-			continue // a model
+			continue // simulation code is exempt
 		}
 		problems = append(problems, unaskedRemovals(pkg, declared)...)
 		for _, def := range pkg.TypesInfo.Uses {
@@ -121,7 +122,7 @@ func firstUnasked(info *types.Info, body *ast.BlockStmt) (use *ast.Ident) {
 		if id, ok := n.(*ast.Ident); ok && !asked && use == nil {
 			switch name := qualifiedName(info.Uses[id]); {
 			case slices.Contains(asksPolicy, name):
-				asked = !discards(stack[len(stack)-3]) // above the selector and the call
+				asked = !discards(stack[len(stack)-3]) // the node that encloses the call
 			case slices.Contains(destructive, name):
 				use = id
 			}

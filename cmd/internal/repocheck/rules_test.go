@@ -195,7 +195,7 @@ func importProblem(from, to string) string {
 		return ""
 	}
 	if class(from) == "S" && matches("seedlog/sim/...", to) {
-		return "" // also for the models below node and storage
+		return "" // simulation code may import sim, even below node and storage
 	}
 	for _, f := range forbidden {
 		if matches(f.from, from) && matches(f.to, to) {

@@ -22,13 +22,14 @@ import (
 type Job struct {
 	Log  logview.Log
 	Name string           // of the log, for errors
-	View logview.Snapshot // from before the pass, while no truncation was half done
+	View logview.Snapshot // taken before the pass, while no truncation was in progress
 	// KeepExpired keeps tombstones and markers after their delete horizon.
 	KeepExpired bool
 	// Throttle, if set, is called with the number of bytes read and written. It may block.
 	Throttle func(t *task.T, bytes int64)
 
-	// Map is memory to reuse, of at most MapBytes, and filled up to MapLoadPPM. Seed draws its hash seed.
+	// Map is a reusable offset map. MapBytes limits its size and MapLoadPPM its load factor. Seed returns its hash
+	// seed.
 	Map                  *policy.OffsetMap
 	MapBytes, MapLoadPPM int64
 	Seed                 func() uint64

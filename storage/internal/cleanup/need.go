@@ -17,7 +17,7 @@ type Need struct {
 // than max.compaction.lag.ms.
 func CheckCompaction(t *task.T, l logview.Log) (need Need, err error) {
 	v, nowMs := l.Snapshot(), t.UnixMilli()
-	if !v.Settings.Compact || len(v.Segments) == 0 || l.Err() != nil { // a repair may have loaded it since the snapshot
+	if !v.Settings.Compact || len(v.Segments) == 0 || l.Err() != nil { // v may be empty although a repair has since reloaded the log
 		return need, nil
 	}
 	delay, err := compactionDelay(t, &v, len(v.Segments)-1, nowMs)

@@ -63,7 +63,7 @@ func retainedFrom(t *task.T, v *logview.Snapshot, nowMs int64, remember func(log
 		if err != nil || !v.Exact() || start == v.HighWatermark {
 			return start, err
 		}
-		// If the segment's recent records are below the log start, the next segment decides.
+		// If the segment's unexpired records are all below the log start, continue with the next segment.
 		if start, err = firstUnexpired(t, v, s, start, nowMs, remember); err != nil || start < d.End {
 			return start, err
 		}

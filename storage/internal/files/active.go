@@ -31,7 +31,7 @@ func (a *Active) pin(t *task.T) {
 	}
 }
 
-// KeepOpen notes a write, and reports whether it has pinned the file for it.
+// KeepOpen records a write and tries to pin the file. It reports whether the file was newly pinned.
 func (a *Active) KeepOpen(t *task.T) bool {
 	if a.written = true; a.pinned != nil {
 		return false
@@ -40,7 +40,7 @@ func (a *Active) KeepOpen(t *task.T) bool {
 	return a.pinned != nil
 }
 
-// UnpinIfIdle unpins the file unless it was written since the previous call, which it reports.
+// UnpinIfIdle reports whether the file was written since the previous call, and unpins it if not.
 func (a *Active) UnpinIfIdle(t *task.T) (busy bool) {
 	if busy, a.written = a.written, false; !busy {
 		a.Unpin(t)

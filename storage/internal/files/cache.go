@@ -47,8 +47,8 @@ func NewHandle(path string, mode disk.Mode) Handle { return Handle{path: path, m
 // Path is where the file is. The caller must exclude renames.
 func (h *Handle) Path() string { return h.path }
 
-// addRefs adds delta to the number of users if that is at least least, and reports whether it did. It lets
-// readers of a pinned active segment avoid the cache's lock.
+// addRefs adds delta to h.refs if h.refs >= least, and reports whether it did. It lets readers of a pinned
+// active segment avoid the cache's lock.
 func (h *Handle) addRefs(delta, least int64) bool {
 	for n := h.refs.Load(); n >= least; n = h.refs.Load() {
 		if h.refs.CompareAndSwap(n, n+delta) {
@@ -328,8 +328,8 @@ func (c *Cache) CloseIdle(t *task.T) {
 	_ = c.closeAll(t, closing) // see Release
 }
 
-// MaySend reports whether the file may stay open for a fetch response. One fetch can name more
-// partitions than there are descriptors, and must not wait for those that it holds itself.
+// MaySend reports whether the file may stay open for a fetch response. A fetch can name more partitions than
+// there are descriptors, and would deadlock if it waited for descriptors that it holds itself.
 func (c *Cache) MaySend(t *task.T, h *Handle) bool {
 	fits := func() bool {
 		c.mu.Lock()

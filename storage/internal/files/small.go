@@ -124,7 +124,7 @@ func WriteOnce(t *task.T, f disk.File, p []byte, off int64) (int, error) {
 	return f.WriteAt(t, p, off)
 }
 
-// onceWriter is a file whose WriteAt retries.
+// onceWriter is implemented by files whose WriteAt retries on a full disk. WriteOnce does not retry.
 type onceWriter interface {
 	WriteOnce(t *task.T, p []byte, off int64) (int, error)
 }

@@ -10,8 +10,7 @@ import (
 	"seedlog/storage/internal/files"
 )
 
-// ReadMetadata is the topic id in partition.metadata; zero if there is none, or none that can
-// be read.
+// ReadMetadata returns the topic ID in partition.metadata, or zero if the file is missing or damaged.
 func ReadMetadata(t *task.T, dk disk.Disk, dir string) ([16]byte, error) {
 	id, err := checkpoint.ReadPartitionMetadata(t, dk, dir+"/"+checkpoint.PartitionMetadataFile)
 	if errors.Is(err, disk.ErrNotExist) || errors.Is(err, checkpoint.ErrDamaged) {

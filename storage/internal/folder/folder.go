@@ -1,8 +1,8 @@
-// Package folder is the files in one partition's folder. It creates, loads and discards segments, and
+// Package folder manages the files in one partition's folder. It creates, loads and discards segments, and
 // owns the producer snapshots, the segment summaries and the small checkpoints.
 //
-// Which segments make up the log is its [Owner]'s business. Methods that change files need the log's
-// Gate, unless they say otherwise. Readers may call the others at any time.
+// The [Owner] decides which segments make up the log. Methods that change files require the log's Gate, unless
+// documented otherwise. Readers may call the other methods at any time.
 package folder
 
 import (
@@ -29,7 +29,7 @@ type Settings struct {
 	TierGeneration int64
 }
 
-// Directory is what the folders of one log directory share.
+// Directory holds the resources that the folders of one log directory share.
 type Directory struct {
 	// Disk frees space in this directory when a write fails for lack of it.
 	Disk  disk.Disk
@@ -54,7 +54,7 @@ type Owner interface {
 	SegmentDeleted(base int64)
 }
 
-// Folder is the files of one log.
+// Folder manages the files of one log.
 type Folder struct {
 	// HasPeers is set before loading if the partition has other replicas.
 	HasPeers bool
@@ -63,24 +63,24 @@ type Folder struct {
 
 	rt    task.Runtime
 	owner Owner
-	aside *setAside // nil unless a truncation keeps its records; under the Gate
+	aside *setAside // set while a truncation sets records aside; guarded by the log's Gate
 
-	mu           *task.Mutex   // the log's; guards what follows
-	path         string        // changed under the Gate too
+	mu           *task.Mutex   // the log's mutex; guards the fields below
+	path         string        // changing it also requires the log's Gate
 	snapshotList *snapshotList // nil until the folder is listed
 	loader       *task.T       // see BeginLoading
 	decoders     record.Decoders
 
-	// summarizing orders the writes of the summaries and of the segment point. No other gate of the log is
-	// entered under it.
+	// summarizing serializes the writes of the summaries and of the segment point. Its holder must not enter
+	// another gate of the log.
 	summarizing      task.Gate
 	summariesOwed    bool       // the summaries file is missing or incomplete for lack of space; under summarizing
 	summariesMissing task.Int64 // 1 or 0, changed under summarizing: see SummariesMissing
 	segmentPointState
 }
 
-// Init describes the folder at the path. mu is the log's mutex, so that the path can change together
-// with the log's segments.
+// Init initializes f for the folder at path. mu is the log's mutex, so that the path can change together with
+// the log's segments.
 func (f *Folder) Init(rt task.Runtime, path string, mu *task.Mutex, owner Owner) {
 	f.rt, f.path, f.mu, f.owner = rt, path, mu, owner
 	f.Manifest.files = generations{f: f, stem: layout.ManifestStem}
@@ -94,7 +94,7 @@ func (f *Folder) Disk() disk.Disk { return f.owner.Directory().Disk }
 // Space is the guard of the folder's log directory.
 func (f *Folder) Space() *space.Guard { return f.owner.Directory().Space }
 
-// Segments is the log's current list. The caller must not change it.
+// Segments returns the log's current segments. The caller must not change the slice.
 func (f *Folder) Segments() []*segment.Segment { return f.owner.Segments() }
 
 // Path is where the folder is now.
@@ -107,10 +107,11 @@ func (f *Folder) Path() string {
 // HeldPath is Path for a caller that holds the log's Gate or mutex, or that loads the log.
 func (f *Folder) HeldPath() string { return f.path }
 
-// Renamed notes the folder's new path. Under the Gate and the mutex.
+// Renamed records the folder's new path. The caller holds the log's Gate and mutex.
 func (f *Folder) Renamed(path string) { f.path = path }
 
-// Replaced notes that another folder holds the log from now on. Under the Gate and the mutex.
+// Replaced switches f to the files of another folder, which is now at path. The caller holds the log's Gate
+// and mutex.
 func (f *Folder) Replaced(by *Folder, path string) {
 	f.path, f.snapshotList, f.Manifest, f.Epochs = path, nil, by.Manifest, by.Epochs
 	f.Manifest.files.f, f.Epochs.files.f = f, f

@@ -16,7 +16,7 @@ import (
 type generations struct {
 	f       *Folder
 	stem    string
-	numbers []int64 // of the files in the folder, ascending
+	numbers []int64 // the generation numbers present in the folder, ascending
 }
 
 func (g *generations) path(number int64) string {
@@ -49,7 +49,7 @@ func generationCRC(b []byte) uint32 { return ^crc32.ChecksumIEEE(b) }
 
 // add writes a new generation, without taking space from the ballast.
 func (g *generations) add(t *task.T, content []byte, sync bool) (noRoom bool, err error) {
-	number := max(t.UnixMilli(), 0) // above those of earlier folders of this log, too
+	number := max(t.UnixMilli(), 0) // the time also exceeds the numbers in earlier folders of this log
 	if n := len(g.numbers); n > 0 {
 		number = max(number, g.numbers[n-1]+1)
 	}

@@ -10,7 +10,8 @@ import (
 	"seedlog/storage/internal/segment"
 )
 
-// Version is one state of a sealed segment. End is the base offset of the next one.
+// Version identifies a sealed segment's contents between compactions. End is the base offset of the next
+// segment.
 type Version struct{ Base, End, Bytes int64 }
 
 const (
@@ -27,9 +28,9 @@ func Versions(segs []*segment.Segment, below int64) (list []Version) {
 	return list
 }
 
-// Manifest lists the versions that the sealed segments of a compacted log may have. An older version may hold values
-// whose tombstones have expired. Unlike a summary, it is written before each swap, so a crash never contradicts it.
-// All methods need the Gate.
+// Manifest lists the valid versions of a compacted log's sealed segments. An older, unlisted version may hold
+// values whose tombstones have expired. Unlike a summary, the manifest is written before each swap, so it is
+// still correct after a crash. All methods require the log's Gate.
 type Manifest struct {
 	files      generations
 	exists     bool // one of the files is intact
@@ -79,7 +80,8 @@ func (m *Manifest) Store(t *task.T, list []Version) error {
 	return m.files.keepNewest(t, 1)
 }
 
-// Allow adds a version to the manifest, if there is one. next is as for NoteEnd.
+// Allow adds a version to the manifest, if the folder has a manifest. next is the offset after the version's
+// last batch.
 func (m *Manifest) Allow(t *task.T, v Version, next int64) error {
 	if !slices.ContainsFunc(m.versions, func(o Version) bool { return o.End > v.Base }) {
 		return nil // the manifest does not reach that segment

@@ -56,8 +56,8 @@ func (f *Folder) LoadProducers(t *task.T, segs []*segment.Segment, end, hw int64
 	return state, f.catchUp(t, segs, state, end)
 }
 
-// NoProducers returns the state of the log if it begins at the offset without a snapshot. The metadata
-// log has no producers to miss.
+// NoProducers returns the empty producer state of a log that begins at offset without a snapshot. Such a state
+// may be incomplete, except for the metadata log, which has no producers.
 func (f *Folder) NoProducers(t *task.T, offset int64) *producer.State {
 	if strings.HasSuffix(f.Path(), "/__cluster_metadata-0") {
 		return producer.NewState(offset)
@@ -181,7 +181,7 @@ func (f *Folder) ProducersAt(t *task.T, at int64) (*producer.State, error) {
 	return state, f.catchUp(t, segs, state, at)
 }
 
-// NewestProducers is the state of the last good one of the snapshots, or an empty one.
+// NewestProducers returns the state in the newest intact snapshot of the list, or an empty state.
 func (f *Folder) NewestProducers(t *task.T, segs []*segment.Segment, snapshots []int64) (*producer.State, error) {
 	state := f.NoProducers(t, segs[0].Base)
 	for _, o := range slices.Backward(snapshots) {
@@ -192,9 +192,9 @@ func (f *Folder) NewestProducers(t *task.T, segs []*segment.Segment, snapshots [
 	return state, nil
 }
 
-// loadSnapshot replaces the state by the snapshot at the offset. Since an older snapshot was written,
-// Kafka's cleaner may have removed one of its open transactions with the marker. No replay would end
-// that transaction, so it is ended here.
+// loadSnapshot replaces state with the snapshot at offset. Kafka's cleaner may since have removed a
+// transaction that is open in the snapshot, including its marker. A replay would never end that transaction,
+// so it is dropped here.
 func (f *Folder) loadSnapshot(t *task.T, segs []*segment.Segment, offset int64, state *producer.State) error {
 	stored, err := f.ReadProducers(t, offset)
 	if err != nil {
@@ -218,8 +218,9 @@ func (f *Folder) loadSnapshot(t *task.T, segs []*segment.Segment, offset int64, 
 	return nil
 }
 
-// nextBatchOf returns the producer's first batch that reaches the offset, or nil. An emptied marker does
-// not count. dense says that compaction has removed no batch or marker before it.
+// nextBatchOf returns the producer's first batch whose last offset is at least offset, or nil. It skips
+// markers that compaction has emptied. dense is true if compaction has removed no batch or marker between
+// offset and the result.
 func (f *Folder) nextBatchOf(t *task.T, segs []*segment.Segment, id, offset int64) (found *segment.Batch, dense bool, err error) {
 	dense, next := true, max(offset, segs[0].Base)
 	for _, s := range segs[max(segment.Floor(segs, offset), 0):] {

@@ -34,11 +34,11 @@ type segmentPointHead struct {
 	HighWatermark int64
 }
 
-// segmentPointState is what a folder knows of its segment point. Guarded by summarizing.
+// segmentPointState tracks the folder's stored segment point. Folder.summarizing guards it.
 type segmentPointState struct {
 	hasPoint    bool
-	pointBase   int64      // the base offset of its segment, or a lower one
-	withdrawals task.Int64 // changed under the Gate too
+	pointBase   int64      // a lower bound for the base offset of the point's segment
+	withdrawals task.Int64 // changing it also requires the log's Gate
 }
 
 func checksum(b []byte) []byte {
@@ -46,7 +46,7 @@ func checksum(b []byte) []byte {
 }
 
 func (p *SegmentPoint) encode() []byte {
-	b, _ := binary.Append(nil, binary.BigEndian, segmentPointHead{1, p.Prefix, p.HighWatermark}) // its size is fixed
+	b, _ := binary.Append(nil, binary.BigEndian, segmentPointHead{1, p.Prefix, p.HighWatermark}) // cannot fail for a fixed-size value
 	b = append(b, p.Producers...)
 	return append(b, checksum(b)...)
 }
@@ -82,8 +82,8 @@ func (f *Folder) ReadSegmentPoint(t *task.T) (p SegmentPoint, ok bool, err error
 // Withdrawals counts the calls of WithdrawSegmentPoint.
 func (f *Folder) Withdrawals() int64 { return f.withdrawals.Load() }
 
-// StoreSegmentPoint replaces the segment point. It returns false if there is no room, or if there has been a
-// withdrawal since the point was taken. It does not need the Gate.
+// StoreSegmentPoint replaces the segment point. withdrawals is the result of Withdrawals when p was built. It
+// returns false if that count has changed or the disk is full. It does not need the Gate.
 func (f *Folder) StoreSegmentPoint(t *task.T, p *SegmentPoint, withdrawals int64) (stored bool, err error) {
 	f.summarizing.Enter(t)
 	defer f.summarizing.Leave(t)

@@ -45,8 +45,8 @@ func (f *Folder) IndexedPosition(t *task.T, s *segment.Segment, offset int64, bu
 	return pos, f.Suspect(s, offset, err)
 }
 
-// Suspect marks the segment for a survey if the error of a read at the offset points to damage, and
-// then adds ErrCorrupt to it.
+// Suspect examines the error of a read at offset. If it indicates damage, Suspect marks the segment for a
+// survey and returns the error wrapped with ErrCorrupt. Otherwise it returns err.
 func (f *Folder) Suspect(s *segment.Segment, offset int64, err error) error {
 	if err == nil || !segment.IsDamage(err) || errors.Is(err, segment.ErrCorrupt) {
 		return err
@@ -65,8 +65,8 @@ func (f *Folder) WalkVerified(t *task.T, s *segment.Segment, offset int64, buf *
 	return f.Suspect(s, offset, x.Walk(t, offset, buf, visit))
 }
 
-// SyncFiles syncs the logs of the segments that reach above from, and all files of those
-// that were sealed.
+// SyncFiles syncs the .log of each segment with offsets at or above from, and all files of the segments in
+// sealed.
 func (f *Folder) SyncFiles(t *task.T, segs, sealed []*segment.Segment, from int64, path string) error {
 	for i, s := range segs {
 		last := i == len(segs)-1
@@ -146,7 +146,7 @@ func (f *Folder) discardHandle(t *task.T, h *files.Handle) error {
 	to := dir.Trash.name(dir.Files.Retire(h))
 	err := dir.Files.Rename(t, h, to)
 	if errors.Is(err, disk.ErrNotExist) {
-		return nil // an index that was never made
+		return nil // this index file was never created
 	}
 	if err != nil {
 		return err
@@ -163,5 +163,5 @@ func (f *Folder) DeleteDue(t *task.T) clock.Instant {
 // ReportRebuilt tells the log that the indexes of a segment were lost or damaged.
 func (f *Folder) ReportRebuilt(s *segment.Segment) { f.owner.IndexRebuilt(s.Base) }
 
-// Extent describes a segment with what the log knows. It fails if the segment has left the log.
+// Extent returns a snapshot of a segment with its bounds and epochs. It fails if the segment has left the log.
 func (f *Folder) Extent(s *segment.Segment) (segment.Extent, error) { return f.owner.Extent(s) }

@@ -22,9 +22,9 @@ type setAside struct {
 	above int64 // segments with a higher base offset are moved there
 }
 
-// BeginSetAside durably creates a folder at a path, beside the log's, and copies a segment's batches from an offset
-// and its position on. Until EndSetAside, Discard moves the later segments there, so the extra space is at most
-// one segment. It returns the size of the whole tail. Under the Gate.
+// BeginSetAside durably creates the folder to, and copies into it the batches of s that start at offset and
+// position pos. Until EndSetAside, Discard moves the later segments there, so the extra space is at most one
+// segment. It returns the size of the whole tail. The caller holds the log's Gate.
 func (f *Folder) BeginSetAside(t *task.T, to string, topicID [16]byte, s *segment.Segment, offset, pos int64) (bytes int64, err error) {
 	bytes = s.Size() - pos
 	if err := f.AdmitTemporary(t, 0, bytes); err != nil {
@@ -37,7 +37,7 @@ func (f *Folder) BeginSetAside(t *task.T, to string, topicID [16]byte, s *segmen
 			err = s.CopyTo(t, d, log, pos, copyReads)
 		}
 		if err == nil {
-			err = WriteMetadata(t, d, to, topicID) // it syncs the folder
+			err = WriteMetadata(t, d, to, topicID) // also syncs the new folder
 		}
 		return err
 	})
@@ -62,7 +62,7 @@ func (f *Folder) BeginSetAside(t *task.T, to string, topicID [16]byte, s *segmen
 	return bytes, nil
 }
 
-// EndSetAside ends what BeginSetAside began.
+// EndSetAside makes Discard delete segments again instead of moving them.
 func (f *Folder) EndSetAside() { f.aside = nil }
 
 // takes reports whether a segment is moved to the folder. a may be nil.

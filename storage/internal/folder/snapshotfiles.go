@@ -22,7 +22,8 @@ func unlessAbsent(err error) error {
 	return err
 }
 
-// readSnapshotFiles returns the .snapshot twice if there is no .producers.
+// readSnapshotFiles reads the .snapshot and the .producers file. Without a .producers file, both results are
+// the .snapshot.
 func (f *Folder) readSnapshotFiles(t *task.T, offset int64) (abridged, full []byte, err error) {
 	full, fullErr := files.Read(t, f.Disk(), layout.SegmentName(f.Path(), offset, layout.ProducersSuffix))
 	abridged, err = files.Read(t, f.Disk(), layout.SegmentName(f.Path(), offset, layout.SnapshotSuffix))
@@ -50,8 +51,9 @@ func (f *Folder) ReadSnapshot(t *task.T, offset int64) ([]producer.Entry, error)
 	return producer.DecodeSnapshot(b)
 }
 
-// RenewSnapshot reports whether a snapshot is intact, and rewrites and syncs it unless it is durable. A
-// snapshot is irreplaceable if the batches before it are deleted; a failure leaves such a one unchanged.
+// RenewSnapshot reports whether a snapshot is intact, and rewrites and syncs it unless durable is set.
+// irreplaceable means that the batches before it are deleted. The rewrite is then atomic, so that a failure
+// cannot damage it.
 func (f *Folder) RenewSnapshot(t *task.T, offset int64, durable, irreplaceable bool) (ok bool, err error) {
 	abridged, full, err := f.readSnapshotFiles(t, offset)
 	if err != nil {
@@ -66,7 +68,7 @@ func (f *Folder) RenewSnapshot(t *task.T, offset int64, durable, irreplaceable b
 	case irreplaceable:
 		return true, f.ReplaceSnapshot(t, offset, state.FullSnapshot())
 	case !producer.Matches(abridged, full), state.Len() > 0 && len(full) == len(abridged):
-		return false, nil // the crash took the .producers, which a replay restores
+		return false, nil // the .producers file was lost in the crash; a replay rebuilds it
 	}
 	if err := f.PutSnapshot(t, offset, full); err != nil {
 		return false, err
@@ -126,8 +128,8 @@ func (f *Folder) ReplaceSnapshot(t *task.T, offset int64, full []byte) error {
 
 var errNoRoom = errors.New("no room for an optional file")
 
-// ReplaceSnapshotIfRoom is ReplaceSnapshot for one that the log can do without. It takes nothing from the
-// ballast, and a lack of space is not an error.
+// ReplaceSnapshotIfRoom is like ReplaceSnapshot, for an optional snapshot. It does not use the ballast, and a
+// lack of space is not an error.
 func (f *Folder) ReplaceSnapshotIfRoom(t *task.T, offset int64, full []byte) error {
 	err := f.writeSnapshotFiles(t, offset, full, func(path string, b []byte) error {
 		noRoom, err := f.Space().WriteOptional(t, func(d disk.Disk) error {

@@ -9,8 +9,8 @@ import (
 	"seedlog/storage/internal/layout"
 )
 
-// snapshotList is the offsets of a log's producer snapshots, ascending. With it, deleting or merging
-// segments does not list the folder. It is changed under the Gate.
+// snapshotList caches the offsets of a log's producer snapshots in ascending order, so that deleting or
+// merging segments need not list the folder. Changing it requires the log's Gate.
 type snapshotList struct{ offsets []int64 }
 
 // knownSnapshots returns the list, or nil if the folder has not been listed yet.
@@ -20,7 +20,7 @@ func (f *Folder) knownSnapshots() *snapshotList {
 	return f.snapshotList
 }
 
-// ListedSnapshots returns the offsets of the snapshots, after a call that has listed the folder.
+// ListedSnapshots returns the cached snapshot offsets. An earlier call must have listed the folder.
 func (f *Folder) ListedSnapshots() []int64 { return slices.Clone(f.knownSnapshots().offsets) }
 
 // listSnapshots rebuilds the list from the folder.
@@ -45,15 +45,15 @@ func (f *Folder) noteSnapshot(offset int64) {
 	}
 }
 
-// BeginLoading takes the offsets of the snapshots from a listing that t has just made. Until EndLoading,
-// only t changes the folder, and its calls do not list it again.
+// BeginLoading caches the snapshot offsets from a fresh listing. Until EndLoading, only task t changes the
+// folder, and its calls use the cache instead of listing the folder again.
 func (f *Folder) BeginLoading(t *task.T, snapshots []int64) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	f.loader, f.snapshotList = t, &snapshotList{slices.Clone(snapshots)}
 }
 
-// EndLoading ends what BeginLoading began.
+// EndLoading makes the loading task's calls list the folder again.
 func (f *Folder) EndLoading() {
 	f.mu.Lock()
 	defer f.mu.Unlock()

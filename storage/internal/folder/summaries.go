@@ -12,7 +12,7 @@ import (
 	"seedlog/storage/internal/segment"
 )
 
-// spareSummaries is how many records the file may have beyond two for each segment.
+// The summaries file is rewritten once it has more than two records per segment plus spareSummaries.
 const spareSummaries = 32
 
 // Summarized is a segment with a summary that may not be stored yet.
@@ -25,7 +25,8 @@ func (f *Folder) summarize(s *segment.Segment, end int64) Summarized {
 	return Summarized{s, s.Summarize(end, f.owner.EpochAt(end-1))}
 }
 
-// SummarizeSealed describes some segments of a log that ends at the offset.
+// SummarizeSealed returns summaries for the segments in sealed that are still in segs. end is the log end
+// offset.
 func (f *Folder) SummarizeSealed(segs, sealed []*segment.Segment, end int64) (list []Summarized) {
 	for _, s := range sealed {
 		switch i := segment.Floor(segs, s.Base); {
@@ -39,8 +40,8 @@ func (f *Folder) SummarizeSealed(segs, sealed []*segment.Segment, end int64) (li
 	return list
 }
 
-// StoreSummaries makes the summaries of durable segments durable, unless they are stored already.
-// It does not need the Gate.
+// StoreSummaries writes and syncs the summaries that are not stored yet. Their segments must be durable. It
+// does not need the Gate.
 func (f *Folder) StoreSummaries(t *task.T, list []Summarized) error {
 	if len(list) == 0 {
 		return nil
@@ -69,8 +70,8 @@ func (f *Folder) StoreSummaries(t *task.T, list []Summarized) error {
 	return f.replaceSummaries(t)
 }
 
-// writeSummaries changes the file without taking from the ballast. A lack of space is not an error: the
-// log works without summaries, and the next write replaces the whole file. Under summarizing.
+// writeSummaries changes the summaries file without using the ballast. A lack of space is not an error: the
+// log works without summaries, and the next write replaces the whole file. The caller holds f.summarizing.
 func (f *Folder) writeSummaries(t *task.T, write func(d disk.Disk, path string) error) (err error) {
 	g, path := f.Space(), f.Path()+"/"+layout.SummariesFile
 	f.summariesOwed, err = g.WriteOptional(t, func(d disk.Disk) error { return write(d, path) })
@@ -80,8 +81,8 @@ func (f *Folder) writeSummaries(t *task.T, write func(d disk.Disk, path string) 
 	return err
 }
 
-// CreateSummaries is StoreSummaries for a folder without the file. It creates the file atomically, because
-// recovery draws conclusions from its existence.
+// CreateSummaries is like StoreSummaries, for a folder without a summaries file. It creates the file
+// atomically, because recovery takes its existence as proof that Seedlog has summarized the log.
 func (f *Folder) CreateSummaries(t *task.T, list []Summarized) error {
 	for _, m := range list {
 		m.seg.UpdateSummary(m.summary)
@@ -97,7 +98,7 @@ func (f *Folder) CreateSummaries(t *task.T, list []Summarized) error {
 // It does not wait.
 func (f *Folder) SummariesMissing() bool { return f.summariesMissing.Load() != 0 }
 
-// replaceSummaries writes the file anew, unless the directory is full. Under summarizing.
+// replaceSummaries rewrites the summaries file, unless the directory is full. The caller holds f.summarizing.
 func (f *Folder) replaceSummaries(t *task.T) error {
 	if f.Space().Full() {
 		return nil
@@ -105,8 +106,9 @@ func (f *Folder) replaceSummaries(t *task.T) error {
 	return f.writeSummaries(t, func(d disk.Disk, path string) error { return checkpoint.Replace(t, d, path, f.liveSummaries()) })
 }
 
-// WithdrawSummaries removes the summaries of segments before a truncation removes them. A power loss may
-// undo only some of the removals, and the others must not pass for missing segments. Under the Gate.
+// WithdrawSummaries removes the summaries of the segments that a truncation is about to delete. A power loss
+// may bring back only some of those segments, and recovery must not report the others as missing. The caller
+// holds the log's Gate.
 func (f *Folder) WithdrawSummaries(t *task.T, gone []*segment.Segment) error {
 	if len(gone) < 2 {
 		return nil
@@ -145,8 +147,8 @@ func (f *Folder) PruneSummaries(t *task.T) error {
 	return f.replaceSummaries(t)
 }
 
-// appendSummaries writes records after the last whole one of a file, or over it if the first of them
-// supersedes it. It syncs the file and returns its new size.
+// appendSummaries writes b after the file's last complete record. It overwrites that record if b starts with a
+// record for the same segment. It syncs the file and returns its new size.
 func appendSummaries(t *task.T, d disk.Disk, path string, b []byte) (size int64, err error) {
 	f, err := d.Open(t, path, disk.Create)
 	if err != nil {

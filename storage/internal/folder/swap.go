@@ -12,11 +12,11 @@ import (
 	"seedlog/storage/internal/segment"
 )
 
-// FinishSwaps completes or undoes the replacements that a crash interrupted, ours or Kafka's, and
-// removes deleted files. A .swap file is complete unless a .cleaned file lies at or below it.
+// FinishSwaps completes or undoes the segment replacements of Seedlog or Kafka that a crash interrupted, and
+// removes deleted files. A .swap file is complete unless a .cleaned file has the same or a lower base offset.
 //
-// A power loss keeps any subset of the unsynced changes of names. So where there are swaps, the
-// directory is synced before each step. The caller syncs it after the last one.
+// A power loss may keep any subset of the unsynced renames and removals. So if there are swaps, the directory
+// is synced before each step. The caller syncs it after the last step.
 func FinishSwaps(t *task.T, d disk.Disk, dir string, infos []disk.Info) (changed bool, err error) {
 	minCleaned := int64(math.MaxInt64)
 	for _, in := range infos {
@@ -79,8 +79,8 @@ func segmentFiles(infos []disk.Info, from, to int64) (names []string) {
 	return names
 }
 
-// Settle finishes or undoes the deletions and replacements that were under way, and lists the log's
-// files. swapped says that there was a .swap file.
+// Settle finishes or undoes interrupted deletions and replacements, and lists the log's files. swapped is true
+// if there was a .swap file.
 func (f *Folder) Settle(t *task.T) (infos []disk.Info, swapped bool, err error) {
 	if infos, err = f.Disk().ReadDir(t, f.path); err != nil {
 		return nil, false, err
@@ -109,7 +109,7 @@ func (f *Folder) SwapCleaned(t *task.T, paths []string) error {
 	if err != nil {
 		return err
 	}
-	for _, in := range layout.LogFiles(list) { // a leftover would undo the swap
+	for _, in := range layout.LogFiles(list) { // a leftover .cleaned file would undo the swap
 		if path, ok := strings.CutSuffix(f.path+"/"+in.Name, layout.CleanedSuffix); ok && !slices.Contains(paths, path) {
 			err = errors.Join(err, dk.Remove(t, path+layout.CleanedSuffix))
 		}

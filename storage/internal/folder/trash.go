@@ -21,18 +21,18 @@ type Trash struct {
 	due     func(at clock.Instant) *task.T
 	foreign func(path, why string)
 
-	mu      *task.Mutex     // the directory's; guards what follows
+	mu      *task.Mutex     // the directory's mutex; guards the fields below
 	entries []entry         // sorted by time
 	trashed map[string]bool // the paths in entries
 }
 
-// Init prepares an empty list. due is called under mu with the time of each new entry, and returns a
-// task to wake, or nil. foreign is told of files that are left in a deleted folder.
+// Init prepares an empty list. due is called under mu with the time of each new entry, and returns a task to
+// wake, or nil. foreign is called for each file in a deleted folder that does not belong to the log.
 func (r *Trash) Init(dk disk.Disk, c *files.Cache, mu *task.Mutex, due func(at clock.Instant) *task.T, foreign func(path, why string)) {
 	*r = Trash{disk: dk, files: c, due: due, foreign: foreign, mu: mu, trashed: map[string]bool{}}
 }
 
-// NextDue is the time of the first entry, or clock.Never. Under the mutex.
+// NextDue returns the time of the first entry, or clock.Never. The caller holds mu.
 func (r *Trash) NextDue() clock.Instant {
 	if len(r.entries) == 0 {
 		return clock.Never
@@ -63,7 +63,7 @@ type entry struct {
 	handle *files.Handle // closed first, if there is one
 	dir    bool
 	at     clock.Instant
-	pause  time.Duration // since the last failed attempt
+	pause  time.Duration // the back-off after the last failed unlink, or 0
 }
 
 // A failed unlink is repeated after a pause that doubles between these limits.
@@ -83,7 +83,7 @@ func (r *Trash) name(from string) string {
 	return name
 }
 
-// trashDue is how many entries of the trash, which is sorted by time, are due at now. Under mu.
+// trashDue returns the number of entries that are due at now. The caller holds mu.
 func (r *Trash) trashDue(now clock.Instant) int {
 	n, _ := slices.BinarySearchFunc(r.entries, now, func(x entry, now clock.Instant) int {
 		if x.at <= now {
@@ -125,7 +125,8 @@ func (r *Trash) UnlinkDue(t *task.T, until clock.Instant) (unlinked bool) {
 	return unlinked
 }
 
-// takeDue takes the entries up to a time off the list. A pause after a failure is never cut short.
+// takeDue removes and returns the entries that are due by until. It keeps failed entries whose back-off has
+// not ended by now.
 func (r *Trash) takeDue(until, now clock.Instant) (due []entry) {
 	r.mu.Lock()
 	defer r.mu.Unlock()

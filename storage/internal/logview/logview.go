@@ -28,8 +28,8 @@ type Log interface {
 	// Roll seals the active segment, unless it is empty.
 	Roll(t *task.T) error
 
-	// Replace begins a segment that takes the place of consecutive sealed ones. cuts is from a snapshot
-	// before they were read. A log has one replacement at a time: the caller must close it.
+	// Replace begins a segment that replaces consecutive sealed segments. cuts is Snapshot.Cuts from before they
+	// were read. A log allows one Replacement at a time, so the caller must close it.
 	Replace(t *task.T, old []*segment.Segment, cuts int64) (Replacement, error)
 	// RaiseStart plans to delete the records below the offset, unless the segments or the settings have
 	// changed since the snapshot. The log's owner carries the plan out, together with those of other logs.

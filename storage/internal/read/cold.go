@@ -34,7 +34,7 @@ type Reader struct {
 
 	bytes, delayNanos task.Int64
 
-	mu           *task.Mutex // the directory's; guards the fields below
+	mu           *task.Mutex // the directory's mutex; guards the fields below
 	spareBuffers [][]byte
 }
 
@@ -60,7 +60,7 @@ func (r *Reader) NoteTail(now clock.Instant) {
 // Span is the position of a read in a segment.
 type Span struct {
 	Pos, Size int64 // position and size of the first batch; Size is 0 if there is none
-	Limit     int64 // the position that it must not pass
+	Limit     int64 // the position at which the read must stop
 }
 
 // Verify verifies the batches that a read touches. Damage after the first one shortens the read.
@@ -100,7 +100,7 @@ func (r *Reader) Cold(t *task.T, f *folder.Folder, s *segment.Segment, offset, n
 	at, err := r.Verify(t, f, s, offset, n, limit)
 	if read := at.Limit - at.Pos; read > 0 {
 		r.bytes.Add(read)
-		if !paced { // more than the kernel's own read-ahead would keep the disk busy during the pause
+		if !paced { // extra read-ahead would keep the disk busy during a throttled read's pause
 			s.Advise(t, disk.WillNeed, at.Limit, min(read, segment.ReadAheadBytes, limit-at.Limit))
 		}
 		s.DropBehind(t, at.Pos, read)

@@ -8,7 +8,7 @@ import (
 	"seedlog/storage/internal/segment"
 )
 
-// settle finishes the changes of files that were under way, and describes the files. It is the only
+// settle completes or undoes interrupted deletions and swaps, and records which files exist. It is the only
 // step that lists the folder.
 func (p *loading) settle(t *task.T) (err error) {
 	var infos []disk.Info
@@ -38,9 +38,9 @@ func (p *loading) empty(s *segment.Segment) bool {
 // blank reports whether the log is one empty segment.
 func (p *loading) blank() bool { return len(p.Segments) == 1 && p.empty(p.Segments[0]) }
 
-// neverWritten reports whether the log is as its creation left it, so that a crash has changed nothing. A log
-// gets its leader epoch checkpoint before its first batch, and is in the recovery point checkpoint only
-// once its creation is durable.
+// neverWritten reports whether the log is unchanged since its creation, so that a crash cannot have damaged
+// it. Two facts prove this: the leader epoch checkpoint is written before the first batch, and the recovery
+// point checkpoint lists a log only once its creation is durable.
 func (p *loading) neverWritten() bool {
 	_, hasEpochs := p.sizes[checkpoint.LeaderEpochFile]
 	offsets := p.Point + p.Start + p.HighWatermark

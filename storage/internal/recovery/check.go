@@ -42,7 +42,7 @@ func (p *loading) check(t *task.T, i int) error {
 	}
 	var w rewriter
 	durable := p.extent(i).Verifier(p.End)
-	sure := p.End      // where damage may begin: a batch after a gap may be the one whose offset is wrong
+	sure := p.End      // offsets below this are trusted; a batch after a gap may have a damaged offset
 	compacted := false // the cleaner wrote the segment, so all of it was synced
 	bad := s.Walk(t, from, s.Size(), segment.ReplayChunk*4, func(sc *segment.Scanner, b *segment.Batch) (bool, error) {
 		if err := sc.Check(t, b); err != nil {
@@ -143,8 +143,8 @@ func (p *loading) cutFrom(t *task.T, i int) error {
 	return nil
 }
 
-// reindexed writes the rebuilt indexes of a checked segment. The transaction index follows
-// when the producers are replayed.
+// reindexed writes the rebuilt offset and time indexes of a checked segment. restoreProducers rebuilds its
+// transaction index later.
 func (p *loading) reindexed(t *task.T, i int) error {
 	s := p.Segments[i]
 	p.txnsLost = append(p.txnsLost, s)

@@ -24,8 +24,8 @@ func (p *loading) dropEvicted(t *task.T) error {
 	return err
 }
 
-// withdrawEviction is called before the log begins again, maybe below the offset that it had evicted up to.
-// A tiered log gets the checkpoint in any case, because the store may have the segments that it lacks.
+// withdrawEviction resets the evicted offset before the log restarts, possibly below that offset. A tiered log
+// always gets a remote log checkpoint, because the object store may have segments that are missing locally.
 func (p *loading) withdrawEviction(t *task.T) error {
 	next := folder.Eviction{Happened: p.Eviction.Happened, Generation: p.Eviction.Generation}
 	if p.Settings.Tiered {

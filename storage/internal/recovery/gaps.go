@@ -21,18 +21,18 @@ import (
 //	a crash lost an unsynced tail           the log is cut there
 //	a .log file was removed or shortened    damage: the log stays unloaded until it is repaired
 
-// errSegmentMissing is the cause of damage for which there are no bytes at all.
+// errSegmentMissing is the cause of damage when the bytes are absent rather than corrupt.
 var errSegmentMissing = errors.New("a segment is missing or has lost its end")
 
-// gapEvidence is what the folder of a log says about its gaps, beyond the summaries.
+// gapEvidence holds the facts, other than summaries, that help decide whether an offset gap is damage.
 type gapEvidence struct {
 	orphans            []int64 // base offsets with indexes but no .log, ascending
-	searched, thinning bool    // see showsCompaction
-	ownFiles           bool    // Seedlog has written files here that come with summaries
-	earlierGap         bool    // the check has passed a gap above the recovery point
+	searched, thinning bool    // whether showsCompaction has scanned the log, and its result
+	ownFiles           bool    // the folder has files that only Seedlog writes, so it once had summaries
+	earlierGap         bool    // acceptGap has already seen a gap above the recovery point
 }
 
-// checkGap returns ErrCorrupt if durable batches are missing after segment i, which ends at p.end.
+// checkGap returns ErrCorrupt if durable batches are missing after segment i, which ends at p.End.
 func (p *loading) checkGap(t *task.T, i int) error {
 	bases, _, err := p.missingAfter(t, i, p.End)
 	if len(bases) == 0 {
@@ -41,8 +41,8 @@ func (p *loading) checkGap(t *task.T, i int) error {
 	return p.missing(bases[0], p.Segments[i+1].Base)
 }
 
-// missing is the error for the offsets [from, to). It puts the recovery point above them, so that
-// they are repaired and nothing after them is cut.
+// missing returns ErrCorrupt for the missing offsets [from, to). It raises the recovery point above them, so
+// that they are repaired and nothing after them is truncated.
 func (p *loading) missing(from, to int64) error {
 	if p.End = from; p.Point < to {
 		p.Point, p.StorePoint = to, true
@@ -50,19 +50,19 @@ func (p *loading) missing(from, to int64) error {
 	return p.corrupt(from, fmt.Errorf("%w: the next segment begins at %d", errSegmentMissing, to))
 }
 
-// continues reports whether segment i, which does not begin at p.end, is part of the log. If not, a
-// crash has lost the tail before it. The segment before it reaches above the recovery point.
+// continues reports whether segment i belongs to the log although it does not begin at p.End. If not, a crash
+// has lost the tail of segment i-1. It is called only if segment i-1 extends above the recovery point.
 func (p *loading) continues(t *task.T, i int) (bool, error) {
 	prev, base := p.Segments[i-1], p.Segments[i].Base
 	_, durable := p.summaryOf(i - 1)
 	if tooWide(prev.Base, base) || p.End < base && durable {
 		return true, nil
 	}
-	// Without Seedlog's files and the cleaner offsets, nothing says where Kafka's cleaner has been.
+	// Without Seedlog's files or a cleaner checkpoint, it is unknown which segments Kafka has compacted.
 	unknown := p.adopted() && p.NoCleaner
 	_, synced := p.summarizedAfter(i-1, p.End)
 	if p.End < base && (prev.Base < p.Cleaned || unknown || synced) {
-		p.StorePoint = true // the next start may have less evidence
+		p.StorePoint = true // the next startup may lack the evidence for this decision
 		return true, p.checkGap(t, i-1)
 	}
 	if p.End < p.Point {
@@ -80,8 +80,8 @@ func (p *loading) adopted() bool {
 	return !summarized && !p.Marked
 }
 
-// missingAfter returns the base offsets of the segments that are missing after segment i, whose batches
-// end at end. dense says that the log was never compacted, in which case any gap counts.
+// missingAfter returns the base offsets of the segments that are missing after segment i, whose batches end at
+// end. dense is true if the log was never compacted, in which case every gap is damage.
 func (p *loading) missingAfter(t *task.T, i int, end int64) (bases []int64, dense bool, err error) {
 	s, next := p.Segments[i], p.Segments[i+1].Base
 	if m, ok := p.summaryOfSize(s); end >= next || tooWide(s.Base, next) || ok && m.End == next {
@@ -119,8 +119,9 @@ func (p *loading) missingAfter(t *task.T, i int, end int64) (bases []int64, dens
 	return slices.Compact(bases), dense, nil
 }
 
-// doubtsGap reports whether only another replica can tell if the gap [end, next) after a segment had records:
-// the summaries are lost, or something shows that Kafka's cleaner did not leave it.
+// doubtsGap reports whether the gap [end, next) after a segment may be lost records, which only another
+// replica can confirm. That is so if the summaries are lost, or if there is evidence that Kafka's cleaner did
+// not create the gap.
 func (p *loading) doubtsGap(t *task.T, s *segment.Segment, end, next int64) (bool, error) {
 	if p.Folder.Manifest.Exists() {
 		return !p.manifest.has(folder.Version{Base: s.Base, End: next, Bytes: s.Size()}) || p.endsEarly(s, next), nil
@@ -129,7 +130,7 @@ func (p *loading) doubtsGap(t *task.T, s *segment.Segment, end, next int64) (boo
 		return p.ownFiles, nil
 	}
 	if m, ok := p.summaryOfSize(s); ok && m.End == end && (next > p.Cleaned || p.ranLast()) {
-		return true, nil // the summaries are as old as the segment
+		return true, nil // the segment and the summaries come from the same old copy
 	}
 	if active, err := p.copiedWhileActive(t, s); active || err != nil || s.Base < p.Cleaned {
 		return active, err
@@ -161,8 +162,8 @@ func (p *loading) copiedWhileActive(t *task.T, s *segment.Segment) (bool, error)
 	return !trimmed, err
 }
 
-// indexedFrom reports whether the offset index or the time index of a segment ends with an offset in
-// [end, next). A cleaner writes new indexes, so the .log has then lost its end.
+// indexedFrom reports whether the offset index or the time index of a segment ends with an offset in [end,
+// next). If so, the .log has lost its end, because a cleaner would have rewritten the indexes.
 func (p *loading) indexedFrom(t *task.T, s *segment.Segment, end, next int64) (bool, error) {
 	for _, suffix := range [...]string{layout.OffsetsSuffix, layout.TimesSuffix} {
 		b, err := files.Read(t, p.Folder.Disk(), layout.SegmentName(p.Folder.HeldPath(), s.Base, suffix))
@@ -189,14 +190,16 @@ func lastIndexed(b []byte, suffix string) (rel int32, ok bool) {
 	return 0, false
 }
 
-// summaryOfSize returns the stored summary of a segment, and whether the .log still has its size.
+// summaryOfSize returns the stored summary of a segment, and whether the .log still has the size recorded
+// there.
 func (p *loading) summaryOfSize(s *segment.Segment) (segment.Summary, bool) {
 	m, ok := p.summaries[s.Base]
 	return m, ok && m.Bytes == s.Size() && !p.endsEarly(s, m.End)
 }
 
-// summarizedAfter returns the base offsets of the segments that the summaries place between segment i,
-// whose batches end at end, and the next one. all says that they fill the gap, with the log's epochs.
+// summarizedAfter returns the base offsets of the segments that the summaries list between segments i and i+1.
+// The batches of segment i end at end. all is true if the listed segments fill the gap and end in the expected
+// leader epoch.
 func (p *loading) summarizedAfter(i int, end int64) (bases []int64, all bool) {
 	next := p.Segments[i+1].Base
 	m, ok := p.summaryOfSize(p.Segments[i])
@@ -241,7 +244,7 @@ func (p *loading) showsCompaction(t *task.T) (bool, error) {
 	return p.thinning, nil
 }
 
-// removeOrphans removes the indexes that have no .log, once it is known that none is missing.
+// removeOrphans removes the indexes that have no .log. The caller has verified that no segment is missing.
 func (p *loading) removeOrphans(t *task.T) error {
 	for _, base := range p.orphans {
 		for _, suffix := range [...]string{layout.OffsetsSuffix, layout.TimesSuffix, layout.TxnsSuffix} {

@@ -8,9 +8,10 @@ import (
 	"seedlog/storage/internal/segment"
 )
 
-// The name of the first segment does not say where a log starts, because an earlier one may have been
-// removed by hand. Kafka and Seedlog both trim the leader epoch checkpoint whenever they raise the log start
-// offset. So records that it covers, and that the log start offset checkpoint does not exclude, must exist.
+// The first segment's name does not prove where a log starts, because an earlier segment may have been removed
+// by hand. Kafka and Seedlog both trim the leader epoch checkpoint whenever they raise the log start offset.
+// So an offset must exist if the leader epoch checkpoint covers it and it is not below the checkpointed log
+// start offset.
 
 // checkHead returns ErrCorrupt if the first segments are missing.
 func (p *loading) checkHead() error {
@@ -57,26 +58,28 @@ func (p *loading) missingHead() []int64 {
 	return nil
 }
 
-// startsAboveCheckpoint reports whether a log that has lost its epochs must ask its peers about the offsets from
-// its stored start on. Only they can tell, because Kafka stores no start that is a segment's base offset.
+// startsAboveCheckpoint reports whether a log without a leader epoch checkpoint must ask its peers about the
+// offsets between its checkpointed start and its first segment. The local files cannot show whether those
+// offsets are missing, because Kafka does not checkpoint a log start that equals a segment's base offset.
 func (p *loading) startsAboveCheckpoint() bool {
 	_, hasFile := p.sizes[checkpoint.LeaderEpochFile]
 	first := p.Segments[0].Base
 	return !hasFile && p.Folder.HasPeers && !p.StartsLost && p.RecoveryPoint > first && !tooWide(p.Start, first)
 }
 
-// summariesCurrent reports whether the summaries are as a clean stop wrote them, without those of deleted segments.
-// Only a clean stop summarizes the active segment.
+// summariesCurrent reports whether a clean shutdown wrote the summaries, in which case they list no deleted
+// segments. It checks for a summary of the active segment, which only a clean shutdown writes.
 func (p *loading) summariesCurrent() bool {
 	_, summarized := p.summaryOfSize(p.Segments[len(p.Segments)-1])
 	return summarized
 }
 
-// formerSegments returns the base offsets of the segments with offsets in [from, to) that have left indexes or summaries.
+// formerSegments returns the base offsets of missing segments in [from, to) whose indexes or summaries still
+// exist.
 func (p *loading) formerSegments(from, to int64) (bases []int64) {
 	end := int64(-1)
 	for _, base := range slices.Sorted(maps.Keys(p.summaries)) {
-		// A summary inside the previous one is of a segment that compaction has merged into it.
+		// Skip a summary that overlaps its predecessor: compaction has merged the two segments.
 		if m := p.summaries[base]; base >= end && m.End <= to && m.Bytes > 0 {
 			if end = m.End; end > from {
 				bases = append(bases, base)
@@ -93,21 +96,22 @@ func (p *loading) formerSegments(from, to int64) (bases []int64) {
 	return slices.Compact(bases)
 }
 
-// checkStart lowers a stored log start offset that this log never had, such as that of an earlier topic
-// of the same name. After a clean stop, the leader epochs begin where the log does, and no segment lies below that.
+// checkStart lowers a stored log start offset that this log never had, such as that of an earlier topic of the
+// same name. It relies on a clean shutdown, after which the leader epochs begin at the log start and no whole
+// segment is below it.
 func (p *loading) checkStart() {
 	earliest, ok := p.Epochs.Earliest()
 	if !ok || !p.Clean || p.Snapshotted || len(p.Segments) == 0 || p.Start <= max(earliest.Start+1, p.Segments[0].Base) {
 		return
 	}
 	if p.Start <= p.Point && segment.Floor(p.Segments, p.Start) == 0 {
-		return // no segment contradicts it
+		return // the stored start is within the first segment, which is plausible
 	}
 	if !p.Eviction.Holds(p.Settings) && p.Segments[0].Base > earliest.Start+1 {
-		return // segments have gone since, so it is the epochs that are old
+		return // the epochs begin below the first segment, so they are outdated, not the start
 	}
 	if p.Start <= p.Point && p.oldSummaries(segment.Floor(p.Segments, p.Start)) {
-		return // deleted segments came back with the old epochs
+		return // an old copy of the folder restored deleted segments together with their epochs
 	}
 	if p.Start = earliest.Start; p.Start > 0 && !p.adopted() {
 		p.Start++

@@ -19,26 +19,26 @@ import (
 	"seedlog/storage/producer"
 )
 
-// Stored is what the log directory knows about a log. The zero value is that of a new log.
+// Stored holds a log's entries in the log directory's checkpoints. The zero value describes a new log.
 type Stored struct {
 	Clean         bool  // the directory was cleanly stopped
-	RecoveryPoint int64 // everything below was durable
+	RecoveryPoint int64 // all offsets below it were durable
 	LogStart      int64
 	HighWatermark int64
 	Cleaned       int64 // the cleaner offset
 
 	Listed         bool // the recovery point checkpoint has a line for the log
-	StoppedCleanly bool // the directory has lost that checkpoint after a clean stop
+	StoppedCleanly bool // the shutdown was clean, but the recovery point checkpoint is lost
 	StartsLost     bool // the directory has no readable log start offset checkpoint
 	NoCleaner      bool // the directory has no cleaner offsets
 }
 
-// Log is the log that is loaded.
+// Log describes the log to load.
 type Log struct {
 	Name     string
 	Folder   *folder.Folder
 	Settings folder.Settings
-	// Snapshotted says that this is the metadata log, whose host compares its start with the snapshots.
+	// Snapshotted is set for the metadata log, whose owner checks the log start against the metadata snapshots.
 	Snapshotted bool
 	// Files is the log's files, if the caller has listed them. Otherwise it is nil.
 	Files []disk.Info
@@ -47,7 +47,7 @@ type Log struct {
 	// OnSegment is called after each segment, and may be nil. OnCut is called when a tail is removed.
 	OnSegment func()
 	OnCut     func(offset, bytes int64, why error)
-	// SetAside durably copies a segment's batches from a position on to a -stray folder.
+	// SetAside durably copies a segment's batches, starting at pos, into a -stray folder.
 	SetAside func(t *task.T, s *segment.Segment, offsets segment.Range, pos int64) error
 }
 
@@ -73,7 +73,7 @@ type loading struct {
 	Stored
 	Loaded
 
-	sizes    map[string]int64 // of the files in the directory, by name
+	sizes    map[string]int64 // file sizes by name
 	noEpochs bool             // the epochs are to be rebuilt from all segments
 	// startConfirmed is set once a batch has shown the epoch of the record below the log start.
 	startConfirmed bool
@@ -81,12 +81,12 @@ type loading struct {
 	rewriteEpochs  bool               // the checkpoint and its copy differ
 	cut            bool               // a tail was removed
 	fresh          bool               // the folder had no segment, so an empty one was created
-	txnsLost       []*segment.Segment // their transaction indexes are to be rebuilt
+	txnsLost       []*segment.Segment // segments whose transaction indexes must be rebuilt
 
 	inferred     bool // the recovery point was lost
 	snapshots    []int64
 	summaries    map[int64]segment.Summary // as stored, by base offset
-	unsummarized []*segment.Segment        // read in full, so that they need a new summary
+	unsummarized []*segment.Segment        // segments that were scanned and need a new summary
 	rescanned    bool
 	replayed     *producer.State // see findAborted
 	manifest     manifestIndex
@@ -105,7 +105,7 @@ func Load(t *task.T, log Log, s Stored, publish func(Loaded)) (Loaded, error) {
 	if errors.Is(err, segment.ErrCorrupt) {
 		found, failed := p.setAsideTruncated(t)
 		if found && failed == nil {
-			_ = p.close(t) // every change is synced
+			_ = p.close(t) // an error is harmless, because every change is already synced
 			log.Files = nil
 			return Load(t, log, s, publish)
 		} else if failed != nil {
@@ -125,14 +125,14 @@ func Load(t *task.T, log Log, s Stored, publish func(Loaded)) (Loaded, error) {
 		err = p.corrupt(p.Start, err)
 	}
 	if err != nil {
-		p.StorePoint = p.StorePoint || p.raised // for the repair
+		p.StorePoint = p.StorePoint || p.raised // the repair needs the raised recovery point
 		err = errors.Join(err, p.close(t))
 	}
 	return p.Loaded, err
 }
 
-// load reads the log's directory, checks what may be damaged, and rebuilds what is derived.
-// Damage below the recovery point is ErrCorrupt, and nothing was cut.
+// load reads the log's folder, verifies the segments that may be damaged, and rebuilds the derived files. For
+// damage below the recovery point it returns ErrCorrupt and truncates nothing.
 func (p *loading) load(t *task.T) error {
 	if err := p.settle(t); err != nil {
 		return err
@@ -201,7 +201,7 @@ func (p *loading) close(t *task.T) error {
 	return err
 }
 
-// list describes the files of the log.
+// list records the sizes, snapshots, markers, segments and orphaned indexes in a folder listing.
 func (p *loading) list(infos []disk.Info) {
 	p.Files, p.sizes = infos, map[string]int64{}
 	for _, in := range infos {
@@ -224,7 +224,7 @@ func (p *loading) list(infos []disk.Info) {
 	}
 }
 
-// listSegments describes the segments among the files.
+// listSegments fills p.Segments from the .log files, in offset order.
 func (p *loading) listSegments(infos []disk.Info) {
 	for _, in := range infos {
 		if base, ok := layout.OffsetName(in.Name, layout.LogSuffix); ok {
@@ -302,8 +302,8 @@ func (p *loading) corrupt(from int64, why error) error {
 	return fmt.Errorf("%w: %s: offsets [%d, %d) were durable and are damaged: %w", segment.ErrCorrupt, p.Name, from, p.Point, why)
 }
 
-// trust takes the batches of a segment as they are. It reads them only if derived files are lost or
-// in doubt.
+// trust accepts a segment's batches without verifying them. It scans them only if derived files are lost or
+// unreliable.
 func (p *loading) trust(t *task.T, i int) error {
 	s := p.Segments[i]
 	last := i == len(p.Segments)-1
@@ -331,7 +331,7 @@ func (p *loading) trust(t *task.T, i int) error {
 		p.End, final = b.NextOffset(), *b
 		return true, nil
 	})
-	if err != nil || p.End != p.Point { // a clean stop left the recovery point at the end
+	if err != nil || p.End != p.Point { // after a clean shutdown the recovery point equals the log end
 		x := p.extent(i)
 		p.End = s.Base
 		err = x.Walk(t, entry, &buf, func(_ *segment.Scanner, b *segment.Batch) (bool, error) {
@@ -369,8 +369,8 @@ func (p *loading) badTrusted(s *segment.Segment, err error) error {
 	return err
 }
 
-// restoreIndexes makes sure that the index files of segment i are complete. The last segment's offset
-// and time index are read, the others' at their first look-up.
+// restoreIndexes makes sure that the index files of segment i are complete. It loads the offset and time
+// indexes of the last segment. Other segments load theirs at the first lookup.
 func (p *loading) restoreIndexes(t *task.T, i int) error {
 	s := p.Segments[i]
 	switch intact, err := p.indexesIntact(t, i); {
@@ -396,7 +396,7 @@ func (p *loading) restoreIndexes(t *task.T, i int) error {
 }
 
 // finishEpochs trims the epochs to the log's offsets and writes them if they changed. It trims the end last,
-// so that a log that a crash has emptied keeps no epoch from its start on.
+// so that a log emptied by a crash keeps no epoch that begins at or above the log start.
 func (p *loading) finishEpochs(t *task.T) error {
 	before := p.Epochs.Entries()
 	if p.startConfirmed {
@@ -467,7 +467,7 @@ func (p *loading) activate(t *task.T) error {
 	}
 	for i, s := range p.Segments {
 		if p.fresh || i+1 < len(p.Segments) && p.durable(i) {
-			continue // nothing is in it, or it is durable
+			continue // the segment is empty or already durable
 		}
 		if err := s.SyncLog(t); err != nil {
 			return err

@@ -8,7 +8,8 @@ import (
 	"seedlog/storage/internal/segment"
 )
 
-// rebuildEpochs finds the leader epochs below the recovery point in the batches. The check adds the rest.
+// rebuildEpochs rebuilds the leader epochs below the recovery point from the batch headers. loading.check adds
+// the later epochs.
 func (p *loading) rebuildEpochs(t *task.T) error {
 	r := epochRebuilder{cache: &p.Epochs, pending: epoch.Entry{Epoch: epoch.None}}
 	for i, s := range p.Segments {
@@ -24,28 +25,28 @@ func (p *loading) rebuildEpochs(t *task.T) error {
 			return p.badTrusted(s, err)
 		}
 		if !trusted {
-			r.damaged = r.damaged && err == nil // the file must not lack durable epochs
+			r.damaged = r.damaged && err == nil // after a partial scan, a checkpoint could lack durable epochs
 			break
 		}
 	}
 	if r.confirm(); !r.damaged {
 		return nil
 	}
-	p.noEpochs = false // Survey and Repair need the file to find the batch and to accept its copy
+	p.noEpochs = false // Survey and Repair need the checkpoint to find and replace the damaged batch
 	return p.Folder.Epochs.Write(t, &p.Epochs)
 }
 
-// epochRebuilder fills a cache from consecutive batches. No CRC covers their epochs, so it leaves out one
-// that does not lie between those of its neighbors.
+// epochRebuilder fills a leader epoch cache from consecutive batches. The CRC does not cover a batch's epoch,
+// so an epoch that is out of order with the neighboring batches is skipped.
 type epochRebuilder struct {
 	cache   *epoch.Cache
-	pending epoch.Entry // the previous batch, which the next one confirms
+	pending epoch.Entry // the previous batch's epoch and offset, until the next batch confirms them
 	damaged bool
 }
 
 func (r *epochRebuilder) add(e int32, offset int64) {
 	switch {
-	case e == epoch.None: // magic 0 and 1 have none
+	case e == epoch.None: // messages of magic 0 and 1 have no epoch
 		return
 	case e >= r.pending.Epoch:
 		r.confirm()

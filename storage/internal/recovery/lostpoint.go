@@ -6,7 +6,8 @@ import (
 	"seedlog/storage/internal/layout"
 )
 
-// markNew creates the files that tell a new log from an adopted one. The caller syncs the directory.
+// markNew creates the files that distinguish a new log from a log written by Kafka or an earlier release. The
+// caller syncs the directory.
 func (p *loading) markNew(t *task.T) error {
 	p.Marked = true
 	for _, name := range [...]string{layout.NewLogMarker, layout.SummariesFile} {
@@ -17,9 +18,9 @@ func (p *loading) markNew(t *task.T) error {
 	return nil
 }
 
-// inferRecoveryPoint puts the recovery point after the last intact batch, so that damage before that
-// batch is corruption. So are bad bytes after it, unless they look like an unfinished write and no other
-// file says that the log reached further.
+// inferRecoveryPoint sets the recovery point after the last intact batch, so that earlier damage counts as
+// corruption. Invalid bytes after that batch also count as corruption, unless they look like an unfinished
+// write and no other file shows that the log was longer.
 func (p *loading) inferRecoveryPoint(t *task.T) error {
 	s := p.Segments[len(p.Segments)-1]
 	tail, err := s.FindTail(t)

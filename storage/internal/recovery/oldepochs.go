@@ -42,7 +42,7 @@ func (p *loading) correctEpochs(t *task.T) error {
 			}
 			return true, nil
 		})
-		if err != nil && !errors.Is(err, segment.ErrBadBatch) { // the check reports damage
+		if err != nil && !errors.Is(err, segment.ErrBadBatch) { // p.verify reports damaged batches later
 			return err
 		}
 		if m, ok := p.summaryOfSize(s); ok && m.Epoch == pending.Epoch {
@@ -50,7 +50,7 @@ func (p *loading) correctEpochs(t *task.T) error {
 		}
 	}
 	if pending.Epoch != epoch.None && p.oldSummaries(len(p.Segments)) {
-		confirm(pending.Epoch) // the checkpoint is as old as they are
+		confirm(pending.Epoch) // the summaries are from an old copy, and so is the checkpoint
 	}
 	if !corrected {
 		return nil
@@ -59,7 +59,8 @@ func (p *loading) correctEpochs(t *task.T) error {
 	return p.Folder.Epochs.Write(t, &p.Epochs)
 }
 
-// insertEpoch adds an entry, and keeps the later ones that fit it.
+// insertEpoch adds e to the cache, and keeps the entries that have both a higher epoch and a higher start
+// offset.
 func insertEpoch(c *epoch.Cache, e epoch.Entry) {
 	before := c.Entries()
 	c.Assign(e.Epoch, e.Start)

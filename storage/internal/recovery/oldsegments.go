@@ -14,7 +14,8 @@ import (
 type manifestIndex struct {
 	versions map[int64][]folder.Version
 	from, to int64
-	// ends has the offset after the last batch of the segments that were read for a comparison, by base offset.
+	// ends maps a segment's base offset to the offset after its last batch, for the segments that readManifest has
+	// read.
 	ends map[int64]int64
 }
 
@@ -77,8 +78,9 @@ func (p *loading) checkOutdated(t *task.T) error {
 	return nil
 }
 
-// oldSummaries reports whether the summaries of a replica with peers lack one of its first n segments, although Seedlog
-// stopped cleanly. An older folder was copied over this one then.
+// oldSummaries reports whether one of the first n segments lacks a matching summary although Seedlog shut down
+// cleanly. That means that an older copy of the folder was restored over it. It is false for a replica without
+// peers.
 func (p *loading) oldSummaries(n int) bool {
 	if !p.Clean || !p.Folder.HasPeers || p.adopted() || !p.ranLast() {
 		return false
@@ -92,7 +94,8 @@ func (p *loading) oldSummaries(n int) bool {
 	return false
 }
 
-// settleManifest makes the manifest describe the loaded log, which may have lost segments or have no peer to ask.
+// settleManifest updates the manifest to match the loaded log. They differ if the log has lost segments, or
+// has kept outdated segments because it has no peers.
 func (p *loading) settleManifest(t *task.T) error {
 	list, end := folder.Versions(p.Segments, p.manifest.to), p.Segments[0].Base
 	if n := len(list); n > 0 {

@@ -15,8 +15,8 @@ import (
 	"seedlog/storage/producer"
 )
 
-// rescan reads a segment that must be whole, but whose indexes no summary vouches for. It rewrites the
-// indexes that lack something, and syncs all files.
+// rescan verifies a durable segment whose indexes do not match a summary. It rewrites incomplete indexes, and
+// syncs all the segment's files.
 func (p *loading) rescan(t *task.T, i int) error {
 	s := p.Segments[i]
 	shadow, x := s.Shadow(t), segment.ExtentOf(p.Segments, i)
@@ -68,7 +68,7 @@ func (p *loading) rescan(t *task.T, i int) error {
 type storedTxns struct {
 	list    []index.Txn
 	damaged bool
-	markers int // of the entries, found in the segment
+	markers int // number of entries whose abort marker was found in the segment
 }
 
 func (p *loading) readStoredTxns(t *task.T, i int) (storedTxns, error) {
@@ -85,8 +85,9 @@ func (x *storedTxns) has(producerID, marker int64) bool {
 	return ok && x.list[i].ProducerID == producerID
 }
 
-// covers reports whether the index has every transaction that was found, and a marker for each entry.
-// It is then better than a rebuilt one: it may know first offsets that the remaining batches do not show.
+// covers reports whether the stored index has every transaction in found, and the segment has a marker for
+// each entry. Such an index is better than a rebuilt one, because it may have the first offsets of deleted
+// batches.
 func (x *storedTxns) covers(found []index.Txn) bool {
 	return !x.damaged && x.markers == len(x.list) && !slices.ContainsFunc(found, func(e index.Txn) bool { return !x.has(e.ProducerID, e.LastOffset) })
 }
@@ -95,7 +96,7 @@ func (x *storedTxns) covers(found []index.Txn) bool {
 func (p *loading) rebuildTxns(t *task.T, s *segment.Segment) error {
 	i := segment.Floor(p.Segments, s.Base)
 	if i < 0 || p.Segments[i] != s {
-		return nil // cut away meanwhile
+		return nil // recovery has removed the segment since it was checked
 	}
 	aborted, err := p.findAborted(t, i, func(*segment.Scanner, *segment.Batch) error { return nil })
 	if err != nil {

@@ -12,13 +12,13 @@ import (
 
 // resumption is the state of a recovery that begins at the folder's segment point.
 type resumption struct {
-	inner   *folder.SegmentPoint // nil unless it describes the log's batches
-	raised  bool                 // it lies above the stored recovery point
+	inner   *folder.SegmentPoint // the segment point, or nil if it is absent or does not match the log
+	raised  bool                 // the segment point has raised the recovery point
 	resumed *segment.Segment     // the segment that was checked from the point on, or nil
 }
 
-// readSegmentPoint raises the recovery point to the segment point. It removes one that does not fit the
-// log: batches that are appended later could come to fit it without being durable.
+// readSegmentPoint raises the recovery point to the segment point. It removes a segment point that does not
+// match the log, because later appends could make it match without being durable.
 func (p *loading) readSegmentPoint(t *task.T) error {
 	if _, exists := p.sizes[layout.SegmentPointFile]; !exists {
 		return nil
@@ -33,7 +33,8 @@ func (p *loading) readSegmentPoint(t *task.T) error {
 	if !ok {
 		return p.Folder.WithdrawSegmentPoint(t, math.MaxInt64)
 	}
-	// The recovery point is one below the end, because the next segment may begin there: see Log.recoveryPoint.
+	// Use point.End-1, because the next segment may begin at point.End: see syncer.recoveryPoint in package
+	// storage.
 	if p.inner = &point; !p.Clean && point.End-1 > p.Point {
 		p.Point, p.raised = point.End-1, true
 	}
@@ -56,8 +57,8 @@ func (p *loading) fits(t *task.T, x *segment.Prefix) (bool, error) {
 	return crc == x.TailCRC, err
 }
 
-// resume moves the check of a segment to the segment point, if that lies in it and its indexes are intact.
-// It returns the position to check from.
+// resume returns the position from which s must be verified. That is the segment point if it is in s and the
+// indexes match it, and otherwise 0.
 func (p *loading) resume(t *task.T, s *segment.Segment) (pos int64, err error) {
 	if p.inner == nil || p.inner.Base != s.Base || p.inferred {
 		return 0, nil
@@ -67,7 +68,7 @@ func (p *loading) resume(t *task.T, s *segment.Segment) (pos int64, err error) {
 	}
 	p.resumed, p.End = s, p.inner.End
 	p.startConfirmed = p.startConfirmed || s.Base < p.Start && p.Start <= p.End && p.Epochs.EpochFor(p.End-1) == p.inner.Epoch
-	// The stored producers have forgotten the transactions that ended below that high watermark.
+	// The segment point's producer state omits the transactions that ended below its high watermark.
 	p.Committed = max(p.Committed, p.inner.HighWatermark)
 	return p.inner.Bytes, nil
 }
@@ -89,7 +90,7 @@ func (p *loading) uncovered() int64 {
 	return s.Size()
 }
 
-// unwritten reports that the check found no batch that may have been unsynced, and changed nothing.
+// unwritten reports whether verification found no possibly unsynced batch and changed nothing.
 func (p *loading) unwritten() bool {
 	return !p.cut && !p.rescanned && !p.epochsStale && len(p.txnsLost) == 1 && p.End <= p.Point+1
 }

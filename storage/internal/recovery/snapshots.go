@@ -26,7 +26,7 @@ func (p *loading) settleSnapshots(t *task.T) error {
 			bad = append(bad, o)
 		case o >= p.Point:
 			ok, err := p.Folder.RenewSnapshot(t, o, o == p.Point, len(p.Segments) == 0 || o <= p.Segments[0].Base)
-			if ok && o == p.Point && !p.Listed { // an inferred point says nothing about its snapshot
+			if ok && o == p.Point && !p.Listed { // an inferred recovery point does not prove that the snapshot is durable
 				err = p.Folder.SyncSnapshot(t, o)
 			}
 			if err != nil {
@@ -40,8 +40,9 @@ func (p *loading) settleSnapshots(t *task.T) error {
 	return p.Folder.RemoveSnapshots(t, func(o int64) bool { return slices.Contains(bad, o) })
 }
 
-// restoreSnapshots writes the producer snapshots that are missing or were torn between segments. Without them, the
-// log would forget producers once their batches are deleted. It gives up at damage, which is for repair.
+// restoreSnapshots rewrites the missing or torn producer snapshots at segment boundaries. Without them, the
+// log would forget producers once their batches are deleted. It stops at a damaged batch, which package repair
+// handles.
 func (p *loading) restoreSnapshots(t *task.T) error {
 	have := p.Folder.ListedSnapshots() // LoadProducers has listed them
 	var state *producer.State

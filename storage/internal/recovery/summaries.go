@@ -20,7 +20,7 @@ func (p *loading) readSummaries(t *task.T) error {
 // summaryOf returns the stored summary of segment i, and whether it describes the batches that the
 // segment has now.
 func (p *loading) summaryOf(i int) (segment.Summary, bool) {
-	s, end := p.Segments[i], p.Point // a clean stop left the recovery point at the end
+	s, end := p.Segments[i], p.Point // after a clean shutdown the recovery point equals the log end
 	if i+1 < len(p.Segments) {
 		end = p.Segments[i+1].Base
 	}
@@ -62,9 +62,9 @@ func (p *loading) storeSummaries(t *task.T) error {
 	return p.Folder.CreateSummaries(t, list)
 }
 
-// distrustIndexes replaces a segment's stored summary by one that fits no index files, before they are
-// rewritten. If this start ended before it synced them, the next would take their sizes for proof
-// that they are durable.
+// distrustIndexes invalidates the index sizes in a segment's stored summary before the indexes are rewritten.
+// Otherwise, after a crash before their sync, the next startup would take the matching sizes as proof that
+// they are durable.
 func (p *loading) distrustIndexes(t *task.T, s *segment.Segment) error {
 	m, stored := p.summaries[s.Base]
 	if !stored {

@@ -12,7 +12,8 @@ import (
 )
 
 // checkTailHeader checks the offset and the leader epoch of a batch of segment i above the recovery point. The
-// CRC covers neither. A replica whose last offset had grown would never fetch the records below it.
+// CRC covers neither. If damage raised the last batch's offset, the replica would never fetch the skipped
+// records.
 func (p *loading) checkTailHeader(t *task.T, i int, sc *segment.Scanner, b *segment.Batch) error {
 	listed := p.Epochs.EpochFor(b.BaseOffset)
 	gap := b.BaseOffset > p.End
@@ -28,7 +29,7 @@ func (p *loading) checkTailHeader(t *task.T, i int, sc *segment.Scanner, b *segm
 		return fmt.Errorf("%w at position %d: offset %d, expected %d", segment.ErrBadBatch, b.Pos, b.BaseOffset, p.End)
 	}
 	if otherEpoch && !checkpointIsOld(listed, b.LeaderEpoch, next.Epoch) {
-		// No crash does this, so the batch is repaired instead of cut.
+		// A crash cannot change an epoch, so raise the recovery point to have the batch repaired, not truncated.
 		p.Point, p.StorePoint = b.NextOffset(), true
 		return fmt.Errorf("%w at position %d: offset %d has leader epoch %d, expected %d", segment.ErrBadBatch, b.Pos, b.BaseOffset, b.LeaderEpoch, listed)
 	}
@@ -37,7 +38,7 @@ func (p *loading) checkTailHeader(t *task.T, i int, sc *segment.Scanner, b *segm
 
 // acceptGap reports whether compaction explains the gap before a batch. next is the offset that follows the batch.
 func (p *loading) acceptGap(b *segment.Batch, next int64) bool {
-	// Kafka and earlier releases write no marker.
+	// Kafka and earlier releases do not write layout.GapMarker.
 	unmarked := p.adopted() && (p.Settings.Compact || p.Cleaned > 0) || p.earlierGap && !oneBitApart(b.BaseOffset, p.End)
 	switch p.earlierGap = true; {
 	case next >= b.NextOffset():
@@ -48,8 +49,9 @@ func (p *loading) acceptGap(b *segment.Batch, next int64) bool {
 	return p.MayHaveGaps || unmarked || next <= p.End && b.NextOffset() <= p.HighWatermark
 }
 
-// checkpointIsOld reports whether a batch's epoch is believed against the listed one. An epoch is stored before
-// its first batch, so one of them is wrong. next is the epoch of the following batch.
+// checkpointIsOld reports whether to trust the epoch found in a batch over the epoch listed in the checkpoint.
+// An epoch is stored before its first batch, so one of the two is wrong. next is the epoch of the following
+// batch.
 func checkpointIsOld(listed, found, next int32) bool {
 	return next == found || next == epoch.None && found == listed+1 && !oneBitApart(int64(found), int64(listed))
 }

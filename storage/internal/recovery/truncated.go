@@ -18,7 +18,8 @@ func (p *loading) wasTruncated(b *segment.Batch) bool {
 	return p.Folder.HasPeers && p.Folder.Epochs.WasTruncated(b.LastOffset(), b.LeaderEpoch)
 }
 
-// checkTruncated returns ErrCorrupt if b is the last batch of s and was truncated.
+// checkTruncated returns ErrCorrupt if b is the last batch of s and an earlier truncation had removed it from
+// the log.
 func (p *loading) checkTruncated(s *segment.Segment, b *segment.Batch) error {
 	if b.End() < s.Size() || b.NextOffset() <= p.Start || !p.wasTruncated(b) {
 		return nil
@@ -29,8 +30,9 @@ func (p *loading) checkTruncated(s *segment.Segment, b *segment.Batch) error {
 	return p.corrupt(b.BaseOffset, errTruncatedRecords)
 }
 
-// checkTruncationPoints checks the last batch of each durable, sealed segment in which a leader epoch began, and
-// of the next one. An old copy of those may have the size that the summary lists, so nothing else would read it.
+// checkTruncationPoints checks the last batch of each durable, sealed segment in which a leader epoch began,
+// and of the following segment. An old copy of such a segment may match the size in its summary, so no other
+// step would read it.
 func (p *loading) checkTruncationPoints(t *task.T) error {
 	if !p.Folder.HasPeers {
 		return nil
@@ -49,7 +51,7 @@ func (p *loading) checkTruncationPoints(t *task.T) error {
 		if ok && b.NextOffset() <= p.Segments[i+1].Base && b.BaseOffset >= p.Segments[i].Base {
 			err = p.checkTruncated(p.Segments[i], &b)
 		} else if ok && p.wasTruncated(&b) {
-			delete(p.summaries, p.Segments[i].Base) // its offset may be damaged, so the whole segment is verified
+			delete(p.summaries, p.Segments[i].Base) // the batch's offset may be damaged, so force a full scan
 		}
 		if err != nil {
 			return err
@@ -78,7 +80,8 @@ func (p *loading) setAsideTruncated(t *task.T) (found bool, err error) {
 	return found, nil
 }
 
-// setAsideTail handles segment i, whose last batch was truncated. adjacent is set if it begins where the previous one ends.
+// setAsideTail moves the previously truncated batches at the end of segment i to a -stray folder. adjacent is
+// set if segment i begins where segment i-1 ends.
 func (p *loading) setAsideTail(t *task.T, i int, last segment.Batch, adjacent bool) (done bool, err error) {
 	s := p.Segments[i]
 	first, err := p.firstTruncated(t, s)
@@ -96,7 +99,7 @@ func (p *loading) setAsideTail(t *task.T, i int, last segment.Batch, adjacent bo
 		fitsEnd = last.NextOffset() == p.Segments[i+1].Base
 	}
 	if first.Pos == last.Pos && fitsEnd && (first.Pos > 0 || adjacent) {
-		return false, nil // perhaps only its epoch is damaged; either way the repair replaces it
+		return false, nil // the batch may only have a damaged epoch; the repair replaces it either way
 	}
 	if err := p.SetAside(t, s, segment.Range{From: first.BaseOffset, To: last.NextOffset()}, first.Pos); err != nil {
 		return false, err
@@ -107,7 +110,7 @@ func (p *loading) setAsideTail(t *task.T, i int, last segment.Batch, adjacent bo
 	if first.Pos > 0 || i == 0 {
 		return true, s.WithLog(t, func(f disk.File) error { return errors.Join(f.Truncate(t, first.Pos), f.Sync(t)) })
 	}
-	// Its base offset may lie inside a committed batch, so no empty file may stay.
+	// Remove the segment instead of emptying it, because its base offset may be inside a committed batch.
 	return true, errors.Join(p.Folder.RemoveSnapshotsIn(t, s.Base, s.Base+1), p.Folder.Discard(t, s, false))
 }
 
@@ -118,7 +121,7 @@ func (p *loading) firstTruncated(t *task.T, s *segment.Segment) (first segment.B
 	err = s.Walk(t, 0, s.Size(), segment.ReplayChunk, func(sc *segment.Scanner, b *segment.Batch) (bool, error) {
 		if !inTail {
 			if first = *b; b.End() == s.Size() && b.BaseOffset != v.Next {
-				return false, segment.ErrBadBatch // its offset may be damaged, not its epoch
+				return false, segment.ErrBadBatch // the damage may be in the batch's offset rather than its epoch
 			}
 		}
 		inTail = p.wasTruncated(b)

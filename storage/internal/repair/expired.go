@@ -1,8 +1,8 @@
 package repair
 
-// Replicas remove expired tombstones and markers at different times. A patch from one of them may hold a value
-// whose tombstone is gone here, or lack the tombstone of a value that is still here. Each replica is consistent
-// by itself, so the log takes all offsets at which something may have expired from one peer.
+// Replicas remove expired tombstones and markers at different times. A peer's batches may therefore hold a
+// value whose tombstone is gone locally, or lack the tombstone of a local value. Each replica is consistent by
+// itself, so the repair copies the whole range in which something may have expired from a single peer.
 
 import (
 	"encoding/binary"
@@ -25,9 +25,9 @@ type adoption struct {
 	damaged, intact []*segment.Segment
 }
 
-// RepairExpired comes before Repair if tombstones or markers below the offset may have expired on some replica.
-// It leaves the holes there to Repair if peers have the very bytes, or
-// if no single peer has all offsets and no segment is outdated.
+// RepairExpired replaces the records below an offset with those of a single peer. Call it before Repair if
+// tombstones or markers in that range may have expired on some replica. It leaves the holes to Repair if peers
+// have exactly the lost bytes, or if no single peer has all offsets and no segment is outdated.
 func (r Repairer) RepairExpired(t *task.T, below int64, peers []Peer) error {
 	a := adoption{Repairer: r, below: below}
 	for _, s := range r.folder.Segments() {
@@ -41,7 +41,7 @@ func (r Repairer) RepairExpired(t *task.T, below int64, peers []Peer) error {
 		return nil
 	}
 	var failed error
-	for _, peer := range slices.Concat(peers, peers) { // a read also fails while the peer swaps a segment
+	for _, peer := range slices.Concat(peers, peers) { // try twice, because a read fails while the peer swaps a segment
 		patches, err := a.plan(t, a.despiteOldEpochs(t, peer))
 		if errors.Is(err, ErrNoCopy) {
 			failed = err
@@ -63,8 +63,9 @@ func outdated(s *segment.Segment) bool {
 	return len(holes) > 0 && holes[0].Outdated()
 }
 
-// despiteOldEpochs accepts a peer's batches below the last missing or outdated segment's end if it has the epoch of
-// the next local batch. The leader epoch checkpoint may have come with the old files.
+// despiteOldEpochs wraps peer so that its batches skip the leader epoch check up to the end of the last
+// missing or outdated segment. The local epoch checkpoint may be from the same old copy. The peer is wrapped
+// only if it agrees with the epoch of the next local batch.
 func (a adoption) despiteOldEpochs(t *task.T, peer Peer) Peer {
 	for _, s := range slices.Backward(a.damaged) {
 		holes := s.Holes()
@@ -124,15 +125,16 @@ func (a adoption) plan(t *task.T, peer Peer) (map[*segment.Segment]*patch, error
 	return patches, nil
 }
 
-// digest leaves out empty batches, because each replica has them at its own segment boundaries.
+// digest adds a batch's offset and CRC to h. It skips empty batches, because each replica has them at its own
+// segment boundaries.
 func digest(h hash.Hash, b *segment.Batch) {
 	if b.Count > 0 {
 		h.Write(binary.BigEndian.AppendUint32(binary.BigEndian.AppendUint64(nil, uint64(b.BaseOffset)), b.CRC))
 	}
 }
 
-// scan returns the front of a segment that has its holes and its offsets below the bound, and visits the
-// intact batches there.
+// scan returns the prefix of a segment that covers all its holes and all its offsets below a.below. It calls
+// visit for the intact batches in that prefix.
 func (a adoption) scan(t *task.T, x *segment.Extent, visit func(b *segment.Batch, whole []byte)) (part segment.Hole, err error) {
 	part.From, part.To = x.Segment.Base, x.Segment.Base
 	walk := func(limit, below int64) error {
@@ -174,8 +176,8 @@ func (a adoption) scan(t *task.T, x *segment.Extent, visit func(b *segment.Batch
 	return part, nil
 }
 
-// apply replaces the damaged segments last. Until then no consumer can read the whole log, and after a
-// crash the holes are found again.
+// apply writes the patches, those of damaged segments last. Until then no consumer can read the whole log, and
+// after a crash the holes are found again.
 func (a adoption) apply(t *task.T, patches map[*segment.Segment]*patch) error {
 	unloaded := a.log.Snapshot().Unloaded
 	if unloaded {
@@ -209,7 +211,7 @@ func (a adoption) replace(t *task.T, s *segment.Segment, p *patch, unloaded bool
 	case unloaded:
 		err = a.whileUnchanged(t, s, cuts, func() error { return a.replaceUnloaded(t, s, []*patch{p}) })
 	default:
-		// An intact segment does not stop a compaction, which may have passed it during the copy.
+		// A compaction may have run during the copy, because only damage stops it. Lower the cleaner offset again.
 		if err = a.replaceSegment(t, s, []*patch{p}); err == nil {
 			err = a.host.Uncompact(t, s.Base)
 		}
@@ -223,7 +225,7 @@ func (a adoption) replace(t *task.T, s *segment.Segment, p *patch, unloaded bool
 	return nil
 }
 
-// keepMarkers emits the log's own markers below an offset that the peer lacks.
+// keepMarkers emits the local transaction markers below the given offset, unless the peer has supplied them.
 func (p *patch) keepMarkers(below int64, emit func([]byte) error) error {
 	for ; len(p.ownMarkers) > 0 && segment.BaseOffsetOf(p.ownMarkers[0]) < below; p.ownMarkers = p.ownMarkers[1:] {
 		if offset := segment.BaseOffsetOf(p.ownMarkers[0]); offset >= p.next {

@@ -11,7 +11,8 @@ import (
 	"seedlog/storage/record"
 )
 
-// holesRemain reports whether each hole still begins with a bad batch. A read error may pass.
+// holesRemain reports whether each hole still begins with a bad batch. A hole disappears if its read error was
+// transient.
 func holesRemain(t *task.T, x *segment.Extent) bool {
 	return !slices.ContainsFunc(x.Holes, func(h segment.Hole) bool {
 		v := x.Verifier(h.From)
@@ -68,13 +69,13 @@ func scanHoles(t *task.T, x *segment.Extent, sc *segment.Scanner, note func(b *s
 func holeEnd(t *task.T, x *segment.Extent, sc *segment.Scanner, h *segment.Hole, bad *segment.Batch) (pos, offset int64) {
 	s := holeSearch{Extent: x, sc: sc, after: h.From}
 	if bad.Bytes > 0 && bad.Pos == h.Pos {
-		_ = sc.Widen(t, bad) // if that fails, its header is all that is known
+		_ = sc.Widen(t, bad) // after an error, the offsets in the batch's header are used
 	}
-	// Mostly one field is wrong, so that the bad batch still tells where the next one is.
+	// Usually only one field is damaged, so first try the position that the bad batch's length points to.
 	if pos = h.Pos + bad.Bytes; bad.Bytes > 0 && pos < x.Size {
 		s.expectedAt, s.expected = pos, h.From+int64(bad.LastOffsetDelta)+1
 		if last := bad.LastOffset(); last >= s.expected && last < x.End && x.Segment.Fits(last) {
-			s.expected = last + 1 // it may follow a gap, and the next batch may be the damaged one
+			s.expected = last + 1 // the bad batch may follow a gap, with the damage really in the next batch
 		}
 		offset, ok := s.intactFrom(t, pos, 1)
 		if ok && (bad.BaseOffset == h.From || offset == h.From+int64(bad.LastOffsetDelta)+1) {
@@ -86,7 +87,7 @@ func holeEnd(t *task.T, x *segment.Extent, sc *segment.Scanner, h *segment.Hole,
 		if err != nil {
 			pos |= segment.BadBlockBytes - 1 // skips an unreadable block
 		} else if x.Segment.Fits(segment.BaseOffsetOf(head)) && segment.BaseOffsetOf(head) > h.From {
-			// A record's value or a misdirected write may hold valid batches, so one proves nothing.
+			// A record's value or a misdirected write may hold valid batches, so require a long run of them.
 			if offset, ok := s.intactFrom(t, pos, segment.ReplayChunk); ok {
 				return pos, offset
 			}
@@ -99,13 +100,13 @@ func holeEnd(t *task.T, x *segment.Extent, sc *segment.Scanner, h *segment.Hole,
 type holeSearch struct {
 	*segment.Extent
 	sc    *segment.Scanner
-	after int64 // where the hole begins
-	// The batch that ends at position expectedAt says that offset expected or a higher one is next.
+	after int64 // the hole's first offset
+	// expected is the lowest offset that may follow the batch that ends at position expectedAt.
 	expectedAt, expected int64
 }
 
-// intactFrom reports whether intact batches with offsets above after begin at pos, and go on for so
-// many bytes or to the end of the extent. It returns their first offset.
+// intactFrom reports whether a run of intact batches with offsets above s.after begins at pos, and returns its
+// first offset. The run must have the given number of bytes, or reach the end of the extent.
 func (s *holeSearch) intactFrom(t *task.T, pos, bytes int64) (offset int64, ok bool) {
 	sc := s.sc
 	head, err := sc.Peek(t, pos, record.LogOverhead)
@@ -127,7 +128,7 @@ func (s *holeSearch) intactFrom(t *task.T, pos, bytes int64) (offset int64, ok b
 			stated = firstOffset(t, sc, at, head)
 		}
 		if err == nil && n == 1 && overlaps && stated != v.Next {
-			return 0, false // it fits neither neighbor, so its offset is damaged
+			return 0, false // the first batch fits neither neighbor, so its offset is damaged
 		}
 		if err == nil && at-pos >= bytes {
 			return offset, stated >= v.Next && s.Segment.Fits(stated) || v.Next >= s.Point

@@ -8,13 +8,14 @@ import (
 	"seedlog/storage/internal/segment"
 )
 
-// errEpochsLost comes with ErrNoCopy if a peer may have the offsets, but nothing shows that they are this log's.
+// errEpochsLost is wrapped with ErrNoCopy if a peer may have the offsets, but no leader epoch proves that it
+// has the same history.
 var errEpochsLost = errors.New("leader-epoch-checkpoint is lost too, and no copy has the leader epoch of the next local batch; " +
 	"put either file back, or stop the broker and move the partition's folder away, which gives up the records that only this replica has")
 
-// peersByNextBatch stands in for the leader epoch cache of a log that has lost it together with a segment. It
-// returns the peers that have the epoch of the next local batch at or just before that batch, and so the same
-// history below it.
+// peersByNextBatch selects peers for a log that has lost both a segment and its leader epoch cache. It takes
+// the first local batch after the hole, and returns the peers that have the same epoch at or just before that
+// offset. Those peers have the same history below it.
 func (r Repairer) peersByNextBatch(t *task.T, h segment.Hole, peers []Peer) (agreeing []Peer) {
 	offset, leaderEpoch := r.firstBatchFrom(t, h.To)
 	for _, peer := range peers {
@@ -33,7 +34,8 @@ func (r Repairer) peersByNextBatch(t *task.T, h segment.Hole, peers []Peer) (agr
 	return agreeing
 }
 
-// firstBatchFrom describes the first batch of the segments from a base offset on. The epoch is None if there is none.
+// firstBatchFrom returns the offset and leader epoch of the first batch in the segments at or above base. The
+// epoch is None if that batch is missing or damaged.
 func (r Repairer) firstBatchFrom(t *task.T, base int64) (offset int64, leaderEpoch int32) {
 	leaderEpoch = epoch.None
 	for _, s := range r.folder.Segments() {

@@ -19,7 +19,7 @@ type PeerData struct {
 	Batches  []byte
 	Aborted  []AbortedTxn
 	LogStart int64
-	// sameHistory says that the batches need no comparison with the leader epoch cache.
+	// sameHistory is set if the batches need no comparison with the leader epoch cache.
 	sameHistory bool
 }
 
@@ -34,22 +34,23 @@ type patch struct {
 	segment.Hole
 	epochs epoch.Cache
 	peers  []Peer
-	// deletedBelow is the offset below which nothing is needed.
+	// deletedBelow is the offset below which records are deleted, and need not be restored.
 	deletedBelow int64
-	// compacted says that the peers have more than the hole had.
+	// compacted is set if the peers' batches are larger than the hole, which suggests local compaction.
 	compacted bool
 	// markers is the segment's transaction index. Consumers need a marker for each entry.
 	markers []index.Txn
 	// anchor is an offset that no gap may span: the recovery point of an unloaded log.
 	anchor int64
-	// adopted says that the patch also replaces intact batches; see RepairExpired. ownMarkers are the markers
-	// among them, in order. They stay, because a producer snapshot may have their transactions as open.
+	// adopted is set if the patch also replaces intact batches; see RepairExpired. ownMarkers are the transaction
+	// markers among those batches, in order. They are kept, because a producer snapshot may list their
+	// transactions as open.
 	adopted    bool
 	ownMarkers [][]byte
 
 	// Set by copy.
-	lastEpoch int32 // of what was emitted
-	next      int64 // the offset after what was emitted
+	lastEpoch int32 // the highest leader epoch emitted
+	next      int64 // the offset after the last emitted batch
 	bytes     int64
 	identical bool // the batches are uncompacted and fill the hole exactly
 	spansEnd  bool // see errSpansHoleEnd
@@ -78,7 +79,7 @@ func planPatch(t *task.T, x *segment.Extent, h segment.Hole, logStart int64, pee
 	return best, nil
 }
 
-// copy emits the batches of the hole. Where one peer cannot go on, the next one does.
+// copy emits the batches of the hole. If a peer cannot supply an offset, it tries the next peer.
 func (p *patch) copy(t *task.T, emit func(one []byte) error) error {
 	p.next, p.bytes, p.identical, p.lastEpoch = p.From, 0, true, p.Epoch
 	for at := p.From; at < p.To; {
@@ -108,7 +109,7 @@ func (p *patch) copy(t *task.T, emit func(one []byte) error) error {
 	return nil
 }
 
-// take emits the usable batches of one answer, and returns the offset to ask for next.
+// take emits the usable batches of one response, and returns the next offset to request.
 func (p *patch) take(data PeerData, at int64, emit func([]byte) error) (int64, error) {
 	for rest := data.Batches; at < p.To; {
 		b, err := segment.ParseBatch(rest)
@@ -133,7 +134,7 @@ func (p *patch) take(data PeerData, at int64, emit func([]byte) error) (int64, e
 		if b.IsControl() {
 			data.Aborted = slices.DeleteFunc(data.Aborted, aborted)
 		} else if p.compacted && b.IsTransactional() && slices.ContainsFunc(data.Aborted, aborted) {
-			one = record.AppendEmptyBatch(nil, b.Header) // the local transaction index no longer hides it
+			one = record.AppendEmptyBatch(nil, b.Header) // the local transaction index no longer lists this abort
 		}
 		p.lastEpoch = max(p.lastEpoch, b.LeaderEpoch)
 		p.next, p.bytes, at = b.NextOffset(), p.bytes+int64(len(one)), b.NextOffset()
@@ -154,8 +155,8 @@ func (p *patch) accepts(b *segment.Batch, sameHistory bool) bool {
 	return sameHistory && follows && (b.NextOffset() <= p.To || p.Open)
 }
 
-// skipTo leaves the offsets up to end out. It emits only the abort markers among them, and empty
-// batches at the anchor and at the end of the hole.
+// skipTo advances to offset end without data batches. It emits only the required transaction markers, and
+// empty batches at p.anchor and at the end of the hole.
 func (p *patch) skipTo(end int64, emit func([]byte) error) error {
 	if p.next >= end {
 		return nil

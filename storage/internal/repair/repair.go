@@ -31,8 +31,8 @@ func (r Repairer) Repair(t *task.T, peers []Peer) error {
 	return failed
 }
 
-// repairSegment overwrites each hole for which a peer has the very bytes. Otherwise the replicas
-// were compacted differently or the blocks are unreadable, and it writes a new segment.
+// repairSegment overwrites each hole for which a peer has exactly the lost bytes. It writes a new segment
+// instead if the replicas were compacted differently or the disk blocks are unreadable.
 func (r Repairer) repairSegment(t *task.T, s *segment.Segment, peers []Peer) error {
 	x, cuts, err := r.stableExtent(t, s)
 	if err != nil {
@@ -48,12 +48,12 @@ func (r Repairer) repairSegment(t *task.T, s *segment.Segment, peers []Peer) err
 			}
 		}
 		if errors.Is(err, errSpansHoleEnd) && x.End <= x.Point && !h.Missing {
-			// What follows the hole only looks intact: a misdirected write left another log's batches.
+			// The batches after the hole only seem intact: a misdirected write put another log's batches there.
 			h.End, h.To = x.Size, x.End
 			if rest, err := planPatch(t, &x, h, r.log.Snapshot().LogStart, peers); err == nil && rest.identical {
 				return errors.Join(failed, r.overwrite(t, s, cuts, rest))
 			} else if err == nil {
-				patches = append(patches, rest) // it covers the later holes
+				patches = append(patches, rest) // this patch also covers the later holes
 				break
 			}
 		}
@@ -90,11 +90,11 @@ func (r Repairer) repairSegment(t *task.T, s *segment.Segment, peers []Peer) err
 func (r Repairer) overwrite(t *task.T, s *segment.Segment, cuts int64, p *patch) error {
 	online := !r.log.Snapshot().Unloaded
 	if online {
-		_ = r.flush(t) // most of the flush below, before appends have to wait for it
+		_ = r.flush(t) // sync most data now, because the sync below blocks appends
 	}
 	w := files.Chunk{At: p.Pos}
 	flush := func() error {
-		// A concurrent sync could miss an error that this one is told of.
+		// Wait for other syncs. The kernel reports a write error only once, so a concurrent sync could miss it.
 		if online {
 			if err := r.host.SyncIdle(t); err != nil {
 				return err
@@ -152,7 +152,7 @@ func (r Repairer) replaceSegment(t *task.T, s *segment.Segment, patches []*patch
 		return err
 	}
 	if !stillFit(patches, &x) {
-		return logview.ErrInterrupted // it was truncated
+		return logview.ErrInterrupted // the log was truncated meanwhile
 	}
 	out, err := r.log.Replace(t, []*segment.Segment{s}, cuts)
 	if err != nil {
@@ -169,7 +169,8 @@ func (r Repairer) replaceSegment(t *task.T, s *segment.Segment, patches []*patch
 	return out.Commit(t, aborted, nil)
 }
 
-// stillFit reports whether the patches cover the extent's holes, and nothing that it has lost since they were planned.
+// stillFit reports whether the patches cover all the extent's holes, and no truncation or repair has
+// invalidated them.
 func stillFit(patches []*patch, x *segment.Extent) bool {
 	uncovered := func(h segment.Hole) bool {
 		return !slices.ContainsFunc(patches, func(p *patch) bool { return p.Pos <= h.Pos && h.End <= p.End })
@@ -234,10 +235,10 @@ func (r Repairer) RepairBelow(t *task.T, offset int64, peers []Peer) (repaired b
 		return false, err
 	}
 	if !slices.ContainsFunc(x.Holes, func(o segment.Hole) bool { return o.Range == h.Range }) {
-		return false, logview.ErrInterrupted // it was truncated
+		return false, logview.ErrInterrupted // the log was truncated meanwhile
 	}
 	part := h
-	part.To, part.Open = offset, true // its size is unknown
+	part.To, part.Open = offset, true // the part's size in bytes is unknown
 	p, err := planPatch(t, &x, part, r.log.Snapshot().LogStart, peers)
 	if err != nil || !p.identical || !h.Open && p.Pos+p.bytes > h.End || !h.Writable() {
 		return false, err

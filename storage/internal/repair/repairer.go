@@ -18,17 +18,17 @@ import (
 	"seedlog/storage/internal/segment"
 )
 
-// InPlace is what a repair needs of a log beyond [logview.Log], because it also changes segments in place.
+// InPlace has the log operations, beyond [logview.Log], that a repair needs to change segments in place.
 type InPlace interface {
-	// SyncIdle waits until all is durable and no sync runs. It is called within Exclusive.
+	// SyncIdle waits until the whole log is durable and no sync is running. It is called within Log.Exclusive.
 	SyncIdle(t *task.T) error
-	// ForgetPositions drops the cached positions of offsets, which may have been rounded to a hole.
+	// ForgetPositions drops the cached file positions of offsets, which may point to the start of a hole.
 	ForgetPositions()
 	// StoreRecoveryPoint checkpoints the log's synced end.
 	StoreRecoveryPoint(t *task.T) error
-	// Uncompact interrupts the log's cleanup and takes its cleaner offset back to from.
+	// Uncompact interrupts the log's retention and compaction, and lowers its cleaner offset to from.
 	Uncompact(t *task.T, from int64) error
-	// Fail takes the log offline, and returns what callers are told.
+	// Fail takes the log offline, and returns the error to report to callers.
 	Fail(t *task.T, err error) error
 
 	// Damaged and Repaired report offsets and their bytes. They must not wait.
@@ -51,7 +51,8 @@ func New(log logview.Log, host InPlace, f *folder.Folder) Repairer {
 // flush makes everything durable that was appended before.
 func (r Repairer) flush(t *task.T) error { return r.log.Sync(t, r.log.Snapshot().Next) }
 
-// stableExtent describes a segment while no truncation is half done, and returns the log's cuts.
+// stableExtent returns a segment's extent and the log's Snapshot.Cuts, read while no truncation is in
+// progress.
 func (r Repairer) stableExtent(t *task.T, s *segment.Segment) (x segment.Extent, cuts int64, err error) {
 	err = r.log.Exclusive(t, func() error {
 		if err := r.log.Err(); err != nil {

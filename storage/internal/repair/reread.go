@@ -11,8 +11,8 @@ import (
 // rereads is how often a range must fail again before it counts as unreadable.
 const rereads = 5
 
-// Rereader is a disk that remembers its failed reads, so that an error that passes costs no records.
-// It serves one task.
+// Rereader is a disk that records its failed reads for Confirm, so that a salvage drops no records because of
+// a transient error. Only one task may use it.
 type Rereader struct {
 	disk.Disk
 	failed  []failedRead

@@ -62,7 +62,7 @@ func (r Repairer) Salvage(t *task.T, s *segment.Segment, recoveryPoint int64, dr
 		return done, nil
 	}
 	err = r.replaceUnloaded(t, s, patches)
-	reader.failed = nil // those were reads of the old file
+	reader.failed = nil // the failed reads were of the replaced file
 	return done, err
 }
 
@@ -86,7 +86,8 @@ func restamp(t *task.T, x *segment.Extent, h segment.Hole) (batches []byte, err 
 	return batches, err
 }
 
-// restampFrom numbers the batches of a hole from an offset on. It returns nil unless they end with the hole.
+// restampFrom gives a hole's batches consecutive offsets starting at next. It returns nil unless they end
+// where the hole ends.
 func restampFrom(t *task.T, x *segment.Extent, sc *segment.Scanner, h segment.Hole, next int64) (batches []byte) {
 	for pos := h.Pos; pos < h.End; {
 		b, one, err := readUnstamped(t, sc, pos, h.End)

@@ -10,8 +10,8 @@ import (
 	"seedlog/storage/internal/segment"
 )
 
-// Scrub verifies about maxBytes from the offset on, and returns where to continue and how much it
-// read. What it finds is for Survey.
+// Scrub verifies about maxBytes, starting at offset. It returns the offset at which to continue and the number
+// of bytes read. It marks damaged segments as suspect, for Survey to examine.
 func Scrub(t *task.T, log logview.Log, offset, maxBytes int64, buf *[]byte) (next, bytes int64) {
 	v := log.Snapshot()
 	if log.Err() != nil {

@@ -13,14 +13,14 @@ import (
 	"seedlog/storage/record"
 )
 
-// A hole ends only where a long run of intact batches begins. That costs nothing if a peer fills it.
-// Salvage has no peer, so it looks for the intact batches inside each hole.
+// A hole ends only where a long run of intact batches begins, so it may contain intact batches. That is
+// harmless if a peer fills the hole. Salvage has no peer, so it searches each hole for those batches.
 
-// survivor is a batch in a hole that has a right CRC, and offsets and an epoch that fit.
+// survivor is a batch inside a hole that has a valid CRC, and plausible offsets and leader epoch.
 type survivor struct {
-	segment.Range // its offsets
-	pos, end      int64
-	epoch         int32
+	segment.Range
+	pos, end int64
+	epoch    int32
 	// weight is 1, and 1 more for each neighbor that confirms its offsets.
 	weight int
 }
@@ -40,7 +40,7 @@ func splitHole(t *task.T, x *segment.Extent, h segment.Hole) (parts []segment.Ho
 	for _, b := range ascending(found) {
 		if b.pos > rest.Pos {
 			if b.From == rest.From {
-				continue // the bytes before it held an offset too
+				continue // b's offset is wrong: the damaged bytes before b held at least one offset
 			}
 			part := rest
 			part.End, part.To, part.Open = b.pos, b.From, false
@@ -63,7 +63,8 @@ type survivorSearch struct {
 	sc   segment.Scanner
 }
 
-// run follows the batches' lengths where their neighbors confirm them, and tries every position elsewhere.
+// run returns the survivors in the hole. It skips a whole batch if the next batch confirms its length, and
+// otherwise advances byte by byte.
 func (s *survivorSearch) run(t *task.T) (found []survivor) {
 	end := min(s.hole.End, s.Size)
 	for pos, atBatch := s.hole.Pos, true; pos+record.LogOverhead < end; {
@@ -86,7 +87,7 @@ func (s *survivorSearch) run(t *task.T) (found []survivor) {
 			s.sc.MoveTo(pos)
 			if b, whole, _ := s.sc.Next(t); whole {
 				if next, ok := s.offsetAt(t, b.End()); ok && next == b.NextOffset() {
-					pos = b.End() // whatever looks like a batch in it is a record's content
+					pos = b.End() // anything inside b that resembles a batch is record data
 					continue
 				}
 			}
@@ -96,7 +97,7 @@ func (s *survivorSearch) run(t *task.T) (found []survivor) {
 	return found
 }
 
-// offsetAt reads the base offset of a batch at the position. The end of the hole has its end offset.
+// offsetAt reads the base offset of the batch at pos. At the end of the hole it returns the hole's end offset.
 func (s *survivorSearch) offsetAt(t *task.T, pos int64) (int64, bool) {
 	if pos == s.hole.End {
 		return s.hole.To, true
@@ -111,17 +112,18 @@ func (s *survivorSearch) offsetAt(t *task.T, pos int64) (int64, bool) {
 // intactRun reads consecutive batches with right CRCs. It returns those that fit the hole, and the
 // position after the last one.
 func (s *survivorSearch) intactRun(t *task.T, pos, end int64) (run []survivor, after int64) {
-	// The offset after the previous batch: as its header has it, and as counted from the first batch.
+	// Both are the offset after the previous batch. stated comes from its header, and counted from adding up the
+	// batches of the run.
 	stated, counted := int64(-1), int64(-1)
 	if pos == s.hole.Pos {
 		stated, counted = s.hole.From, s.hole.From
 	}
-	var unconfirmed []survivor // the previous batch, if only this one's offset speaks against it
+	var unconfirmed []survivor // the previous batch, if only the current batch's offset contradicts it
 	for pos < end {
 		s.sc.MoveTo(pos)
 		b, whole, _ := s.sc.Next(t)
 		if !whole || b.End() > end || s.sc.Check(t, &b) != nil || s.sc.Widen(t, &b) != nil {
-			return append(run, unconfirmed...), pos // a damaged batch is no evidence
+			return append(run, unconfirmed...), pos // a damaged batch cannot contradict its predecessor
 		}
 		v := survivor{segment.Range{From: b.BaseOffset, To: b.NextOffset()}, b.Pos, b.End(), b.LeaderEpoch, 1}
 		next, ok := s.offsetAt(t, v.end)
@@ -139,7 +141,7 @@ func (s *survivorSearch) intactRun(t *task.T, pos, end int64) (run []survivor, a
 		}
 		// No CRC covers the offset. After a gap, only the next batch shows that it is right.
 		switch unconfirmed = nil; {
-		case !s.fits(&b), !continues && v.From < stated && ok && next != v.To: // it overlaps its predecessor
+		case !s.fits(&b), !continues && v.From < stated && ok && next != v.To: // b is outside the hole or overlaps its predecessor
 		case b.Pos > s.hole.Pos && (stated < 0 || continues || ok && v.To <= next && next <= s.hole.To):
 			run = append(run, v)
 		case v.From > stated:
@@ -161,7 +163,7 @@ func (s *survivorSearch) fits(b *segment.Batch) bool {
 	return sameEpoch && b.BaseOffset > h.From && below
 }
 
-// isValue reports whether n bytes are a record's key or value: their length stands before them.
+// isValue reports whether the n bytes at pos follow a varint of n, as a record's key or value does.
 func (s *survivorSearch) isValue(t *task.T, pos, n int64) bool {
 	length := binary.AppendVarint(nil, n)
 	before, err := s.sc.Peek(t, max(pos-int64(len(length)), 0), len(length))

@@ -17,7 +17,8 @@ import (
 	"seedlog/storage/internal/segment"
 )
 
-// StillDamaged reports whether the holes that a survey of an unloaded log found are still there. Within Exclusive.
+// StillDamaged reports whether an unloaded log still has the holes that its last survey found. Call it within
+// Log.Exclusive.
 func (r Repairer) StillDamaged(t *task.T) bool {
 	replaced := slices.ContainsFunc(r.folder.Segments(), (*segment.Segment).Suspected)
 	return !replaced && !r.putBack(t) && slices.ContainsFunc(r.folder.Segments(), func(s *segment.Segment) bool {
@@ -36,9 +37,12 @@ func (r Repairer) putBack(t *task.T) bool {
 	})
 }
 
-// SurveyFiles lists the segments and epochs of an unloaded log. For a salvage it finds the holes in all segments.
-// Otherwise it stops at the newest one that has any, or at the oldest outdated one. A missing segment is listed with one hole, and so
-// is an outdated one, except for a salvage. It writes nothing. Within Exclusive.
+// SurveyFiles lists the segments and epochs of an unloaded log, and searches for holes from the newest segment
+// backwards. With salvage it searches all segments. Otherwise it stops at the first damage, but not before it
+// has reached the oldest outdated segment.
+//
+// A missing segment is listed as a single hole. Without salvage, so is an outdated segment. SurveyFiles writes
+// nothing. Call it within Log.Exclusive.
 func (r Repairer) SurveyFiles(t *task.T, salvage bool) (segs []*segment.Segment, epochs epoch.Cache, err error) {
 	infos, err := r.folder.Disk().ReadDir(t, r.folder.HeldPath())
 	if err != nil {
@@ -93,7 +97,7 @@ func (r Repairer) surveyFile(t *task.T, v *logview.Snapshot, list recovery.Listi
 	}
 	gaps, err := list.MissingAfter(t, i, end)
 	for _, h := range gaps {
-		if h.From == s.Base { // it is empty
+		if h.From == s.Base { // the file of s exists, but is empty
 			s.SetHoles([]segment.Hole{h})
 		} else {
 			missing = append(missing, r.describeMissing(v, h))
@@ -103,7 +107,7 @@ func (r Repairer) surveyFile(t *task.T, v *logview.Snapshot, list recovery.Listi
 	return missing, len(holes)+len(gaps) > 0, err
 }
 
-// describeMissing returns a segment that has no file, and one hole.
+// describeMissing returns a placeholder for a missing segment, with h as its only hole.
 func (r Repairer) describeMissing(v *logview.Snapshot, h segment.Hole) *segment.Segment {
 	s := r.folder.Describe(h.From, v.Settings.SegmentIndexBytes)
 	s.BeginIndexing()
@@ -111,16 +115,17 @@ func (r Repairer) describeMissing(v *logview.Snapshot, h segment.Hole) *segment.
 	return s
 }
 
-// replaceUnloaded replaces a segment by a patched copy, in the steps of a replacement. Within Exclusive.
+// replaceUnloaded swaps a segment of an unloaded log for a patched copy, through .cleaned and .swap files.
+// Call it within Log.Exclusive.
 func (r Repairer) replaceUnloaded(t *task.T, s *segment.Segment, patches []*patch) error {
 	written, err := r.writePatched(t, s, patches)
 	if err != nil {
 		for _, path := range written {
-			_ = r.folder.Disk().Remove(t, path+layout.CleanedSuffix) // or else recovery does
+			_ = r.folder.Disk().Remove(t, path+layout.CleanedSuffix) // if this fails, recovery removes the file
 		}
 		return err
 	}
-	_ = s.Close(t) // its positions are those of the old file
+	_ = s.Close(t) // s describes the old file
 	if err := r.folder.SwapCleaned(t, written); err != nil {
 		return r.host.Fail(t, err)
 	}
@@ -138,7 +143,7 @@ func (r Repairer) writePatched(t *task.T, s *segment.Segment, patches []*patch) 
 	if err != nil && !errors.Is(err, disk.ErrNotExist) {
 		return nil, err
 	}
-	aborted, _ := s.LoadTxns(t) // a damaged one is copied too, so that recovery rebuilds it
+	aborted, _ := s.LoadTxns(t) // a damaged index is copied as it is, so that recovery rebuilds it
 	seg, log := r.folder.Describe(s.Base, cfg.SegmentIndexBytes), layout.SegmentName(r.folder.HeldPath(), s.Base, layout.LogSuffix)
 	var next int64
 	err = files.WriteNew(t, dk, log+layout.CleanedSuffix, func(emit func([]byte) error) error {
@@ -172,13 +177,13 @@ func (r Repairer) writePatched(t *task.T, s *segment.Segment, patches []*patch) 
 	return written, err
 }
 
-// CutUnloaded removes everything of an unloaded log from a hole on. The later segments go first, so that
-// a crash leaves the hole to be found again. Within Exclusive.
+// CutUnloaded truncates an unloaded log at the start of a hole. It removes the later segments first, so that
+// the hole is found again after a crash. Call it within Log.Exclusive.
 func (r Repairer) CutUnloaded(t *task.T, s *segment.Segment, h segment.Hole) error {
 	segs := r.folder.Segments()
 	n := slices.Index(segs, s) + 1
 	if n == 0 {
-		return nil // a survey came between
+		return nil // a new survey has replaced the segments
 	}
 	for _, later := range slices.Backward(segs[n:]) {
 		if err := r.folder.Discard(t, later, false); err != nil {

@@ -10,7 +10,8 @@ import (
 // ErrCorrupt means that bytes that were durable are damaged.
 var ErrCorrupt = errors.New("log is corrupt")
 
-// ErrOutdated is the cause of a hole whose batches are intact, but may hold what compaction has removed since.
+// ErrOutdated is the cause of a hole that is an old copy of a segment. Its batches are intact, but may hold
+// records that compaction has since removed.
 var ErrOutdated = errors.New("the segment has changed since the last compaction, so it may be an old copy")
 
 // Range is the offsets [From, To).

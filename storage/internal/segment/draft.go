@@ -128,7 +128,8 @@ func (d *Draft) rename(t *task.T, handles []*files.Handle, from, to string) erro
 	return nil
 }
 
-// Succeed returns the new segment, with the age of the last one that it replaces. The caller holds the log's Gate.
+// Succeed returns the new segment, which inherits the creation time of the last replaced segment. The caller
+// holds the log's Gate.
 func (d *Draft) Succeed(last *Segment) *Segment {
 	d.seg.createdMs = last.createdMs
 	return d.seg

@@ -121,7 +121,7 @@ func (s *Segment) CompleteIndexes(t *task.T, shadow *Segment, before func() erro
 	if err != nil && !errors.Is(err, index.ErrDamaged) && !errors.Is(err, disk.ErrNotExist) {
 		return false, err
 	}
-	// A torn write leaves the last entry in order, so only its value shows the damage.
+	// A torn last entry may still be in ascending order, so compare it with the rebuilt entry.
 	last, _ := lastTime(&times)
 	want, _ := lastTime(&shadow.times.Table)
 	replaced = err != nil || offsets.Len() < shadow.offsets.Len() || times.Len() < shadow.times.Len() || last != want

@@ -110,7 +110,7 @@ func (v *verifier) verifyLegacy(t *task.T, sc *Scanner, b Batch) error {
 		return fmt.Errorf("%w at position %d: offset %d where %d is next", ErrBadBatch, b.Pos, b.BaseOffset, v.Next)
 	}
 	if b.BaseOffset > v.Next && v.Next < v.Point && !v.holeAt(b.End()) {
-		// Unlike a true gap, an offset that damage has raised overlaps the next batch or passes the recovery point.
+		// The gap is damage, not compaction, if b overlaps the next batch or passes the recovery point.
 		next, err := sc.FirstOffsetAt(t, b.End())
 		if err != nil && !errors.Is(err, ErrBadBatch) {
 			return err

@@ -39,7 +39,7 @@ func (s *Segment) Floor(t *task.T, offset int64, buf *[]byte) (int64, error) {
 }
 
 // Above returns an upper bound for the offsets stored before position: the last offset of the first indexed
-// batch at or after it. If there is no such batch, it returns none.
+// batch at or after it. If there is no such batch, it returns the argument none.
 func (s *Segment) Above(t *task.T, position int64, none int64, buf *[]byte) (int64, error) {
 	s.mu.Lock()
 	p := s.offsets.FloorPage(func(key int64) bool { return key&(1<<32-1) < position })

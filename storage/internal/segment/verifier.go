@@ -56,7 +56,7 @@ func (x *Extent) Verifier(next int64) verifier { return verifier{x, next, epoch.
 
 // Verify checks a batch that sc has just found.
 func (v *verifier) Verify(t *task.T, sc *Scanner, b *Batch) error {
-	if err := v.checkOffsets(b); err != nil { // first, since it costs no read
+	if err := v.checkOffsets(b); err != nil { // checked first, because it needs no disk read
 		return err
 	}
 	if err := sc.Check(t, b); err != nil {
@@ -89,7 +89,7 @@ func (v *verifier) VerifyHeader(t *task.T, sc *Scanner, b *Batch) error {
 	otherEpoch := listed >= 0 && b.LeaderEpoch != listed && b.LeaderEpoch != epoch.None && b.LeaderEpoch != v.unlisted
 	gap := b.BaseOffset > v.Next && v.Next < v.Point
 	if (gap || otherEpoch) && b.End()+record.LogOverhead+4 <= sc.limit && !v.holeAt(b.End()) {
-		// Check against the next batch. Unlike a true gap, an offset that damage has raised overlaps it.
+		// Compare with the next batch. If b overlaps it, the gap comes from a damaged offset and not from compaction.
 		head, err := sc.Peek(t, b.End(), record.LogOverhead+4)
 		if err != nil {
 			return err

@@ -17,7 +17,7 @@ type retryFile struct {
 	disk.File
 	guard    *Guard
 	unsynced task.Int64 // 1 after a write, until the next sync
-	content  []byte     // of a checkpoint's .tmp file, which is written in one piece
+	content  []byte     // the data of a checkpoint's .tmp file, which is written in one piece
 }
 
 // WriteOnce writes without taking space from the ballast.

@@ -11,7 +11,7 @@ import (
 const (
 	// filesPerRoll bounds the files of a segment: its log, three indexes and a producer snapshot.
 	filesPerRoll = 5
-	// filesPerLog is the inodes of a new log, with those that are temporary.
+	// filesPerLog is the number of inodes that creating a log needs, including temporary files.
 	filesPerLog = 8
 	// reserveFiles is the number of inodes that producers must leave free, in addition to two for each log.
 	reserveFiles = 1024
@@ -38,9 +38,9 @@ func (r room) fitsPriority(n int64) bool {
 	return r.bytes.free-n >= r.bytes.reserve/2 && r.files.free >= r.files.reserve/2
 }
 
-// fitsTemporary reports whether a job that has written held bytes may write n more. It must leave
-// producers as much as it takes, up to a reserve's worth. If they are refused even without the job,
-// it may use a quarter of the reserve, since compaction may be the only way to make room.
+// fitsTemporary reports whether a job that has written held bytes may write n more. The job must leave
+// producers as much space as it uses, capped at the reserve's size. If producers would be refused even without
+// the job, it may use a quarter of the reserve, since compaction may be the only way to make room.
 func (r room) fitsTemporary(held, n int64, full bool) bool {
 	b, filesFloor := r.bytes, r.files.reserve
 	if full {

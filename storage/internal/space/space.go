@@ -166,7 +166,8 @@ func (g *Guard) measure(t *task.T, n int64) (room, error) {
 	}
 	r.bytes.free -= g.growBallast(t, r, n)
 	spare := r.bytes.spare() - n
-	// Other directories and processes may share the disk, so only a part is handed out.
+	// Other directories and processes may share the disk, so measure again after an eighth of the spare space is
+	// used.
 	g.budget.Store(spare / 8)
 	g.files.Store((r.files.spare() - r.files.reserve) / 8)
 	if r.ample(n) {
@@ -259,8 +260,8 @@ func (g *Guard) AdmitLog(t *task.T, internal, metadata bool) error {
 	return nil
 }
 
-// ClaimFolder creates the folder of a new log without the ballast, which is of no help to a file
-// system that limits the folders in a directory. It returns ErrFull or nil.
+// ClaimFolder creates the folder of a new log, and returns ErrFull or nil. It does not release ballast, which
+// would not help if the file system limits the number of subdirectories.
 func (g *Guard) ClaimFolder(t *task.T, path string) error {
 	if g.cfg.ReserveBytes <= 0 {
 		return nil

@@ -72,8 +72,8 @@ func (p *parsedJAAS) parse(text string, properties map[string]string) (map[strin
 	return p.sections, nil
 }
 
-// readFileOf reads the file that a property names with a path or a file: URL. A second equals sign
-// only turns off the JVM's default files.
+// readFileOf reads the file that a property names with a path or a file: URL. It ignores the extra equals sign
+// of -Dname==file, which only turns off the JVM's default files.
 func (o *Options) readFileOf(property string) (name, text string, err error) {
 	name = strings.Trim(strings.TrimPrefix(o.properties[property], "="), "\"'\r")
 	if name, err = sasl.ExpandProperties(name, o.properties); err == nil {

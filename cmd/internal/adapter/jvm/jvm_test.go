@@ -61,7 +61,7 @@ func TestSecurityOptionsAreAppliedOrRefused(t *testing.T) {
 		{"-Dcom.sun.net.ssl.checkRevocation=true", config.SASLPlaintext, oauth, "revocation"},
 		{"-Dcom.sun.net.ssl.checkRevocation=true", config.SASLPlaintext, plain, "<nil>"},
 		{"-Dcom.sun.net.ssl.checkRevocation=false -Djdk.tls.ephemeralDHKeySize=2048 -Dlog4j=x", config.SSL, nil, "<nil>"},
-		// Kafka 4.4 accepts TLS 1.2 in spite of the first two.
+		// Kafka 4.4 accepts TLS 1.2 despite jdk.tls.server.protocols and jdk.tls.client.protocols.
 		{"-Djdk.tls.server.protocols=TLSv1.3 -Djdk.tls.client.protocols=TLSv1.3 -Dhttps.protocols=TLSv1.3", config.SASLSSL, nil, "<nil>"},
 		{"-Djdk.tls.client.protocols=TLSv1.2 -Dhttps.protocols=TLSv1.2,TLSv1.3", config.SASLSSL, oauth, "<nil>"},
 		{"-Dhttps.protocols=TLSv1.3", config.SASLSSL, oauth, "ssl.enabled.protocols"},

@@ -29,8 +29,8 @@ func (c *Corpus) WriteGuards(w io.Writer) {
 	fmt.Fprintln(w, c.Summary())
 }
 
-// tripped reports whether a run tripped a site. A condition such as !errors.Is(err, X) also holds
-// when there is no error, so it must have gone both ways.
+// tripped reports whether the guard at a site was true in some run. A condition such as !errors.Is(err, X) is
+// also true without an error, so it counts only if it was seen both true and false.
 func (c *Corpus) tripped(site int) bool {
 	text := c.Sites[site].Text
 	holdsWithoutError := strings.Contains(text, "!errors.") && !strings.HasPrefix(text, "errors.") && !strings.Contains(text, "rr != nil &&")

@@ -33,8 +33,8 @@ type unit struct {
 // certain is the probability above which a unit is kept without further tries.
 const certain = 0.9
 
-// causes is how many units of a class a failure typically needs. Any other class is one kind of
-// repeating fault, which most failures do without.
+// causes is how many units of a class a failure typically needs. Each unlisted class is a kind of repeating
+// fault, which most failures do not need.
 var causes = map[string]float64{"injection": 2.5, string(scenarios.ClientPart): 2, string(scenarios.TopicPart): 1, string(scenarios.TimingPart): 0.7}
 
 const causesOfRepeatingFault = 0.25
@@ -105,7 +105,7 @@ func (s *search) remove(units []unit) {
 	for _, u := range units {
 		harmless, removed[u.unitID] = harmless*(1-u.needed), true
 	}
-	// repeatable estimates how often a candidate that has all causes does fail.
+	// repeatable estimates the probability that a candidate fails if it keeps every needed unit.
 	repeatable := min(max((s.failed+1)/(s.expected+2), 0.15), 0.8)
 	s.expected += harmless
 	if s.try(func(c *scenarios.Reduction) { s.drop(c, units, removed) }) {

@@ -102,7 +102,8 @@ type search struct {
 
 	// evidence is the factor by which passes have raised the odds that a unit is needed.
 	evidence map[unitID]float64
-	// expected is how many removals should have failed if timing did not matter, and failed how many did.
+	// expected is how many candidates would have reproduced the failure if timing did not matter. failed is how
+	// many did.
 	expected, failed float64
 }
 

@@ -43,7 +43,7 @@ func (h *Health) readElections(ctx context.Context, cl *kgo.Client, topics []str
 // pendingElection follows the controller's rules for a partition without a leader.
 func (h *Health) pendingElection(topic string, p *cli.PartitionState) (e PendingElection, waits bool) {
 	online := func(b int32) bool { return h.online[replicaID{topic, p.Partition, b}] }
-	// The metadata lists an empty replacement as offline until it has fetched from a leader.
+	// A replica that was replaced by an empty log is listed as offline until it has fetched from a leader.
 	replaced := func(b int32) bool { return online(b) && slices.Contains(p.OfflineReplicas, b) }
 	e = PendingElection{Topic: topic, Partition: p.Partition, CanForce: slices.ContainsFunc(p.Replicas, online)}
 	members := slices.Concat(p.ISR, p.EligibleLeaderReplicas)
@@ -54,7 +54,7 @@ func (h *Health) pendingElection(topic string, p *cli.PartitionState) (e Pending
 		}
 	}
 	e.WaitsFor = slices.DeleteFunc(slices.Clone(e.WaitsFor), online)
-	if len(e.WaitsFor) == 0 && e.CompareLogs { // another replica reported the longest log, or may yet
+	if len(e.WaitsFor) == 0 && e.CompareLogs { // the longest log may be on one of the other replicas
 		e.WaitsFor = slices.DeleteFunc(slices.Clone(p.Replicas), online)
 	}
 	slices.Sort(e.WaitsFor)

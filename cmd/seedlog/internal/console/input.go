@@ -23,7 +23,7 @@ type inputFlags struct {
 
 var (
 	layoutEscape = regexp.MustCompile(`\\(x[0-9a-fA-F]{2}|[tnr\\])|%[%{}]`)
-	// A field whose end is not found by a delimiter may contain the record's terminator.
+	// selfDelimiting matches fields that need no delimiter, and so may contain the record's terminator.
 	selfDelimiting = regexp.MustCompile(`%[TKVHh]|\{(json|re\W|big|little|byte)`)
 	layoutVerb     = regexp.MustCompile(`%[%{}]|%[a-zA-Z](\{([^{}]|\{[^{}]*\})*\})?`)
 )
@@ -193,7 +193,7 @@ func (t *terminated) Read(p []byte) (int, error) {
 		return n, err
 	}
 	missing := t.terminator
-	if t.tail[len(t.tail)-1] == '\n' { // the first half of a blank line
+	if t.tail[len(t.tail)-1] == '\n' { // the input already has the terminator's leading newline
 		missing = bytes.TrimPrefix(missing, []byte("\n"))
 	}
 	t.r = bytes.NewReader(missing)

@@ -103,7 +103,8 @@ func (r *reader) prepareBitnami() (err error) {
 
 var protocolNames = strings.NewReplacer("sasl.ssl", "sasl_ssl", "sasl.plaintext", "sasl_plaintext")
 
-// readBitnamiSettings applies KAFKA_CFG_*. The two images disagree on which of two values wins.
+// readBitnamiSettings applies KAFKA_CFG_*. It rejects conflicting values for a setting, because Bitnami's
+// image and apache/kafka disagree on which value wins.
 func (r *reader) readBitnamiSettings() error {
 	for _, variable := range cli.SortedKeys(r.env) {
 		name, ok := strings.CutPrefix(variable, settingPrefix)

@@ -35,7 +35,8 @@ func (a amount) plus(moves []placement.Move, sign int) amount {
 	return amount{a.partitions + sign*len(moves), a.bytes + int64(sign)*bytes}
 }
 
-// steps counts each partition as a byte, so that empty ones move the bar too.
+// steps returns the amount in progress bar units: its bytes, plus one per partition so that empty partitions
+// advance the bar too.
 func (a amount) steps() int64 { return a.bytes + int64(a.partitions) }
 
 func newProgress(out io.Writer, moves []placement.Move) *progress {

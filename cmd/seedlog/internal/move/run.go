@@ -65,7 +65,7 @@ type runner struct {
 	*conn
 	Flags
 	job job
-	// once stops after one plan. A second one might follow changing sizes forever.
+	// once limits the job to one plan. Replanning might never end while partition sizes keep changing.
 	once         bool
 	minISRHidden bool // the user may not read the topics' settings
 	done         []placement.Move

@@ -25,10 +25,10 @@ type broker struct {
 	closed    string // why the broker cannot receive replicas, or ""
 	down      bool
 	freeBytes int64                 // in directories that accept replicas; negative if unknown
-	dirs      kadm.DescribedLogDirs // empty if it does not respond
+	dirs      kadm.DescribedLogDirs // empty if the broker does not respond
 }
 
-// partition has the replicas that it will have once its reassignment, if any, is complete.
+// partition describes a partition. During a reassignment, its replicas are the target replicas.
 type partition struct {
 	placement.Partition
 	leader           int32
@@ -91,7 +91,7 @@ func (c *conn) readBrokers(ctx context.Context) (brokers []broker, err error) {
 	return brokers, err
 }
 
-// readLogDirs leaves out the brokers that do not respond. nil asks for all partitions.
+// readLogDirs describes the log directories of the brokers that respond. A nil set selects all partitions.
 func (c *conn) readLogDirs(ctx context.Context, partitions kadm.TopicsSet) kadm.DescribedAllLogDirs {
 	ctx, cancel := context.WithTimeout(ctx, cli.ListTimeout)
 	defer cancel()

@@ -67,9 +67,11 @@ func (c *Conn) Fetch(topic string, n, pieceBytes, records, inFlight int) error {
 
 // checkFetched checks a response's error code, its number of bytes and its first batch's offset.
 func checkFetched(topic string, b []byte, pieceBytes int, offset int64) error {
-	// correlation id, tags, throttle, error, session, one topic, one partition with its index
+	// Skip the correlation ID, tags, throttle time, error code, session ID, topic count and name, and partition
+	// count and index.
 	codeAt := 4 + 1 + 4 + 2 + 4 + 1 + 1 + len(topic) + 1 + 4
-	// error, high watermark, last stable offset, log start, no aborted list, preferred replica
+	// Skip the error code, high watermark, last stable offset, log start offset, empty aborted list and preferred
+	// replica.
 	lengthAt := codeAt + 2 + 8 + 8 + 8 + 1 + 4
 	if len(b) < lengthAt+8 {
 		return fmt.Errorf("reply of %d bytes", len(b))

@@ -50,7 +50,7 @@ type ProduceReply struct{ codeAt, size int }
 
 // NewProduceReply returns the layout of a topic's produce response.
 func NewProduceReply(topic string) ProduceReply {
-	// correlation id, tags, one topic of that name, one partition with its index
+	// Skip the correlation ID, tags, topic count and name, and partition count and index.
 	at := 4 + 1 + 1 + 1 + len(topic) + 1 + 4
 	return ProduceReply{codeAt: at}
 }

@@ -13,7 +13,7 @@ import (
 	"seedlog/cmd/seedlog/internal/cli"
 )
 
-// scope selects partitions: all, those of a topic, or one.
+// scope selects all partitions, the partitions of one topic, or a single partition.
 type scope struct {
 	topic     string
 	partition int32

@@ -283,7 +283,7 @@ func (p *Pass) convert(message []byte) ([]byte, error) {
 		return nil, err
 	}
 	for len(records) > 1 && records[0].Offset < p.opts.LogStart {
-		records = records[1:] // they may be below the segment's base offset
+		records = records[1:] // deleted records may be below the segment's base offset
 	}
 	o := record.NewOptions(records[0].Offset)
 	o.Codec, o.TimestampType, o.LogAppendTimeMs = m.Codec, m.Type, m.Timestamp

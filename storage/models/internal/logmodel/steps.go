@@ -153,7 +153,7 @@ func (p process) appendInvalid() {
 	ensure(err != nil, "an invalid batch is accepted")
 }
 
-// emptyEpoch begins a leader epoch. It gets its first batch, or a truncation removes it.
+// emptyEpoch begins a leader epoch, and then either appends to it or removes it by a truncation.
 func (p process) emptyEpoch() {
 	expect("start of the epoch", must(p.l.BeginEpoch(p.t, p.epoch+1)), p.end)
 	if p.mc.t.OneIn(2, "replaced") {

@@ -18,7 +18,7 @@ type broker struct {
 	admin, login login
 	conns        map[login]*wire.Conn
 	vars         map[string]any // by "$name"
-	changes      int            // counts the metadata changes of settle
+	changes      int            // number of metadata changes that settle has made
 }
 
 func newBroker(addr string, admin login) *broker {

@@ -67,7 +67,7 @@ func tail(o *options) result {
 	})
 }
 
-// failover has one operation: from kill -9 to the acknowledgement of a record sent after it.
+// failover measures the time from kill -9 until a record sent afterwards is acknowledged.
 func failover(o *options) result {
 	if o.victim <= 0 {
 		gen.Fatal(errors.New("failover needs -victim"))

@@ -84,7 +84,7 @@ func parseKDF(a pkix.AlgorithmIdentifier) (p kdfParams, ok bool) {
 	return p, err == nil && p.valid()
 }
 
-// decrypt returns the ASN.1 value in data, in DER. It returns errDecrypt if there is none.
+// decrypt decrypts data and returns it in DER. It returns errDecrypt if the plaintext is not an ASN.1 value.
 func decrypt(scheme pkix.AlgorithmIdentifier, data []byte, password string) ([]byte, error) {
 	block, iv, err := deriveCipher(scheme, password)
 	if err != nil {
@@ -173,7 +173,7 @@ func pkcs12KDF(newHash func() hash.Hash, password string, p kdfParams, purpose b
 	for len(out) < size {
 		digest := iterate(h, input, p.Iterations)
 		out = append(out, digest...)
-		for chunk := range slices.Chunk(input[v:], v) { // adds the repeated digest and 1
+		for chunk := range slices.Chunk(input[v:], v) { // chunk += digest (repeated to v bytes) + 1, big-endian
 			for i, carry := v-1, 1; i >= 0; i-- {
 				carry += int(chunk[i]) + int(digest[i%len(digest)])
 				chunk[i], carry = byte(carry), carry>>8

@@ -71,7 +71,7 @@ func TestTheJVMsRestrictionsApplyToBothSides(t *testing.T) {
 	}
 }
 
-// OpenJDK 17 accepts such chains, and its java.security says so.
+// OpenJDK 17 accepts a trust anchor whose key is below the minimum size, as its java.security file documents.
 func TestTrustAnchorsAreExemptFromKeySizes(t *testing.T) {
 	policy, err := algorithms.Parse(map[string]string{algorithms.Disabled: "RSA keySize < 3072"})
 	if err != nil {

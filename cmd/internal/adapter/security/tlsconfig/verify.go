@@ -26,8 +26,8 @@ func (c *Config) verifyServerChain(chain []*x509.Certificate) error {
 	return c.checkKeys(verified)
 }
 
-// checkKeys returns nil if there is no chain, or the policy allows the keys of one. Like Java, it
-// exempts the last certificate, which is in the trust store.
+// checkKeys returns nil if chains is empty, or if the policy allows all keys of at least one chain. Like Java,
+// it exempts the last certificate, which is in the trust store.
 func (c *Config) checkKeys(chains [][]*x509.Certificate) (err error) {
 	for _, chain := range chains {
 		if err = c.policy.CheckChain(chain[:len(chain)-1]); err == nil {
