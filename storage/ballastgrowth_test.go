@@ -34,3 +34,20 @@ func TestManyLogsStopAndStartOnADiskThatAnotherProcessFilled(t *testing.T) {
 		})
 	}
 }
+
+func TestLeaderChangesOnAFullDiskAddNoFiles(t *testing.T) {
+	m := newMachine(t, 1)
+	m.d.SetCapacity(1 << 30)
+	m.boot(func(tk *task.T, env Env) {
+		d := must(OpenDir(tk, env, "/data/logs", DirConfig{BallastBytes: 8 << 10, ReserveBytes: 1 << 20}))
+		for i := range int32(20) {
+			must(must(d.Create(tk, "a", [16]byte{1}, i, Config{})).Append(tk, 0, plainBatch(), Client))
+		}
+		m.d.SetCapacity(m.d.Used())
+		for _, l := range d.Logs() {
+			before := len(m.d.List(l.Path()))
+			must(l.AssignEpochStart(tk, 1))
+			expect("files", len(m.d.List(l.Path())), before)
+		}
+	})
+}

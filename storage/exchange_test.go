@@ -179,7 +179,8 @@ func TestAMovedLogUsesTheBallastOfItsNewDirectory(t *testing.T) {
 	m := newMachine(t, 1)
 	m.d.SetCapacity(1 << 30)
 	m.boot(func(tk *task.T, env Env) {
-		from, to := openDir(tk, env, "/data/d0"), must(OpenDir(tk, env, "/data/d1", DirConfig{BallastBytes: 1 << 20}))
+		from := must(OpenDir(tk, env, "/data/d0", DirConfig{ReserveBytes: 1 << 20}))
+		to := must(OpenDir(tk, env, "/data/d1", DirConfig{BallastBytes: 1 << 20, ReserveBytes: 1 << 20}))
 		l := must(from.Create(tk, "a", [16]byte{1}, 0, Config{}))
 		must(l.Append(tk, 0, plainBatch(), Client))
 		check(moveTo(tk, l, to, nil))

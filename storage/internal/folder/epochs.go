@@ -70,6 +70,9 @@ func (e *Epochs) writeCopy(t *task.T, c *epoch.Cache, truncated []epoch.Entry) e
 	if e.NoCopy || c.Latest() <= 0 && e.stored.Latest() <= 0 && len(e.files.numbers) == 0 {
 		return nil
 	}
+	if len(e.files.numbers) == 0 && e.files.f.Space().Full() {
+		return nil // a first copy for each log would use up the space that the ballast releases
+	}
 	if len(e.files.numbers) > 1 { // otherwise a power loss could leave only a copy from an old backup
 		if err := errors.Join(e.files.keepNewest(t, 1), e.files.f.Disk().SyncDir(t, e.files.f.path)); err != nil {
 			return err
