@@ -18,7 +18,7 @@ func (w *writer) searchBatch(t *task.T, a *producer.Append) error {
 	w.mu.Lock()
 	from, missing := w.producers.SearchFrom(a)
 	w.mu.Unlock()
-	segs := *w.segs.Load()
+	segs, compacted := *w.segs.Load(), false
 	for i := max(segment.Floor(segs, from), 0); missing && i >= 0; i-- {
 		earlier, more, err := w.replaySegment(t, segs, i, a)
 		if errors.Is(err, segment.ErrBadBatch) || errors.Is(err, ErrCorrupt) {
@@ -26,10 +26,11 @@ func (w *writer) searchBatch(t *task.T, a *producer.Append) error {
 		} else if err != nil {
 			return w.failed(t, err)
 		}
+		compacted = compacted || earlier.SkippedOffsets()
 		w.mu.Lock()
 		w.producers.Extend(earlier)
 		if _, missing = w.producers.SearchFrom(a); missing && (i == 0 || !more) {
-			if more && segs[0].Base > 0 {
+			if compacted || more && segs[0].Base > 0 {
 				w.producers.AssumeDeleted(a.ProducerID)
 			}
 			w.producers.EndSearch(a.ProducerID)

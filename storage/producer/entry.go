@@ -51,8 +51,8 @@ type Entry struct {
 	run     int64 // how many records up to LastSeq are known to have been appended without a gap
 	// activeMs is the broker's time when it applied the last batch or marker, or 0 without a clock.
 	activeMs int64
-	// abridged is set if the entry came from a snapshot with only the last batch. The log may have earlier batches
-	// that run does not count.
+	// abridged is set if the producer may have stored earlier batches that run does not count: the entry came from
+	// a snapshot with only the last batch, or from a compacted log.
 	abridged bool
 	// span is the value of State.span when the last batch was applied, or 0 if unknown.
 	span int64

@@ -84,8 +84,11 @@ func (s *State) EndSearch(id int64) {
 	}
 }
 
-// AssumeDeleted notes that the search has reached deleted segments which had batches of the producer. Its
-// earlier sequences count as stored there, because a leader lets no batch overtake another.
+// SkippedOffsets reports whether the state has passed offsets that compaction had removed.
+func (s *State) SkippedOffsets() bool { return s.span > 1 }
+
+// AssumeDeleted records that the search has passed deleted or compacted offsets, which may have had batches of the
+// producer. Its earlier sequences count as stored there, because a leader lets no batch overtake another.
 func (s *State) AssumeDeleted(id int64) {
 	if e := s.entries[id]; e != nil {
 		e.run = max(e.run, min(int64(e.LastSeq())+1, runMax))

@@ -295,6 +295,9 @@ func (s *State) Replay(h *record.Header, batch []byte) (done Completed, ok bool,
 	if !h.IsControl() {
 		a := FromHeader(h, h.BaseOffset, Replication)
 		s.Apply(&a)
+		if s.SkippedOffsets() && a.FirstSeq > 0 && s.entries[a.ProducerID].run == a.LastOffset-a.FirstOffset+1 {
+			s.entries[a.ProducerID].abridged = true // compaction may have removed the producer's previous batches
+		}
 		return Completed{}, false, nil
 	}
 	m, isMarker, err := ReadMarker(h, batch, Replication)

@@ -1,0 +1,42 @@
+package storage
+
+import (
+	"errors"
+	"strings"
+	"testing"
+
+	"seedlog/clock/task"
+	"seedlog/storage/producer"
+)
+
+// Java resends a batch in a new epoch after OUT_OF_ORDER_SEQUENCE_NUMBER, which would store it twice.
+func TestARetryOfACompactedBatchIsADuplicate(t *testing.T) {
+	for _, replayed := range []bool{false, true} {
+		m := newMachine(t, 1)
+		m.boot(func(t *task.T, env Env) {
+			l := must(openDir(t, env, lossDir).Create(t, "a", [16]byte{1}, 0, Config{Compact: true}))
+			send := func(sequence int32) error {
+				_, err := l.Append(t, 0, keyedBatch(t.UnixMilli(), idempotent(7, 0, sequence), "a=1"), Client)
+				return err
+			}
+			restartWithout := func(suffix string) {
+				check(l.Dir().CloseClean(t, 1))
+				for _, in := range m.d.List(lossFolder) {
+					if strings.HasSuffix(in.Name, suffix) {
+						m.d.RemoveFile(lossFolder + "/" + in.Name)
+					}
+				}
+				l = loadMixed(t, env, true)
+			}
+			check(errors.Join(send(0), send(1), send(2)))
+			sealKeyed(t, l)
+			restartWithout(".producers")
+			if compactNow(t, l); replayed { // as on a replica that copies the compacted log
+				restartWithout(".snapshot")
+			}
+			err := send(1)
+			ensure(errors.Is(err, producer.ErrDuplicate), "replayed=%t: the retry gets %v", replayed, err)
+			ensure(errors.Is(send(4), producer.ErrOutOfOrder), "a gap is accepted")
+		})
+	}
+}
