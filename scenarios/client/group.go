@@ -165,7 +165,8 @@ func (m *Member) join(t *task.T) ([]kmsg.JoinGroupResponseMember, error) {
 		return nil, nil
 	}
 	m.memberID, m.generation = r.MemberID, r.Generation
-	if m.Rec.Count(checker.Generations, 1); m.generation < m.highest.generation {
+	// A replaced coordinator repeats its last generation until it learns of its successor. It can commit nothing.
+	if m.Rec.Count(checker.Generations, 1); m.generation < m.highest.generation && m.Rec.coordinates(m.Group, m.conn.addr) {
 		m.Rec.unlessGroupLost(m.Group, m.highest.asked, checker.GenerationsIncrease, "member %s joined generation %d after generation %d", m.Name, m.generation, m.highest.generation)
 	}
 	m.highest = joined{m.generation, asked}

@@ -42,6 +42,8 @@ type Recorder struct {
 	// OffsetsSynced means that committed offsets and generations are acknowledged only when
 	// they are synced (log.flush.interval.messages=1): a power loss takes none. Set at the start.
 	OffsetsSynced bool
+	// Coordinates, if set, reports whether the committed metadata makes the broker at addr a group's coordinator.
+	Coordinates func(group, addr string) bool
 	// GroupLosses, if set, returns the permitted losses of a group's log. It must not call the recorder.
 	GroupLosses func(group string) checker.Losses
 	// GroupCut, if set, reports whether a permitted loss took a group's newer records after compaction had removed older ones.
@@ -173,6 +175,10 @@ func (r *Recorder) Disowned(i int, why history.Send) {
 
 // leads reports whether the broker at addr is a log's newest leader. Without Leads it returns true.
 func (r *Recorder) leads(log int, addr string) bool { return r.Leads == nil || r.Leads(log, addr) }
+
+func (r *Recorder) coordinates(group, addr string) bool {
+	return r.Coordinates == nil || r.Coordinates(group, addr)
+}
 
 // held reports whether the log of the broker at addr contains send i.
 func (r *Recorder) held(i int, addr string) history.Held {

@@ -122,7 +122,10 @@ func (m *mistake) apply(p *Plan, v *volume) {
 	s, down := v.s, harness.LogUniform(v.rng, 10*time.Millisecond, 3*time.Second)
 	s.Crash(false)
 	v.files = s.Disk.Backup(dataDir)
+	p.Run.BlackBox.Unreplicated = map[string]bool{}
+	v.noteUnreplicated()
 	m.edit(v)
+	v.noteUnreplicated()
 	p.Run.BlackBox.Damage(s)
 	p.Run.BlackBox.OldMetadata = m.needsCopy && slices.Contains(v.changed, metadataLog+"/")
 	p.Run.CountFault(m.name, true)
@@ -169,6 +172,27 @@ func segments(files simdisk.Backup) (folders [][]string) {
 		}
 	}
 	return folders
+}
+
+// noteUnreplicated finds the partitions whose last batch no other node has.
+func (v *volume) noteUnreplicated() {
+	for _, folder := range segments(v.files) {
+		dir := path.Dir(folder[0])
+		batches, _, _ := logfile.Scan(v.files[folder[len(folder)-1]].Content)
+		if dir == metadataLog || len(batches) == 0 {
+			continue
+		}
+		if !slices.ContainsFunc(v.r.Servers, func(o *harness.Server) bool { return o != v.s && hasBatch(o.Disk.Backup(dir), batches[len(batches)-1]) }) {
+			v.r.BlackBox.Unreplicated[path.Base(dir)] = true
+		}
+	}
+}
+
+func hasBatch(files simdisk.Backup, b logfile.Batch) bool {
+	return slices.ContainsFunc(slices.Concat(segments(files)...), func(name string) bool {
+		batches, _, _ := logfile.Scan(files[name].Content)
+		return slices.ContainsFunc(batches, func(o logfile.Batch) bool { return o.Epoch == b.Epoch && o.Last >= b.Last })
+	})
 }
 
 // replaceFolders replaces the folders of some logs, and sometimes the checkpoints that would show it.

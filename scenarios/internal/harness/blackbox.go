@@ -33,6 +33,8 @@ type BlackBox struct {
 	unhealthyAt clock.Instant
 	// OldMetadata is set if the damaged node was given an old copy of its metadata folder alone.
 	OldMetadata bool
+	// Unreplicated has the partitions in which the damaged node had or got records that no other node has.
+	Unreplicated map[string]bool
 	// refused is a folder that the damaged node has told the operator to move away, or "".
 	refused string
 	// cloned is set while a copy of the damaged node runs.
@@ -84,7 +86,7 @@ func (b *BlackBox) handleEvent(s *Server, e event.Event) {
 		s.Offline = s.Offline || !errors.Is(e.Err, storage.ErrFull) && !errors.Is(e.Err, storage.ErrCorrupt)
 	default:
 		if e.Name() == "repair-failed" && s == b.damaged {
-			if p := b.r.Cluster.Partition(PartitionOf(e)); p != nil && p.Leader < 0 {
+			if p := b.r.Cluster.Partition(PartitionOf(e)); p != nil && (p.Leader < 0 || slices.Equal(p.ISR, []int32{s.ID}) && b.Unreplicated[p.Name()]) {
 				b.refused, s.Offline = p.Name(), true
 			}
 		}
@@ -137,7 +139,7 @@ func (b *BlackBox) watch() {
 	if b.damaged != nil && !b.recovered(b.damaged) {
 		b.unhealthyAt = now
 	} else if now.Sub(b.unhealthyAt) > 300*time.Millisecond {
-		b.damaged, b.OldMetadata = nil, false
+		b.damaged, b.OldMetadata, b.Unreplicated = nil, false, nil
 	}
 	b.r.World.Sched.At(now.Add(100*time.Millisecond), b.watch)
 }

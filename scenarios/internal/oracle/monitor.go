@@ -38,6 +38,7 @@ func NewMonitor(r *Oracle, voters []cluster.Voter) *Monitor {
 		g.logs = append(g.logs, make(map[string]*watched))
 	}
 	r.Rec.OnTold, r.Rec.OnPoll, r.Rec.Leads, r.Rec.LedIn = g.onResponse, g.polled, g.leads, g.ledIn
+	r.Rec.Coordinates = g.coordinates
 	r.Rec.Reelected = g.reelected
 	return g
 }

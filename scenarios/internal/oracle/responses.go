@@ -1,10 +1,12 @@
 package oracle
 
 import (
+	"fmt"
 	"slices"
 	"strings"
 
 	"seedlog/checker/history"
+	"seedlog/node/coord"
 	"seedlog/scenarios/client"
 )
 
@@ -55,6 +57,13 @@ func (g *Monitor) responderRole(name string, told client.Told) client.Teller {
 // leads reports whether the broker at an address is the last that began to lead a log.
 func (g *Monitor) leads(log int, addr string) bool {
 	leader := g.Replicas.Leader(g.r.Rec.Name(log))
+	return leader >= 0 && g.addr(leader) == addr
+}
+
+// coordinates implements [client.Recorder.Coordinates].
+func (g *Monitor) coordinates(group, addr string) bool {
+	index := coord.Partition(group, max(g.r.partitions[coord.Topic], 1))
+	leader := g.Replicas.Leader(fmt.Sprintf("%s-%d", coord.Topic, index))
 	return leader >= 0 && g.addr(leader) == addr
 }
 
