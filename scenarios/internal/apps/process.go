@@ -116,6 +116,9 @@ func (p *process) transaction(t *task.T, producer *libclient.Producer, last bool
 		p.sleep(t, p.pace/4, 2*p.pace)
 		p.send(t, producer, false)
 	}
+	if !last && p.oneIn(2) { // late requests matter while a transaction is open
+		p.sleep(t, p.pace, 4*p.pace)
+	}
 	switch {
 	case !last && p.oneIn(20):
 		producer.Close()

@@ -56,7 +56,7 @@ func (m *mistake) Inject(p *Plan, rng *rand.Rand) (fired, effective bool) {
 		return false, false
 	}
 	v, wait := &volume{r: p.Run, s: s, rng: rng}, harness.LogUniform(rng, 300*time.Millisecond, 2*time.Second)
-	if m.needsCopy && rng.IntN(3) == 0 {
+	if m.needsCopy && rng.IntN(2) == 0 {
 		m.applyAfterTruncation(p, v)
 		return false, false
 	}

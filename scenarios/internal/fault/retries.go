@@ -28,19 +28,19 @@ func (p *Plan) loseAcknowledgements(rng *rand.Rand) (fired, effective bool) {
 	return true, true
 }
 
-// coordinatorTimeout is how long brokers wait for each other's responses about transactions.
-const coordinatorTimeout = 7 * time.Second
+// CoordinatorTimeout is how long brokers wait for each other's responses about transactions.
+const CoordinatorTimeout = 7 * time.Second
 
 // delayRequests holds back one kind of write for so long that its retry may overtake it.
 func (p *Plan) delayRequests(rng *rand.Rand) (fired, effective bool) {
 	for _, key := range []kmsg.Key{kmsg.Produce, kmsg.EndTxn, kmsg.WriteTxnMarkers, kmsg.AddPartitionsToTxn, kmsg.TxnOffsetCommit, kmsg.DeleteRecords, kmsg.AlterPartition} {
-		if p.Run.Rand("late "+key.Name()).IntN(2) > 0 { // the same kinds for the whole run
+		if p.Run.Rand("late "+key.Name()).IntN(2) > 0 && key != kmsg.WriteTxnMarkers { // the same kinds for the whole run
 			continue
 		}
 		p.on(func(s signal) bool { return s.source == fromNetwork && !s.message.response && s.message.key == key }, func(s signal) {
 			delay := harness.LogUniform(rng, time.Second, 6*time.Second)
 			if p.Run.ServerNamed(s.machine) != nil && rng.IntN(2) == 0 {
-				delay = coordinatorTimeout + delay/4
+				delay = CoordinatorTimeout + delay/4
 			}
 			p.disturb(s.message, s.machine, s.peer, simnet.Fate{Delay: delay}, 0)
 			p.Run.CountFault("late-requests", true)

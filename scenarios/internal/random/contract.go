@@ -35,6 +35,9 @@ func Contract(r *harness.Run) {
 	p := fault.NewContractPlan(r, rng, favorites)
 	r.Description += fmt.Sprintf("; %s; %s; %s; %s; %s", r.Cluster.Text, knobText(r), strings.Join(r.TopicText, ", "), &a.Clients, p)
 	end := r.World.Now().Add(harness.LogUniform(rng, 8*time.Second, 16*time.Second) * time.Duration(r.Ops) / 500) // r.Ops defaults to 500
+	if spec.Transactions > 0 && p.Has("late-requests") {
+		end = end.Add(fault.CoordinatorTimeout) // so that transactions continue after a marker's retry
+	}
 	r.RunSafetyPhase(func() {
 		p.Start()
 		p.InjectAtBranches()
@@ -47,23 +50,25 @@ func Contract(r *harness.Run) {
 	}
 }
 
-// drawApps draws the applications. Two thirds of the runs keep to one clause of the contract, and
+// drawApps draws the applications. Most runs keep to one clause of the contract, and
 // favor the faults that threaten it.
 func drawApps(rng *rand.Rand) (s apps.Spec, favorites []string) {
 	coin := func() bool { return rng.IntN(2) == 0 }
-	switch rng.IntN(6) {
+	switch rng.IntN(7) {
 	case 0:
 		return apps.Spec{Events: true, Deleter: coin(), Producers: 2 + rng.IntN(2)},
 			[]string{"removed-snapshots", "removed-folder", "empty-volume", "leader-flips"}
 	case 1:
 		return apps.Spec{Events: true, Deleter: true, Recreator: coin(), Producers: 2},
-			[]string{"removed-derived-files", "removed-snapshots", "old-volume", "removed-segments", "copied-over", "old-segment"}
+			[]string{"removed-derived-files", "removed-snapshots", "old-volume", "removed-segments"}
 	case 2:
 		return apps.Spec{Table: true, Producers: 1 + rng.IntN(2), Transactions: rng.IntN(3) / 2},
 			[]string{"old-volume", "old-folder", "removed-segments", "copied-over", "old-segment"}
 	case 3:
 		return apps.Spec{Events: true, Table: coin(), Transactions: 2, Consumers: rng.IntN(2)},
 			[]string{"late-requests", "txn-coordinator-failover"}
+	case 4:
+		return apps.Spec{Events: true, Deleter: rng.IntN(4) == 0, Producers: 3}, []string{"copied-over", "old-segment"}
 	}
 	s = apps.Spec{Table: coin(), Deleter: coin(), Recreator: rng.IntN(4) == 0, Transactions: rng.IntN(3), Consumers: rng.IntN(3)}
 	s.Events, s.Producers = !s.Table || coin(), max(1-s.Transactions, rng.IntN(4))
