@@ -77,7 +77,7 @@ type placed struct {
 // count: a later replica on the node is another log.
 func (seg *segment) holds(b *Batch) bool {
 	i, path := slices.IndexFunc(seg.batches, func(p placed) bool { return p.Batch == b }), seg.file.Path(seg.path)
-	if i < 0 || path == "" || strings.HasSuffix(oracle.Parent(path), "-delete") {
+	if i < 0 || path == "" || strings.HasSuffix(oracle.Parent(path), "-delete") || strings.HasSuffix(oracle.Parent(path), "-stray") {
 		return false
 	}
 	return seg.batches[i].end <= seg.file.Size()
