@@ -95,10 +95,23 @@ func (m *mistake) applyAfterTruncation(p *Plan, v *volume) {
 			v.old = s.Disk.Backup(dataDir)
 			p.Crash(s, false)
 			p.on(func(x signal) bool { return x.machine == s.Name && x.name == "log-truncated" }, func(signal) {
-				p.After(harness.LogUniform(rng, 100*time.Millisecond, 3*time.Second), func() { m.stopAndApply(p, v) })
+				p.After(harness.LogUniform(rng, 100*time.Millisecond, 3*time.Second), func() {
+					if rng.IntN(2) == 0 { // all stop, and this node last, so that it stays eligible
+						p.stopOthers(s)
+					}
+					p.After(100*time.Millisecond, func() { m.stopAndApply(p, v) })
+				})
 			})
 		})
 	})
+}
+
+func (p *Plan) stopOthers(s *harness.Server) {
+	for _, o := range p.Run.Servers {
+		if o != s {
+			o.Stop()
+		}
+	}
 }
 
 func (m *mistake) stopAndApply(p *Plan, v *volume) {

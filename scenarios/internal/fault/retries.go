@@ -45,7 +45,7 @@ func (p *Plan) delayRequests(rng *rand.Rand) (fired, effective bool) {
 			p.disturb(s.message, s.machine, s.peer, simnet.Fate{Delay: delay}, 0)
 			p.Run.CountFault("late-requests", true)
 			switch sender, way := p.Run.ServerNamed(s.machine), rng.IntN(4); {
-			case sender == nil, way == 0:
+			case sender == nil, way == 0, delay > CoordinatorTimeout: // the sender retries
 			case way == 1:
 				p.After(soon(rng), func() { p.strike(sender, rng) })
 			case p.Run.ServerNamed(s.peer) != nil: // the receiver takes over the sender's work
