@@ -45,6 +45,7 @@ type Dir struct {
 	// Read when the directory was opened.
 	clean      bool
 	prevEpoch  int64
+	lastEpochs lastEpochs // constant after open
 	pointsOld  task.Int64 // see PreviousBrokerEpoch
 	pointsLost bool       // there was no recovery point of any log
 	startsLost bool       // the log start offset checkpoint was missing or damaged
@@ -149,6 +150,9 @@ func (d *Dir) open(t *task.T) (err error) {
 	}
 	d.compacted, d.pointsLost = len(d.cleaned) > 0, len(d.points) == 0
 	if d.clean, d.prevEpoch, err = takeCleanMarker(t, d.env.Disk, d.path); err != nil {
+		return err
+	}
+	if d.lastEpochs, err = takeLastEpochs(t, d.env.Disk, d.path, d.prevEpoch); err != nil {
 		return err
 	}
 	if pointsMissing {

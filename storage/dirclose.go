@@ -104,6 +104,9 @@ func (d *Dir) CloseClean(t *task.T, brokerEpoch int64) error {
 	if err == nil {
 		err = errors.Join(d.CheckpointRecoveryPoints(t), d.CheckpointLogStarts(t), d.CheckpointHighWatermarks(t))
 	}
+	if err == nil {
+		err = writeLastEpochs(t, d, logs, brokerEpoch)
+	}
 	// An offline log is still damaged, so the next startup must verify it again.
 	if err == nil && !corrupt {
 		hasMetadata := slices.ContainsFunc(logs, func(l *Log) bool { return l.topic == MetadataTopic })

@@ -235,13 +235,14 @@ func (l *Log) load(t *task.T, s recovery.Stored, files []disk.Info, onSegment fu
 		},
 	}
 	got, err := recovery.Load(t, log, s, func(got recovery.Loaded) {
+		replaced := s.Listed && l.folder.HasPeers && l.Dir().lastEpochs.contradict(l.Name(), &got)
 		segs, last := got.Segments, got.Segments[len(got.Segments)-1]
 		l.mu.Lock()
 		defer l.mu.Unlock()
 		l.segs.Store(&segs)
 		l.writer.loadedPoint = got.Point
 		l.writer.gaps = gapMarker{got.MayHaveGaps, got.End}
-		l.lostTail = s.Listed && got.End < got.Point || s.StoppedCleanly && got.End < s.HighWatermark
+		l.lostTail = replaced || s.Listed && got.End < got.Point || s.StoppedCleanly && got.End < s.HighWatermark
 		l.progress.CleanerOffset, l.progress.Unconfirmed = s.Cleaned, s.Cleaned > 0
 		l.start, l.leo, l.synced = got.Start, position{got.End, last.Base, last.Size()}, got.End
 		l.epochs, l.producers = got.Epochs, got.Producers
@@ -259,7 +260,7 @@ func (l *Log) load(t *task.T, s recovery.Stored, files []disk.Info, onSegment fu
 }
 
 // LostTail reports whether the log was loaded without records that had been durable, because its
-// last segments were removed or shortened while the node was stopped.
+// last segments were removed, shortened or replaced while the node was stopped.
 func (l *Log) LostTail() bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()

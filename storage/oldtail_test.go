@@ -130,3 +130,26 @@ func TestAnOldFolderWithOldCheckpointsDoesNotRegisterAsClean(t *testing.T) {
 		})
 	}
 }
+
+func TestAFolderFromBeforeATruncationHasLostItsTail(t *testing.T) {
+	for _, c := range []struct {
+		truncated, committed string
+		restored             bool
+	}{{"0:x", "1:b", true}, {"0:x 0:y", "1:b", true}, {"2:x", "1:b", true}, {"0:x", "1:b", false}} {
+		m := newMachine(t, 1)
+		m.boot(func(t *task.T, env Env) {
+			l := must(openDir(t, env, lossDir).Create(t, "a", [16]byte{1}, 0, Config{}))
+			writeHistory(t, l, "0:a "+c.truncated)
+			restore := backUp(m, "")
+			check(l.TruncateTo(t, 1))
+			writeHistory(t, l, c.committed)
+			if check(l.Dir().CloseClean(t, 7)); c.restored {
+				for _, in := range m.d.List(lossFolder) {
+					m.d.RemoveFile(lossFolder + "/" + in.Name)
+				}
+				restore()
+			}
+			expect(fmt.Sprint(c), loadMixed(t, env, true).LostTail(), c.restored)
+		})
+	}
+}

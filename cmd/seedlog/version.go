@@ -8,8 +8,8 @@ import (
 	"github.com/spf13/cobra"
 )
 
-// version is the release number. A release build overrides it.
-var version = "0.1.0"
+// version names a build from source after the next release. A release build overrides it.
+var version = "0.4.0-dev"
 
 func versionCommand() *cobra.Command {
 	return &cobra.Command{

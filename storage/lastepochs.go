@@ -1,0 +1,69 @@
+package storage
+
+import (
+	"errors"
+
+	"seedlog/clock/task"
+	"seedlog/disk"
+	"seedlog/storage/checkpoint"
+	"seedlog/storage/internal/layout"
+	"seedlog/storage/internal/recovery"
+)
+
+// lastEpochsFile has the format of the offset checkpoints, and exists from a clean shutdown until the next start.
+// The entry of the metadata log holds the broker epoch of that shutdown, because other software leaves the file behind.
+const lastEpochsFile = "last-epoch-checkpoint"
+
+// lastEpochs maps log names to the leader epoch of their last record at a clean shutdown.
+// It reveals a folder from before a truncation, which need not be shorter than the current one.
+type lastEpochs map[string]int32
+
+// writeLastEpochs skips the file if no log has had a leader change, or if there is no room.
+func writeLastEpochs(t *task.T, d *Dir, logs []*Log, brokerEpoch int64) error {
+	list := []checkpoint.Offset{{Topic: MetadataTopic, Offset: brokerEpoch}}
+	changed := false
+	for _, l := range logs {
+		if e := l.EpochAt(l.LogEndOffset() - 1); e >= 0 && l.topic != MetadataTopic {
+			changed = changed || l.LatestEpoch() > 0
+			list = append(list, checkpoint.Offset{Topic: l.topic, Partition: l.partition, Offset: int64(e)})
+		}
+	}
+	if !changed || brokerEpoch < 0 || d.space.Full() {
+		return nil
+	}
+	_, err := d.space.WriteOptional(t, func(dk disk.Disk) error { return checkpoint.WriteOffsets(t, dk, d.path+"/"+lastEpochsFile, list) })
+	return err
+}
+
+// takeLastEpochs removes the file after a clean shutdown, and returns its entries if it is from the shutdown in brokerEpoch.
+func takeLastEpochs(t *task.T, dk disk.Disk, dir string, brokerEpoch int64) (lastEpochs, error) {
+	if brokerEpoch < 0 {
+		return nil, nil
+	}
+	path := dir + "/" + lastEpochsFile
+	list, err := checkpoint.ReadOffsets(t, dk, path)
+	if errors.Is(err, disk.ErrNotExist) {
+		return nil, nil
+	} else if err != nil && !errors.Is(err, checkpoint.ErrDamaged) {
+		return nil, err
+	}
+	epochs, current := lastEpochs{}, false
+	for _, o := range list {
+		if o.Topic == MetadataTopic {
+			current = o.Offset == brokerEpoch
+		} else {
+			epochs[layout.LogName(o.Topic, o.Partition)] = int32(o.Offset)
+		}
+	}
+	if !current {
+		epochs = nil
+	}
+	return epochs, checkpoint.Remove(t, dk, path)
+}
+
+// contradict reports whether a loaded log ends with a record of another leader epoch than at the shutdown.
+func (e lastEpochs) contradict(name string, log *recovery.Loaded) bool {
+	last := log.Epochs.EpochFor(log.End - 1)
+	stored, known := e[name]
+	return known && last >= 0 && log.End > max(log.Start, log.Segments[0].Base) && last != stored
+}
