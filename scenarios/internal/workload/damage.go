@@ -261,7 +261,7 @@ func (d *damage) observe(s *harness.Server, e event.Event) {
 				site.Remove()
 			}
 		}
-		if site.kind == "removed-segment" && strings.HasSuffix(oracle.Parent(site.Path()), "-stray") {
+		if site.kind == "removed-segment" && strings.Contains(site.Path(), "-stray/") {
 			site.Remove() // the hidden file would keep the folder from being removed
 		}
 		if stored.Kind == "log-recovered" && site.kind == "removed-segment" && site.server == s && site.folder() == fmt.Sprintf("%s/%s-%d", stored.Dir, stored.Topic, stored.Partition) {
