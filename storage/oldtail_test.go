@@ -153,3 +153,14 @@ func TestAFolderFromBeforeATruncationHasLostItsTail(t *testing.T) {
 		})
 	}
 }
+
+func TestAnEmptyActiveSegmentHasNoTruncatedRecords(t *testing.T) {
+	m := newMachine(t, 1)
+	m.boot(func(t *task.T, env Env) {
+		l := must(openDir(t, env, lossDir).Create(t, "a", [16]byte{1}, 0, Config{}))
+		writeHistory(t, l, "3:a |")
+		check(l.Dir().CloseClean(t, 1))
+		m.d.RemoveFile(layout.SegmentName(lossFolder, 1, layout.OffsetsSuffix))
+		check(loadMixed(t, env, true).Err())
+	})
+}

@@ -20,8 +20,8 @@ const (
 // Epochs stores a log's leader epochs twice: in Kafka's checkpoint, and in a copy that an old backup of the folder
 // cannot overwrite. The copy shows which batches belong to the log, so it takes precedence.
 //
-// The copy needs no sync of its own. A torn one is ignored, and the directory sync of the checkpoint makes the
-// removal of the previous one durable. A log that has only had epoch 0 needs no copy. All methods need the Gate.
+// The copy is not synced, and is ignored if it is torn. Writing the checkpoint syncs the directory, which also makes
+// the removal of the previous copy durable. A log that has only had epoch 0 needs no copy. All methods need the Gate.
 type Epochs struct {
 	// NoCopy is set for the metadata log.
 	NoCopy bool

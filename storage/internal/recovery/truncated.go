@@ -21,7 +21,7 @@ func (p *loading) wasTruncated(b *segment.Batch) bool {
 // checkTruncated returns ErrCorrupt if b is the last batch of s and an earlier truncation had removed it from
 // the log.
 func (p *loading) checkTruncated(s *segment.Segment, b *segment.Batch) error {
-	if b.End() < s.Size() || b.NextOffset() <= p.Start || !p.wasTruncated(b) {
+	if s.Size() == 0 || b.End() < s.Size() || b.NextOffset() <= p.Start || !p.wasTruncated(b) {
 		return nil
 	}
 	if p.End = b.BaseOffset; p.Point < b.NextOffset() {
