@@ -36,14 +36,15 @@ var (
 	ErrIsDir    = errors.New("is a directory")
 	// ErrTooManyFiles is EMFILE or ENFILE. The call had no effect and may be repeated.
 	ErrTooManyFiles = errors.New("too many open files")
-	// ErrFileTooLarge is EFBIG. It is also an ErrNoSpace, which otherwise means that the file system
-	// or a quota has no blocks, inodes or directory entries left.
+	// ErrFileTooLarge is EFBIG. errors.Is also matches it to ErrNoSpace. Any other ErrNoSpace means that the file
+	// system or a quota has no blocks, inodes or directory entries left.
 	ErrFileTooLarge = fmt.Errorf("%w: file too large", ErrNoSpace)
 )
 
 // InodeCounter is implemented by a Disk whose file systems may limit the number of files.
 type InodeCounter interface {
-	// Inodes is Usage in inodes. Total is 0 if the file system does not count them.
+	// Inodes is like Disk.Usage, but counts inodes instead of bytes. Total is 0 if the file system does not count
+	// them.
 	Inodes(t *task.T, path string) (Usage, error)
 }
 
@@ -157,12 +158,12 @@ type File interface {
 	WriteAt(t *task.T, p []byte, off int64) (int, error)
 	// WriteVec writes the buffers one after the other at off, in one system call if it can.
 	WriteVec(t *task.T, bufs [][]byte, off int64) (int64, error)
-	// Truncate sets the size. It first cuts every unreleased Range that extends beyond size, which fails its reads
-	// and closes the connection that sends it (see Range).
+	// Truncate sets the size. It first cuts (invalidates) every unreleased [Range] that extends beyond size. Reads
+	// of a cut Range fail, and the connection that is sending it is closed.
 	Truncate(t *task.T, size int64) error
 	// Sync makes contents and size durable. It covers every write that returned before the call. After an error,
-	// unsynced data must not be trusted. Every unreleased Range is then cut, because the kernel may have dropped
-	// its data.
+	// unsynced data must not be trusted. Every unreleased [Range] is then cut (invalidated), because the kernel
+	// may have dropped its data.
 	Sync(t *task.T) error
 	// Size is the current size.
 	Size(t *task.T) (int64, error)
@@ -172,8 +173,8 @@ type File interface {
 	PunchHole(t *task.T, off, n int64) error
 	// Range pins [off, off+n) for sending. The pin keeps the descriptor open after Close.
 	Range(off, n int64) *Range
-	// HasRanges reports whether the file has an unreleased Range. Truncate and Sync cut only the ranges of their
-	// own File, so a caller that closes and reopens a file can no longer cut the old ranges.
+	// HasRanges reports whether the file has an unreleased [Range]. Check it before closing a file that may be
+	// reopened: Truncate and Sync on the new File cannot invalidate the ranges of the old one.
 	HasRanges() bool
 	// Close closes the file once its last Range is released. Unsynced data is not lost by it.
 	Close(t *task.T) error

@@ -41,8 +41,8 @@ type Descriptor interface {
 // File is the pinned file.
 func (r *Range) File() File { return r.file }
 
-// Slice pins n bytes of the range, from off bytes after its beginning. It works even if the file has been closed,
-// and is cut if r is. Each of the two must be released.
+// Slice returns a new Range for the n bytes at offset off within r. It works even if the file has been closed.
+// If r is cut, so is the result. r and the result must each be released.
 func (r *Range) Slice(off, n int64) *Range {
 	s := &Range{Off: r.Off + off, Len: n, file: r.file, pins: r.pins}
 	r.pins.mu.Lock()

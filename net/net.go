@@ -3,9 +3,9 @@
 // Written bytes may arrive in pieces, late, or never, and a successful write does not confirm delivery. A
 // connection may lose its last bytes, be half-open, or be slow in one direction.
 //
-// A connection has at most one reading task and one writing task at a time. Close wakes both. Stopping their
-// group does not, because it cannot interrupt a thread in the kernel. Code that stops a group must therefore
-// close the group's listeners and connections.
+// A connection has at most one reading task and one writing task at a time. Close unblocks both. Stopping
+// their [task.Group] does not, because it cannot interrupt a thread in the kernel. Code that stops a group
+// must therefore close the listeners and connections that its tasks use.
 package net
 
 import (

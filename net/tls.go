@@ -40,14 +40,16 @@ type TLSInspector interface {
 	Certificates() []Certificate
 	// Warnings describes the parts of the stores and settings that cannot be used.
 	Warnings() []string
-	// CheckServer returns the error of a handshake with server, which must have the same
-	// implementation. An empty host is not verified.
+	// CheckServer performs an in-memory handshake as a client of server, and returns its error. server must have
+	// the same concrete type as the receiver. If host is empty, the host name is not verified.
 	CheckServer(server TLS, host string) error
-	// CheckClientCertificate describes why a server that trusts the issuer would refuse the certificate.
+	// CheckClientCertificate returns an error if a server would refuse this side's certificate as a client
+	// certificate, even if it trusts the issuer.
 	CheckClientCertificate() error
 }
 
-// ErrUnsupportedCertificate is in the error of [TLSInspector.CheckServer] if Java may accept the certificate.
+// ErrUnsupportedCertificate is wrapped by the error of [TLSInspector.CheckServer] if Go rejects a certificate
+// that Java may accept.
 var ErrUnsupportedCertificate = errors.New("signatures with SHA-1 and expired roots are not supported")
 
 // Certificate describes a certificate for monitoring.

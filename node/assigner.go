@@ -33,8 +33,9 @@ type assigner struct {
 // assignment is a replica whose directory the controller may not know.
 type assignment struct {
 	replica.Key
-	// awaited means that a move waits for the response. The assignment is then sent even if the metadata
-	// agrees with it, because an earlier request may be about to change the metadata.
+	// awaited means that a move between log directories waits for the controller to accept this assignment. It is
+	// then sent even if the metadata already agrees with it, because an earlier request may be about to change the
+	// metadata.
 	awaited bool
 }
 

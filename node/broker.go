@@ -16,8 +16,9 @@ import (
 	"seedlog/node/replica"
 )
 
-// brokerRole is the part of a node that only a broker has. It connects the broker's features, and starts
-// and stops them on the task that calls [Node.Run]. Only serving and service change after newBrokerRole.
+// brokerRole is the part of a node that only a broker has. It wires up the broker's components, such as the
+// replica manager and the coordinators, and starts and stops them on the task that calls [Node.Run]. Only the
+// fields serving and service change after newBrokerRole.
 type brokerRole struct {
 	*services
 	lifecycle   *brokerLifecycle
@@ -35,8 +36,8 @@ type brokerRole struct {
 	service task.Published[api.Service] // nil until the broker serves
 }
 
-// newBrokerRole creates the features. A feature reaches one that is created after it through a callback,
-// which cannot be called before the quorum runs.
+// newBrokerRole creates the broker's components. If one depends on a component that is created later, it gets
+// a callback that reads the field of b. That is safe because no callback runs before the quorum starts.
 func newBrokerRole(s *services, h *handles) *brokerRole {
 	b, e := &brokerRole{services: s}, s.env
 	b.impairments = newImpairmentMonitor(e, s.security, s.diskCalls, func() { b.lifecycle.heartbeatNow() })
@@ -95,12 +96,14 @@ func (b *brokerRole) newGroupCoordinator() *coord.Coordinator {
 	}, e.cfg.OffsetsTopicPartitions)
 }
 
-// subscribeReplicas subscribes the metadata listeners that run before requests see a change.
+// subscribeReplicas subscribes the listeners that must process a metadata change before request handlers can
+// see it.
 func (b *brokerRole) subscribeReplicas() {
 	b.subscribeOnceRegistered(listenerFunc(b.recoverLogs), b.replicas)
 }
 
-// subscribeFeatures subscribes the metadata listeners that run after requests see a change.
+// subscribeFeatures subscribes the listeners that process a metadata change after it has become visible to
+// request handlers.
 func (b *brokerRole) subscribeFeatures() {
 	b.subscribeOnceRegistered(b.shards, b.assigner, b.shares.fetches)
 }
@@ -167,7 +170,7 @@ func (b *brokerRole) stop(t *task.T) {
 	b.replicas.Close(t)
 }
 
-// probes returns the sources of the broker's stuck conditions.
+// probes returns the health probes that report work that keeps failing on this broker.
 func (b *brokerRole) probes() []stuck.Probe {
 	return []stuck.Probe{replica.Failures(b.replicas), b.groups.Failures, b.txns.Coordinator.Failures, b.shares.state.Coordinator.Failures}
 }

@@ -98,8 +98,9 @@ func (l *logDirs) unchanged(cause error) error {
 	return fmt.Errorf("log directory %s was not changed: %w", l.env.cfg.MetadataLogDir, cause)
 }
 
-// mayFormat returns ErrNotFormatted unless the node may format the directories that have no
-// meta.properties: the host allows it, the node is alone, and all of its directories are empty.
+// mayFormat returns ErrNotFormatted unless the node may format its directories automatically. That requires
+// that Host.Format is set, that the node is the only one in its cluster, and that all of paths are empty.
+// missing lists the paths without a meta.properties.
 func (l *logDirs) mayFormat(t *task.T, paths, missing []string) error {
 	if len(missing) < len(paths) || !l.env.Format || !l.env.cfg.Alone() {
 		return fmt.Errorf(`%w: %s has no meta.properties; mount its disk, or run "seedlog storage format" if the node or the disk is new`, ErrNotFormatted, strings.Join(missing, ", "))

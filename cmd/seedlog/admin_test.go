@@ -113,7 +113,8 @@ func TestChangeVotersAndUnregister(t *testing.T) {
 	if err := syscall.Kill(pid, syscall.SIGTERM); err != nil {
 		t.Fatal(err)
 	}
-	// The cleanup signals every node that still runs, and a second signal aborts a clean stop.
+	// Wait for the exit. Otherwise the test's cleanup would signal the node a second time, which aborts a clean
+	// stop.
 	eventually(t, "the node has exited", func() bool { return syscall.Kill(pid, 0) != nil })
 	s.await("", unregister, "Unregistered")
 	eventually(t, "two brokers are left", func() bool { return len(d.state().Brokers) == 2 })

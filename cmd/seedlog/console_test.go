@@ -74,7 +74,8 @@ func TestProduceWritesWhatTheTopicAllows(t *testing.T) {
 	b, _ := runningBroker(t, "message.max.bytes=200")
 	s := shell{t, b.Addr}
 	s.expect(0, numbers(1, 300), "produce small", "offset 299")
-	// A batch has 61 bytes of header, and this record 9 besides its value.
+	// A value of 130 bytes just fits the limit of 200: the batch header takes 61 bytes and the record's other
+	// fields 9.
 	s.expect(0, strings.Repeat("x", 130), "produce small", "offset 300")
 	s.expect(1, strings.Repeat("x", 131)+"\nnext", "produce small", "max.message.bytes of small (200); records written: 0")
 	s.expect(0, strings.Repeat("x", 5000), "produce small -z gzip", "offset 301")

@@ -38,7 +38,8 @@ func TestDevChaosPrintsFaultsAndReportsDuplicates(t *testing.T) {
 		t.Fatal(err, &faults)
 	}
 	defer client.Close()
-	// The first dropped response may be an error about the new topic.
+	// Produce until three responses have been dropped. One is not enough: it may be an error about the new topic
+	// rather than an acknowledgement.
 	for i, until := 0, time.Now().Add(waitTimeout); strings.Count(faults.String(), `Produce response to client "checkout"`) < 3; i++ {
 		if err := client.ProduceSync(t.Context(), &kgo.Record{Topic: "t", Value: fmt.Append(nil, i)}).FirstErr(); err != nil || time.Now().After(until) {
 			t.Fatal(err, &faults)

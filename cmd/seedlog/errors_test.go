@@ -193,8 +193,8 @@ func TestTooFewBrokersForGroupsReportsOneError(t *testing.T) {
 	}
 }
 
-// A node with a properties file needs formatted directories, so that an unmounted disk cannot become an empty
-// voter.
+// A node with a properties file refuses unformatted directories. If its disk were not mounted, it could
+// otherwise vote in the quorum with an empty log.
 func TestAFileWithUnformattedDirectoriesReportsOneError(t *testing.T) {
 	dir := t.TempDir()
 	data := filepath.Join(dir, "data")

@@ -10,7 +10,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// commandChecker returns a function that runs a command and matches its output, with single spaces.
+// commandChecker returns a function that runs a command, checks its exit code, and matches its output against
+// pattern. Runs of white space in the output are first collapsed to one space.
 func commandChecker(t *testing.T, addr string) func(command string, wantCode int, pattern string) {
 	return func(command string, wantCode int, pattern string) {
 		t.Helper()

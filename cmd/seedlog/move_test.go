@@ -11,7 +11,8 @@ import (
 	"seedlog/cmd/seedlog/internal/cluster"
 )
 
-// awaitLoad waits until `cluster info` shows the replicas and leaders of each broker, as "4/2 4/2".
+// awaitLoad waits until the cluster is healthy and its load equals want, which lists each broker's replica
+// count and leader count, such as "4/2 4/2" for two brokers.
 func (d *devCluster) awaitLoad(want string) {
 	d.t.Helper()
 	var got []string

@@ -26,7 +26,7 @@ func TestTheReleaseProfileHasTheDataPathAndNoLocalPaths(t *testing.T) {
 	if !bytes.Contains(profile, []byte("seedlog/storage/record.ValidateProduce")) {
 		t.Error("the profile has no produce path")
 	}
-	// Field 6 of a profile is a string. Its length follows the tag.
+	// In the profile's protobuf encoding, each string is the tag 0x32 (field 6), a length and the text.
 	if path := regexp.MustCompile(`\x32[\x04-\x7f]/(home|root|tmp|usr|var|opt|lib|Users)/[ -~]*`).Find(profile); path != nil {
 		t.Errorf("the profile has an absolute path: %q", path)
 	}

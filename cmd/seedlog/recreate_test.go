@@ -108,7 +108,8 @@ func (r recreator) write(ctx context.Context) error {
 	return cl.ProduceSync(ctx, &kgo.Record{Topic: r.topic, Value: []byte("v")}).FirstErr()
 }
 
-// retryUntilDone repeats try until it succeeds or returns done, which means that an earlier attempt succeeded.
+// retryUntilDone repeats try until it returns nil or the error given as done. That error shows that an earlier
+// attempt succeeded.
 func retryUntilDone(ctx context.Context, done error, try func() error) error {
 	for {
 		err := try()

@@ -36,7 +36,8 @@ var refSegments = []struct{ base, log int64 }{
 	{0, 1_047_696}, {4672, 1_047_696}, {9344, 1_047_696}, {14016, 1_047_696}, {18688, 294_216},
 }
 
-// reference is a directory with the experiment in it, and the broker that serves it.
+// reference is a data directory that holds the records of the experiment described above, and the broker that
+// serves it.
 type reference struct {
 	t   *testing.T
 	ctx context.Context

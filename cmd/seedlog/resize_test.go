@@ -85,7 +85,8 @@ func (l *numberedLoad) produce(ctx context.Context) {
 	}
 }
 
-// consume requires each number at the offset of the same value: nothing is lost, repeated or reordered.
+// consume checks that the record at offset n holds the number n, which shows that nothing was lost, repeated
+// or reordered.
 func (l *numberedLoad) consume(ctx context.Context, client *kgo.Client) {
 	var next [resizedPartitions]int64
 	for ctx.Err() == nil {

@@ -49,8 +49,9 @@ func tieredSettings(dir string) []string {
 	}
 }
 
-// writeTransactions interleaves a transaction that commits with one that aborts, in one segment per record.
-// Their markers share the active segment with the last record, so both are open where the uploads end.
+// writeTransactions interleaves a transaction that commits with one that aborts, and returns the committed
+// values. Each record gets its own segment. Both markers are in the active segment, which is not uploaded, so
+// the object store shows both transactions as still open.
 func (d *devCluster) writeTransactions(topic string) (committed string) {
 	d.t.Helper()
 	must := func(err error) {

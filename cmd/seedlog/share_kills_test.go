@@ -18,7 +18,8 @@ import (
 
 const (
 	jobCount = 100_000
-	// One job in poisonEvery is poison: half of those are rejected, and the others always released.
+	// One job in poisonEvery is poison, which means that no consumer accepts it. Consumers reject half of those
+	// jobs, and release the others on every delivery.
 	poisonEvery = 500
 	jobLock     = 15 * time.Second
 )
@@ -51,7 +52,8 @@ func (l *jobLedger) process(r *kgo.Record) (accepted bool) {
 	r.Ack(kgo.AckAccept)
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	// The client may have had the record in its buffer since an earlier leader sent it.
+	// A redelivery is an error only if the record was acquired after its acceptance was confirmed. An older
+	// delivery, from an earlier leader, may have been waiting in the client's buffer.
 	if at, ok := l.confirmed[job]; ok && r.AcquisitionDeadline().Add(-jobLock).After(at) {
 		l.t.Errorf("job %d returns after its acceptance was confirmed", job)
 	}

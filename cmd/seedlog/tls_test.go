@@ -111,7 +111,8 @@ func TestRunningListenersChangeOnlyTheirStores(t *testing.T) {
 	eventually(t, "the file is refused too", func() bool { return n.logged("security-reload-failed listener=BROKER") })
 }
 
-// Kafka 4.4 accepts such a change too, but applies it only when it restarts.
+// A PLAIN user that is added by a dynamic change of sasl.jaas.config can log in without a restart. Kafka 4.4
+// also accepts the change, but applies it only when it restarts.
 func TestDynamicUsersApplyAtOnce(t *testing.T) {
 	t.Parallel()
 	const jaas = "listener.name.client.plain.sasl.jaas.config=org.apache.kafka.common.security.plain.PlainLoginModule required "
@@ -151,7 +152,8 @@ func TestABrokerRefusesTheSecuritySettingsOfAnother(t *testing.T) {
 	}
 }
 
-// Java accepts the certificate, and a cluster of one broker never has to verify it.
+// A certificate signed with SHA-1 causes only a warning. Java clients accept it, and a sole broker has no peer
+// that would have to verify it.
 func TestNodeStartsWithACertificateSignedWithSHA1(t *testing.T) {
 	t.Parallel()
 	n := formatMutual(t)

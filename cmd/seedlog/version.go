@@ -8,7 +8,7 @@ import (
 	"github.com/spf13/cobra"
 )
 
-// version names a build from source after the next release. A release build overrides it.
+// version is the number of the next release with the suffix -dev. A release build overrides it.
 var version = "0.4.0-dev"
 
 func versionCommand() *cobra.Command {

@@ -103,7 +103,7 @@ func (c *Cluster) check(err error) {
 	}
 }
 
-// do runs an operation between the faults of Chaos. An error ends the test.
+// do runs op while the fault injection of [Chaos] is suspended. An error ends the test.
 func (c *Cluster) do(op func() error) {
 	c.tb.Helper()
 	c.must(c.checkUsable())
@@ -113,8 +113,8 @@ func (c *Cluster) do(op func() error) {
 	c.must(op())
 }
 
-// stop is like do, for a clean stop. It does nothing after the test has ended, and an error fails the test
-// without ending it.
+// stop is like do, for an op that stops nodes. It does nothing after the test has ended, and an error fails
+// the test without ending it.
 func (c *Cluster) stop(op func() error) {
 	c.tb.Helper()
 	if !c.closed.Load() {

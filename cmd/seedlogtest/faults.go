@@ -70,7 +70,7 @@ func (c *Cluster) MoveTransactionCoordinator(transactionalID string, to int) {
 	c.move(c.coordinating(testcluster.TxnCoordinator, transactionalID), to)
 }
 
-// locator finds the partition that a call is about.
+// locator returns the partition whose leader is to be looked up or moved.
 type locator func() (testcluster.Partition, error)
 
 func named(topic string, partition int32) locator {

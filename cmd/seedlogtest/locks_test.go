@@ -69,7 +69,8 @@ func startCounted(t *testing.T, rt *lockCounter) string {
 	return n.Addr()
 }
 
-// A machine with few cores shows no contention, but it shows which locks all requests take.
+// No mutex may be taken by every request. The test counts acquisitions, because contention would not show on a
+// machine with few cores.
 func TestSmallProducesAndFetchesShareNoLock(t *testing.T) {
 	const partitions, times = 96, 10
 	rt := &lockCounter{Runtime: live.New(live.Options{}), counts: map[*task.Mutex]int{}}

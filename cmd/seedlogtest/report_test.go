@@ -73,7 +73,8 @@ func TestDeletedRecordsAreNotReportedAsLost(t *testing.T) {
 	}, three, seedlogtest.Setting("log.retention.ms", "2000"), seedlogtest.Setting("log.retention.check.interval.ms", "1000"))
 }
 
-// A replica that copies a compacted log has no leader epoch for the offsets before its first record.
+// A replica that copies a compacted log has no leader epoch for the offsets before its first record. The
+// report must not count those offsets as lost.
 func TestCompactedRecordsAreNotReportedAsLost(t *testing.T) {
 	virtual(t, func(t *testing.T, c client) {
 		follower := c.leader()%3 + 1

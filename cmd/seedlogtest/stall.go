@@ -22,8 +22,8 @@ const (
 // virtualClusters counts the clusters that run in virtual time.
 var virtualClusters atomic.Int32
 
-// The timer starts here because one created inside a test would run on the virtual clock that it must watch.
-// It needs no goroutine between checks.
+// The timer that checks for hangs starts in init, because one created inside a synctest bubble would run on
+// the virtual clock and hang too. Being a timer, it leaves no goroutine running between checks.
 func init() { checkForStallLater(stall{}, 0) }
 
 // stall identifies a goroutine that waits for a mutex while all others in its synctest bubble are blocked.

@@ -102,8 +102,9 @@ func (x *tieredBench) poll(done func() bool) {
 	}
 }
 
-// BenchmarkColdRead compares one reader of remote segments, on an empty cache, with a download of the
-// same objects in 8 parallel ranges of 4 MiB that discards the bytes. Local segments show the reader's own limit.
+// BenchmarkColdRead measures one client that reads tiered segments while the broker's download cache is empty.
+// The baseline downloads the same objects directly, in 8 parallel ranges of 4 MiB, and discards them. The case
+// "local" reads local segments, to show the client's own maximum speed.
 func BenchmarkColdRead(b *testing.B) {
 	s3, opts := startS3(b)
 	x := newTieredBench(b, opts, "local.retention.bytes=0")

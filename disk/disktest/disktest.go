@@ -1,8 +1,8 @@
 // Package disktest is the conformance suite of package disk. It runs on real files and on the simulated disk.
 // It does not cover power loss, which sim/simdisk tests.
 //
-// Checks run inside tasks, where a test must not end the goroutine; a failed check unwinds to the case and is
-// reported by the test's own goroutine.
+// Each case runs as a task (see package task), and a task must not call t.FailNow. A failed check therefore
+// panics. The case recovers, and the test's own goroutine reports the failure.
 package disktest
 
 import (

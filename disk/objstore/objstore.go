@@ -69,9 +69,9 @@ const (
 	maxElementBytes = 255
 )
 
-// Version identifies the contents of an object, as S3's ETag does. It is never empty. Writing the
-// same bytes again may give the same Version, so an object that is replaced conditionally needs a
-// sequence number.
+// Version identifies the contents of an object, as S3's ETag does. It is never empty. Writing the same bytes
+// again may give the same Version, so an object that is replaced with [IfVersion] must contain a sequence
+// number to tell its writes apart.
 type Version string
 
 // Info describes an object.

@@ -160,7 +160,7 @@ func (f *file) WriteVec(t *task.T, bufs [][]byte, off int64) (int64, error) {
 	return n, err
 }
 
-// Truncate cuts the ranges above size, then the file.
+// Truncate invalidates every disk.Range that extends beyond size, and then truncates the file.
 func (f *file) Truncate(t *task.T, size int64) error {
 	f.pins.CutAbove(t, size)
 	if !f.begin(t) {
@@ -237,8 +237,8 @@ func (f *file) Range(off, n int64) *disk.Range { return f.pins.New(f, off, n) }
 // HasRanges reports whether a part is pinned.
 func (f *file) HasRanges() bool { return f.pins.Any() }
 
-// Close refuses further calls. The descriptor is closed when calls in progress and ranges
-// are done; if that is now, its error is reported.
+// Close makes further calls fail. The descriptor stays open until all calls in progress have returned and all
+// ranges are released. An error from closing it is returned only if there was nothing to wait for.
 func (f *file) Close(t *task.T) error {
 	f.mu.Lock()
 	if f.closed {

@@ -92,7 +92,7 @@ func (d *Disk) admission(name string) *admission {
 	return found
 }
 
-// addTree gives a directory tree a bound of its own.
+// addTree gives a directory tree its own limit on concurrent system calls.
 func (d *Disk) addTree(dir string) {
 	prefix := path.Clean(dir) + "/"
 	d.mu.Lock()
@@ -244,8 +244,8 @@ func (d *Disk) Usage(t *task.T, name string) (disk.Usage, error) {
 	return disk.Usage{Total: int64(st.Blocks) * unit, Free: int64(st.Bavail) * unit}, nil
 }
 
-// Inodes counts the inodes of the file system. Those without a limit, such as Btrfs and CephFS,
-// report no total or more free ones than the total.
+// Inodes counts the inodes of the file system. File systems without an inode limit, such as Btrfs and CephFS,
+// report either a total of 0 or more free inodes than the total.
 func (d *Disk) Inodes(t *task.T, name string) (disk.Usage, error) {
 	var st unix.Statfs_t
 	if err := d.statfs(t, name, &st); err != nil || st.Ffree > st.Files {

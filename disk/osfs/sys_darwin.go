@@ -29,7 +29,7 @@ func blockSize(st *unix.Statfs_t) int64 { return int64(st.Bsize) }
 // advise drops the hint: macOS has no posix_fadvise.
 func advise(int, disk.Advice, int64, int64) {}
 
-// noteWrite has nothing to record, because files on macOS are no disk.CacheProber.
+// noteWrite does nothing, because files on macOS do not implement disk.CacheProber.
 func (f *file) noteWrite(int64) {}
 
 // punchHole frees the whole blocks of the range, as F_PUNCHHOLE requires, and zeroes its edges.

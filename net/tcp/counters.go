@@ -18,7 +18,8 @@ type Counters struct {
 	CopiedBytes atomic.Int64
 }
 
-// counters spreads the connections' counts over shards to avoid contention, until watch is called.
+// counters holds a network's byte counts. Connections update separate shards, to avoid contention, until watch
+// is called. From then on they all update total.
 type counters struct {
 	watched atomic.Bool
 	conns   atomic.Uint32

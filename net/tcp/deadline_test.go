@@ -17,7 +17,8 @@ func (r preempted) Now() clock.Instant {
 	return r.Runtime.Now()
 }
 
-// A reader that gets a timeout before its deadline closes the connection.
+// A task may be preempted while deadline reads the two clocks. The result must still not be early, because a
+// reader that gets a premature timeout closes the connection.
 func TestDeadlineIsNotEarlyAfterPreemption(t *testing.T) {
 	rt := live.New(live.Options{})
 	earliest := time.Now().Add(time.Second)

@@ -20,7 +20,8 @@ func TestSystemErrorsMapToNetErrors(t *testing.T) {
 	}{
 		{"read", op(os.ErrDeadlineExceeded), net.ErrTimeout},
 		{"write", op(os.ErrDeadlineExceeded), net.ErrTimeout},
-		// Keep-alive gave up: the connection is gone, reading again would not wait.
+		// ETIMEDOUT means that TCP keep-alive failed and the connection is gone. It must not look like a read timeout,
+		// which callers retry.
 		{"read", op(os.NewSyscallError("read", syscall.ETIMEDOUT)), net.ErrReset},
 		{"dial", op(os.NewSyscallError("connect", syscall.ETIMEDOUT)), net.ErrTimeout},
 		{"dial", context.DeadlineExceeded, net.ErrTimeout},

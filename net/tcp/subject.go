@@ -38,9 +38,9 @@ func formatSubject(der []byte) (string, error) {
 	return strings.Join(names, ","), nil
 }
 
-// attributeText returns the value of a string type that Java prints as text. Java 17 reads every such
-// type as UTF-8, so that different names in the two older encodings can get the same text. Those are
-// decoded as their type says.
+// attributeText decodes v if it has an ASN.1 string type that Java prints as text. It decodes T61String and
+// BMPString by their own encodings. This differs on purpose from Java 17, which reads them as UTF-8 and can
+// therefore give different names the same text.
 func attributeText(v asn1.RawValue) (text string, ok bool) {
 	if v.Class != asn1.ClassUniversal || v.IsCompound {
 		return "", false

@@ -87,8 +87,9 @@ type recordWriter struct {
 	first func()     // runs before the next write, once
 }
 
-// BeforeNextWrite lets a callback of crypto/tls, which gets w as its connection, undo a change to
-// the ClientHello before the server answers it.
+// BeforeNextWrite arranges for f to run once, before the next write to the socket. A crypto/tls callback,
+// which gets w as ClientHelloInfo.Conn, uses it to undo its changes to the ClientHello before the server
+// answers.
 func (w *recordWriter) BeforeNextWrite(f func()) {
 	w.mu.Lock()
 	defer w.mu.Unlock()

@@ -2,6 +2,8 @@ package api
 
 // Produce appends one batch to each requested partition.
 //
+// Changes by version:
+//
 //	3  batches of magic 2, transactional id     4  (KAFKA_STORAGE_ERROR)
 //	5  log start offset in the response         7  zstd
 //	8  per-record errors, error messages        9  flexible
@@ -223,8 +225,9 @@ func (op *produceOp) hint(found *meta.Topic, p *producePart) {
 	}
 }
 
-// appended records the batch's offset and the condition that the response must wait for. duplicate is nil or
-// producer.ErrDuplicate. Clients treat that error as an acknowledgement, so it waits for the same condition.
+// appended stores the offsets of an appended batch in p, and notes whether the response must wait for its
+// commit or sync. duplicate is nil or producer.ErrDuplicate. Clients treat that error as an acknowledgement,
+// so its response must wait just as a successful one does.
 func (op *produceOp) appended(p *producePart, part *replica.Partition, done *storage.AppendInfo, epoch int32, duplicate error) {
 	p.BaseOffset, p.AppendTimeMs, p.LogStart = done.BaseOffset, done.LogAppendTimeMs, done.LogStartOffset
 	if duplicate != nil {

@@ -18,8 +18,9 @@ const (
 	produceTxnV2     = 12
 )
 
-// enlist checks all transactional batches with their coordinator, in one request. The connection
-// reads nothing meanwhile, which keeps the producer's batches in order.
+// enlist has the transaction coordinator verify that the partitions of all transactional batches are in the
+// transaction, or add them under transactions v2. It uses one request. The client's connection is not read
+// meanwhile, which keeps the producer's batches in order.
 func (op *produceOp) enlist(t *task.T) {
 	tx := txnrpc.Transaction{ID: string(op.TxnID), V2: op.Version >= produceTxnV2, Abortable: op.Version >= produceAbortable}
 	var writes []*txnrpc.Write

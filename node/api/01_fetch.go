@@ -2,6 +2,8 @@ package api
 
 // Fetch reads batches from the requested partitions.
 //
+// Changes by version:
+//
 //	4  isolation level, aborted transactions (0-3 were removed)
 //	5  log start offset          7  sessions             9  current leader epoch
 //	10 zstd                      11 rack                 12 flexible; diverging epoch
@@ -276,7 +278,7 @@ func (op *fetchOp) bound(target *fetchsession.Target) storage.Bound {
 	return storage.ToHighWatermark
 }
 
-// boundOffset returns the offset that b stood for at the time of the read f.
+// boundOffset returns the offset in f that b selects, such as the high watermark or the log end.
 func boundOffset(b storage.Bound, f *storage.Fetched) int64 {
 	switch b {
 	case storage.ToLogEnd:
@@ -289,9 +291,9 @@ func boundOffset(b storage.Bound, f *storage.Fetched) int64 {
 	return f.HighWatermark
 }
 
-// checkOutOfRange handles a read that failed with storage.ErrOffsetOutOfRange. An offset between the client's bound
-// and the log end is valid, and yields no records yet. On a follower, an offset beyond the log end is only
-// unavailable if the leader has committed it.
+// checkOutOfRange handles a read that failed with storage.ErrOffsetOutOfRange. An offset that is within the
+// log, but beyond what the client may read, is valid and yields no records yet. An offset beyond a follower's
+// log end gets errOffsetNotAvailable if the leader has committed it. Otherwise err is returned.
 func (op *fetchOp) checkOutOfRange(target *fetchsession.Target, result *wire.FetchResult, err error) error {
 	log := target.Replica.Log()
 	switch {

@@ -38,9 +38,11 @@ func (op *fetchOp) diverged(target *fetchsession.Target, result *wire.FetchResul
 	return true
 }
 
-// replicaEpochEnd is where a follower's last epoch ended in the leader's log. If the follower's
-// records end at the log start and the leader does not know the epoch before that, they cannot be
-// confirmed. They then count as diverged, or the follower would join the ISR with them.
+// replicaEpochEnd returns where the follower's last fetched epoch ends in the leader's log.
+//
+// If that is exactly the leader's log start, and the leader does not know the epoch of the preceding offset,
+// it cannot verify the follower's earlier records. It then returns one offset less, so that the follower
+// counts as diverged and does not join the ISR with unverified records.
 func replicaEpochEnd(target *fetchsession.Target, result *wire.FetchResult) (epoch int32, end int64) {
 	requested, log := target.Request, target.Replica.Log()
 	epoch, end = log.ReplicaEpochEnd(requested.LastFetchedEpoch)

@@ -7,8 +7,8 @@ import (
 	"seedlog/storage"
 )
 
-// compareEpochless finds the divergences that leader epochs do not show: the follower or the leader has
-// messages of magic 0 or 1 where the other has newer records.
+// compareEpochless detects divergence that involves messages of magic 0 or 1, which carry no leader epoch:
+// either the follower or the leader has such messages at offsets where the other has records with an epoch.
 func (op *fetchOp) compareEpochless(t *task.T, target *fetchsession.Target, result *wire.FetchResult) error {
 	requested, log := target.Request, target.Replica.Log()
 	if result.Diverges || !target.Leads || !op.fromReplica() || requested.LastFetchedEpoch >= target.Epoch || requested.LogStart < 0 || requested.Offset <= requested.LogStart {
@@ -18,8 +18,8 @@ func (op *fetchOp) compareEpochless(t *task.T, target *fetchsession.Target, resu
 	state := op.image.Partition(key.Topic, key.Partition)
 	unclean := state != nil && state.UncleanEpoch > max(requested.LastFetchedEpoch, 0)
 	switch {
-	// A follower that runs Kafka also sends no epoch after losing its checkpoint. That alone must not truncate its
-	// log.
+	// A missing epoch alone must not truncate the follower's log: a follower that runs Apache Kafka also sends
+	// none after losing its leader epoch checkpoint.
 	case requested.LastFetchedEpoch < 0 && op.Version >= 12 && (unclean || log.EpochAt(log.LogStartOffset()) < 0):
 		end, err := storage.EpochlessEnd(t, log, requested.Offset)
 		if end < requested.Offset {

@@ -16,8 +16,9 @@ import (
 	"seedlog/storage"
 )
 
-// remoteRetry is how soon a pending read is repeated. Nothing signals the end of a quota's delay, of a
-// full download queue or of the pause after a failure.
+// remoteRetry is the polling interval for a read that waits for tiered storage. Polling is needed because
+// nothing wakes the request when a quota's delay ends, the download queue has room again, or the backoff after
+// a failure ends.
 const remoteRetry = 100 * time.Millisecond
 
 // readRemote continues a read that the log has refused with storage.ErrNotLocal.

@@ -37,8 +37,8 @@ func (op *fetchOp) idle(target *fetchsession.Target, result *wire.FetchResult) b
 	case result.Code != 0, result.Diverges, result.HasPreferred, target.Request.Offset < target.End:
 		return false
 	case op.fromReplica():
-		// Keep reading until the follower is in the ISR and everything is committed. Both also depend on time and on
-		// other brokers, so they may become possible without a change of this partition.
+		// The partition is not idle until the follower is in the ISR and everything is committed. A read can bring
+		// about either even if this partition has not changed, because both also depend on time and on other brokers.
 		return result.HighWatermark >= target.End && target.Replica.InSync(op.ReplicaID)
 	}
 	return !target.Leads || !op.otherRack() // keep reading if a replica in the consumer's rack may catch up

@@ -2,6 +2,8 @@ package api
 
 // ListOffsets returns a partition's first or last offset, or the offset of a timestamp.
 //
+// Changes by version:
+//
 //	1  one offset with its timestamp     2  isolation level, throttle time
 //	3  (quotas)       4  leader epochs   5  OFFSET_NOT_AVAILABLE
 //	6  flexible       7  -3 is the record with the largest timestamp
@@ -35,7 +37,7 @@ const (
 	timeFirstUntiered = -6
 )
 
-// The replica ids that clients other than followers send.
+// The special values of a request's replica id, which clients other than followers send.
 const (
 	consumerReplica  = -1
 	debuggingReplica = -2

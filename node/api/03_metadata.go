@@ -2,6 +2,8 @@ package api
 
 // Metadata returns the brokers, the topics and the leaders of their partitions.
 //
+// Changes by version:
+//
 //	0   topics by name, an empty list is all; a broker that cannot be reached is an error
 //	1   controller, racks, is_internal; null is all, empty is none
 //	2   cluster id           3   throttle time         4   allow_auto_topic_creation

@@ -2,6 +2,8 @@ package api
 
 // OffsetCommit stores a group's offsets. Only members may commit, unless the group is empty.
 //
+// Changes by version:
+//
 //	2-4  retention time        3  throttle time       5  no retention time
 //	6    leader epoch          7  static membership   8  flexible
 //	9    GROUP_ID_NOT_FOUND, member epochs (KIP-848)

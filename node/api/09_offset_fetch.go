@@ -2,6 +2,8 @@ package api
 
 // OffsetFetch returns the committed offsets of groups, with -1 for a partition that has none.
 //
+// Changes by version:
+//
 //	1  from the coordinator's topic    2  null topics are all; top-level error
 //	3  throttle time                   5  leader epoch      6  flexible
 //	7  require stable                  8  several groups    9  member id and epoch

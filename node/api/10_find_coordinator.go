@@ -2,6 +2,8 @@ package api
 
 // FindCoordinator: which broker coordinates a group, a transactional id or a share-partition.
 //
+// Changes by version:
+//
 //	0  groups    1  key types, throttle time, error message    3  flexible
 //	4  several keys    5  TRANSACTION_ABORTABLE    6  share-partitions
 //

@@ -2,6 +2,8 @@ package api
 
 // JoinGroup: a member takes part in the next generation of its group.
 //
+// Changes by version:
+//
 //	1  rebalance timeout      2  throttle time      4  MEMBER_ID_REQUIRED (KIP-394)
 //	5  static membership      6  flexible           7  protocol type
 //	8  reason                 9  skip assignment

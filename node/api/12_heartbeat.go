@@ -2,6 +2,8 @@ package api
 
 // Heartbeat renews a member's session and notifies the member of a rebalance.
 //
+// Changes by version:
+//
 //	1  throttle time    3  static membership    4  flexible
 //
 // A coordinator that is loading returns no error, because every session restarts after the load.

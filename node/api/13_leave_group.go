@@ -2,6 +2,8 @@ package api
 
 // LeaveGroup: members leave, or an administrator removes them.
 //
+// Changes by version:
+//
 //	1  throttle time    3  several members, static ones by instance    4  flexible
 //	5  reason
 

@@ -2,6 +2,8 @@ package api
 
 // SyncGroup stores the leader's assignment and returns each member's part of it.
 //
+// Changes by version:
+//
 //	1  throttle time    3  static membership    4  flexible
 //	5  protocol type and name, which are required
 

@@ -2,6 +2,8 @@ package api
 
 // DescribeGroups: state, members and assignments of groups.
 //
+// Changes by version:
+//
 //	1  throttle time    3  authorized operations    4  static membership    5  flexible
 //	6  GROUP_ID_NOT_FOUND with a message, where earlier versions return the state Dead
 //

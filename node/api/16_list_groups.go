@@ -2,6 +2,8 @@ package api
 
 // ListGroups: the groups that this broker coordinates.
 //
+// Changes by version:
+//
 //	1  throttle time    3  flexible    4  states, and a filter by them
 //	5  types, and a filter by them
 

@@ -2,6 +2,8 @@ package api
 
 // SaslHandshake: selects a SASL mechanism.
 //
+// Changes by version:
+//
 //	0  bare SASL messages follow     1  SaslAuthenticate requests follow
 //
 // Package conn handles authentication. A request reaches this handler only if the connection does not expect

@@ -2,6 +2,8 @@ package api
 
 // ApiVersions lists the supported APIs and features.
 //
+// Changes by version:
+//
 //	0  keys and versions     1  throttle time     3  flexible; client software; features
 //	4  the lowest version of a supported feature may be 0
 //	5  the cluster and the broker that the client means to reach (KIP-1242)

@@ -2,6 +2,8 @@ package api
 
 // CreateTopics is decided by the controller.
 //
+// Changes by version:
+//
 //	2  throttle time (1 added messages and validate_only)     4  -1 selects the defaults
 //	5  flexible; returns the topic settings                   7  topic ids
 

@@ -2,6 +2,8 @@ package api
 
 // DeleteTopics is decided by the controller.
 //
+// Changes by version:
+//
 //	1  throttle time     4  flexible     5  error messages     6  topics by id
 
 import (

@@ -3,6 +3,8 @@ package api
 // DeleteRecords advances a partition's log start offset; -1 stands for the high watermark. The response waits,
 // up to the timeout, until the metadata log has recorded the deletion and every live replica has applied it.
 //
+// Changes by version:
+//
 //	0-1  identical     2  flexible
 
 import (
@@ -144,7 +146,8 @@ func (s *Service) planDeletion(t *task.T, c *caller, image *meta.Image, topic st
 	behind := part.BehindEpochStart()
 	start, move, err := part.Log().PlanDeleteRecords(t, offset)
 	if behind && errors.Is(err, storage.ErrOffsetOutOfRange) && offset > 0 && offset <= part.Log().LogEndOffset() {
-		// The previous leader may have committed the offset, and begun this deletion. The client must retry.
+		// This leader is new, and its high watermark may lag. The previous leader may have committed offset and even
+		// begun this deletion, so return an error that the client retries.
 		return failed(kerr.LeaderNotAvailable.Code)
 	}
 	if err != nil {

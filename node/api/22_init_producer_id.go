@@ -2,6 +2,8 @@ package api
 
 // InitProducerId: an id for an idempotent or transactional producer.
 //
+// Changes by version:
+//
 //	0-1  identical     2  flexible     3  an existing producer sends its id and epoch
 //	4    PRODUCER_FENCED              5  transactions v2
 //

@@ -3,6 +3,8 @@ package api
 // OffsetForLeaderEpoch returns the end offset of a leader epoch, from which a consumer or follower can detect
 // that its log has diverged.
 //
+// Changes by version:
+//
 //	2  current leader epoch (0-1 were removed)     3  replica id     4  flexible
 
 import (

@@ -2,6 +2,8 @@ package api
 
 // AddPartitionsToTxn: the partitions that will get a transaction's marker.
 //
+// Changes by version:
+//
 //	0-1  from clients     2  PRODUCER_FENCED     3  flexible
 //	4    from brokers: several transactions, verification     5  TRANSACTION_ABORTABLE
 //

@@ -2,6 +2,8 @@ package api
 
 // AddOffsetsToTxn: adds a group's partition of __consumer_offsets to a transaction of version 1.
 //
+// Changes by version:
+//
 //	0-1  identical     2  PRODUCER_FENCED     3  flexible     4  TRANSACTION_ABORTABLE
 
 import (
@@ -20,7 +22,7 @@ func (s *Service) addOffsetsToTxn(t *task.T, r *conn.Request, req *kmsg.AddOffse
 		return denial(req, code)
 	}
 	// __consumer_offsets must exist first. Its partition count determines the group's partition, and the
-	// coordinator would skip a marker for an unknown topic.
+	// transaction coordinator writes no commit or abort marker to a topic that it does not know.
 	s.ensureTopic(t, coord.Topic)
 	index := coord.GroupPartition(s.Image(), req.Group)
 	if index < 0 {

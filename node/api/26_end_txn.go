@@ -2,6 +2,8 @@ package api
 
 // EndTxn: commits or aborts a transaction.
 //
+// Changes by version:
+//
 //	0-1  identical     2  PRODUCER_FENCED     3  flexible     4  TRANSACTION_ABORTABLE
 //	5    version 2 of the protocol: the response has the producer's next id and epoch
 //

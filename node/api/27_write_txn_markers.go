@@ -3,6 +3,8 @@ package api
 // WriteTxnMarkers: a coordinator ends transactions on this broker's partitions, or an operator
 // aborts a hanging one.
 //
+// Changes by version:
+//
 //	1  flexible (0 was removed)     2  the transaction's protocol version (KIP-1228)
 
 import (

@@ -2,6 +2,8 @@ package api
 
 // TxnOffsetCommit: offsets that become visible when their transaction commits.
 //
+// Changes by version:
+//
 //	0-1  identical     2  leader epoch     3  flexible; member and generation (KIP-447)
 //	4    TRANSACTION_ABORTABLE     5  version 2 of the protocol: no AddOffsetsToTxn before it
 //	6    topics by id

@@ -2,6 +2,8 @@ package api
 
 // DescribeAcls: the ACLs that match a filter.
 //
+// Changes by version:
+//
 //	1  pattern types     2  flexible     3  user resources
 
 import (

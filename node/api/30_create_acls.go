@@ -2,6 +2,8 @@ package api
 
 // CreateAcls: decided by the controller.
 //
+// Changes by version:
+//
 //	1  pattern types     2  flexible     3  user resources
 
 import (

@@ -2,6 +2,8 @@ package api
 
 // DescribeConfigs: effective settings, their sources and synonyms.
 //
+// Changes by version:
+//
 //	1  source and synonyms     3  type and documentation     4  flexible
 //
 // Topics, groups and brokers have tables of known settings. Client metrics resources return only the values

@@ -2,6 +2,8 @@ package api
 
 // AlterConfigs: replaces all overrides of a resource.
 //
+// Changes by version:
+//
 //	0-1  identical     2  flexible
 
 import (

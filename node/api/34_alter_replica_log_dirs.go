@@ -3,6 +3,8 @@ package api
 // AlterReplicaLogDirs moves replicas between this broker's log directories (KIP-113). The request only starts
 // the moves; DescribeLogDirs shows their progress.
 //
+// Changes by version:
+//
 //	1  same as the removed version 0     2  flexible
 
 import (

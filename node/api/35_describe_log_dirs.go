@@ -2,6 +2,8 @@ package api
 
 // DescribeLogDirs lists the replicas in each log directory, with their sizes.
 //
+// Changes by version:
+//
 //	1  throttle time     2  flexible     3  top-level error
 //	4  size of the file system           5  cordoned directories (KIP-1066)
 

@@ -2,6 +2,8 @@ package api
 
 // CreatePartitions adds partitions to topics.
 //
+// Changes by version:
+//
 //	0-1  identical     2  flexible     3  THROTTLING_QUOTA_EXCEEDED
 
 import (

@@ -23,8 +23,9 @@ import (
 	"seedlog/node/sasl"
 )
 
-// mayManageTokens reports whether the client has authenticated, and not with a token: a stolen token must
-// not outlive its expiry through new ones. The broker that forwards a request has checked that.
+// mayManageTokens reports whether the client has authenticated by other means than a delegation token.
+// Otherwise a stolen token could be used to obtain new ones. It returns true for a forwarded request, which
+// the forwarding broker has already checked.
 func (s *Service) mayManageTokens(r *conn.Request) bool {
 	c := callerOf(r)
 	if forwarded := r.Conn.State != any(c); forwarded {

@@ -2,6 +2,8 @@ package api
 
 // DeleteGroups: deletes groups without members, and their offsets.
 //
+// Changes by version:
+//
 //	2  flexible    3  error message
 //
 // A repeated group gets one result.
@@ -31,7 +33,8 @@ func (s *Service) deleteGroups(t *task.T, r *conn.Request, req *kmsg.DeleteGroup
 	return resp
 }
 
-// deleteInBatches repeats a deletion until all its tombstones are written.
+// deleteInBatches sends the deletion command from build to the coordinator of group id, and repeats it while
+// more tombstones remain to be written.
 func (s *Service) deleteInBatches(t *task.T, id string, build func(group.Ticket) group.Command) group.DeleteReply {
 	for {
 		msg, code := s.Groups.Do(t, id, build)

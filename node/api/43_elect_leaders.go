@@ -2,6 +2,8 @@ package api
 
 // ElectLeaders elects preferred leaders, or holds unclean elections for partitions without a leader.
 //
+// Changes by version:
+//
 //	0  preferred leaders     1  unclean elections (KIP-460), top-level error     2  flexible
 
 import (

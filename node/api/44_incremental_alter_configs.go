@@ -2,6 +2,8 @@ package api
 
 // IncrementalAlterConfigs: sets, deletes, appends to and subtracts from single overrides.
 //
+// Changes by version:
+//
 //	0  not flexible     1  flexible
 
 import (

@@ -2,6 +2,8 @@ package api
 
 // AlterPartitionReassignments starts or cancels moves of partitions to other brokers (KIP-455).
 //
+// Changes by version:
+//
 //	0  flexible     1  whether a replication factor may change (KIP-860)
 
 import (

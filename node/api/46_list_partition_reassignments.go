@@ -3,6 +3,8 @@ package api
 // ListPartitionReassignments lists the reassignments in progress (KIP-455). The controller serves it, so that
 // a client sees a reassignment that it has just started.
 //
+// Changes by version:
+//
 //	0  flexible
 
 import (

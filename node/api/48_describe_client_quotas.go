@@ -2,6 +2,8 @@ package api
 
 // DescribeClientQuotas: the quotas of the entities that match a filter.
 //
+// Changes by version:
+//
 //	1  flexible
 
 import (

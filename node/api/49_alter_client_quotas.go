@@ -2,6 +2,8 @@ package api
 
 // AlterClientQuotas: decided by the controller.
 //
+// Changes by version:
+//
 //	1  flexible
 
 import (

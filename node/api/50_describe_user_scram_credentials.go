@@ -2,6 +2,8 @@ package api
 
 // DescribeUserScramCredentials: the mechanisms and iteration counts of users (KIP-554).
 //
+// Changes by version:
+//
 //	0  flexible
 
 import (

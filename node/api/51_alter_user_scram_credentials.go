@@ -2,6 +2,8 @@ package api
 
 // AlterUserScramCredentials: sets and deletes SCRAM credentials (KIP-554).
 //
+// Changes by version:
+//
 //	0  flexible
 
 import (

@@ -2,6 +2,8 @@ package api
 
 // Vote: a candidate of the metadata quorum asks for a vote.
 //
+// Changes by version:
+//
 //	0  flexible     1  the recipient's voter id, directories; the leader's endpoint (KIP-853)
 //	2  pre-vote (KIP-996)
 

@@ -2,6 +2,8 @@ package api
 
 // BeginQuorumEpoch announces the new leader of the metadata quorum.
 //
+// Changes by version:
+//
 //	0  leader and epoch     1  flexible; the recipient's voter id, directories, endpoints (KIP-853)
 
 import (

@@ -2,6 +2,8 @@ package api
 
 // EndQuorumEpoch: the leader of the metadata quorum resigns.
 //
+// Changes by version:
+//
 //	0  preferred successors     1  flexible; preferred candidates, endpoints (KIP-853)
 
 import (

@@ -2,6 +2,8 @@ package api
 
 // DescribeQuorum returns the leader of the metadata quorum and the progress of each replica.
 //
+// Changes by version:
+//
 //	0  flexible     1  fetch timestamps (KIP-836)
 //	2  directories, voters' endpoints, messages (KIP-853)
 

@@ -3,6 +3,8 @@ package api
 // AlterPartition: a partition's leader proposes a new ISR, or reports that it has recovered. Only controller
 // listeners serve it.
 //
+// Changes by version:
+//
 //	2  topics by id (KIP-841); flexible     3  the epochs of the ISR's brokers (KIP-903)
 
 import (

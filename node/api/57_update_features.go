@@ -2,6 +2,8 @@ package api
 
 // UpdateFeatures: raises or lowers finalized feature levels (KIP-584).
 //
+// Changes by version:
+//
 //	0  flexible     1  kinds of downgrade, validate_only     2  no result per feature
 
 import (

@@ -2,6 +2,8 @@ package api
 
 // DescribeCluster: the brokers, or, on a controller listener, the controllers.
 //
+// Changes by version:
+//
 //	0  flexible     1  endpoint type (1 brokers, 2 controllers)     2  fenced brokers
 
 import (

@@ -2,6 +2,8 @@ package api
 
 // DescribeProducers: the producers that a replica remembers, with their open transactions.
 //
+// Changes by version:
+//
 //	0  flexible
 //
 // Followers serve it too. A repeated partition gets one result.

@@ -3,6 +3,8 @@ package api
 // BrokerRegistration registers an incarnation of a broker and returns its epoch. Only controller listeners
 // serve it.
 //
+// Changes by version:
+//
 //	0  flexible     1  ZooKeeper migration flag     2  log directories (KIP-858)
 //	3  the epoch before a clean stop (KIP-966)             4  feature ranges may start at 0
 

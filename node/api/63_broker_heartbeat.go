@@ -3,6 +3,8 @@ package api
 // BrokerHeartbeat renews a broker's session, and carries its requests to be fenced, unfenced or shut down.
 // Only controller listeners serve it.
 //
+// Changes by version:
+//
 //	0  flexible     1  directories that failed (KIP-858)     2  cordoned directories (KIP-1066)
 
 import (

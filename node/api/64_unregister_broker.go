@@ -2,6 +2,8 @@ package api
 
 // UnregisterBroker: forgets a broker that will not come back.
 //
+// Changes by version:
+//
 //	0  flexible
 
 import (

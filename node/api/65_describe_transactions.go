@@ -2,6 +2,8 @@ package api
 
 // DescribeTransactions: the state of transactional ids at their coordinator.
 //
+// Changes by version:
+//
 //	0  flexible
 //
 // A repeated id gets one result.

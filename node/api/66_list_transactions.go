@@ -2,6 +2,8 @@ package api
 
 // ListTransactions: the transactional ids that this broker coordinates.
 //
+// Changes by version:
+//
 //	0  flexible; filters by state and producer id     1  by duration     2  by pattern
 
 import (

@@ -3,6 +3,8 @@ package api
 // AllocateProducerIds: a block of producer ids for a broker. Only on the controller's
 // listener.
 //
+// Changes by version:
+//
 //	0  flexible
 
 import (

@@ -2,6 +2,8 @@ package api
 
 // ConsumerGroupHeartbeat: a member joins a consumer group, receives its assignment, or leaves (KIP-848).
 //
+// Changes by version:
+//
 //	1  regular expressions; the client chooses its member id (KIP-1082)
 
 import (

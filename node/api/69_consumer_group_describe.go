@@ -2,6 +2,8 @@ package api
 
 // ConsumerGroupDescribe: epochs, members and assignments of consumer groups (KIP-848).
 //
+// Changes by version:
+//
 //	1  the protocol of each member (KIP-1099)
 //
 // A repeated group gets one result.

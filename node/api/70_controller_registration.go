@@ -3,6 +3,8 @@ package api
 // ControllerRegistration registers a controller's endpoints and supported features (KIP-919). Only controller
 // listeners serve it.
 //
+// Changes by version:
+//
 //	0  flexible
 
 import (

@@ -3,6 +3,8 @@ package api
 // AssignReplicasToDirs reports which log directory holds each of a broker's replicas (KIP-858). Only
 // controller listeners serve it.
 //
+// Changes by version:
+//
 //	0  flexible
 
 import (

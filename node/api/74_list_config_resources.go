@@ -2,6 +2,8 @@ package api
 
 // ListConfigResources: which resources can have a configuration.
 //
+// Changes by version:
+//
 //	0  client metrics only     1  any resource types; an empty list selects all
 //
 // All topics and brokers are listed. Client metrics resources and groups are listed only if they have a

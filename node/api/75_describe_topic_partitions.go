@@ -2,6 +2,8 @@ package api
 
 // DescribeTopicPartitions: topics page by page, with the eligible leader replicas (KIP-966).
 //
+// Changes by version:
+//
 //	0  flexible
 //
 // A page holds at most response_partition_limit or max.request.partition.size.limit partitions, whichever is

@@ -2,6 +2,8 @@ package api
 
 // ShareGroupHeartbeat: a member joins a share group, receives its assignment, or leaves (KIP-932).
 //
+// Changes by version:
+//
 //	1  the first stable version
 
 import (
@@ -16,7 +18,7 @@ import (
 
 const shareGroupsOff = "Share groups need the feature share.version=1 or higher, and brokers that all serve them."
 
-// shareGroupEntries lists the group coordinator's keys for share groups.
+// shareGroupEntries lists the group coordinator's APIs for share groups.
 func shareGroupEntries() []entry {
 	return []entry{
 		{key: 76, access: perResource(), min: 1, max: 1, maxFrame: mediumFrame, handle: on((*Service).shareGroupHeartbeat)},

@@ -2,6 +2,8 @@ package api
 
 // ShareGroupDescribe: epochs, members and assignments of share groups (KIP-932).
 //
+// Changes by version:
+//
 //	1  the first stable version
 //
 // A repeated group gets one result.

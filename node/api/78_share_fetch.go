@@ -2,6 +2,8 @@ package api
 
 // ShareFetch: a member of a share group acknowledges records and acquires more (KIP-932).
 //
+// Changes by version:
+//
 //	2  exact record limits (KIP-1206); renewal of locks (KIP-1222)
 //
 // The acknowledgements are stored while the request waits for records. The batches are file ranges, as in Fetch.

@@ -2,6 +2,8 @@ package api
 
 // ShareAcknowledge: a member of a share group acknowledges records, or closes its session (KIP-932).
 //
+// Changes by version:
+//
 //	2  renewal of locks (KIP-1222)
 
 import (
@@ -15,7 +17,8 @@ import (
 	"seedlog/node/replica"
 )
 
-// shareAcknowledge calls read to release the request's memory before it waits for the share coordinator.
+// shareAcknowledge handles ShareAcknowledge. The callback read releases the request's memory, and is called
+// before the wait for the share coordinator (see withEarlyRelease).
 func (s *Service) shareAcknowledge(t *task.T, r *conn.Request, req *kmsg.ShareAcknowledgeRequest, read func()) kmsg.Response {
 	op, failure := s.beginShareAcknowledge(t, r, req)
 	if op == nil {

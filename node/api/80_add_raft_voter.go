@@ -2,6 +2,8 @@ package api
 
 // AddRaftVoter: an observer of the metadata quorum becomes a voter (KIP-853).
 //
+// Changes by version:
+//
 //	0  flexible     1  the response need not wait for the commit
 
 import (

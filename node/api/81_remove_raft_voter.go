@@ -2,6 +2,8 @@ package api
 
 // RemoveRaftVoter: a voter of the metadata quorum becomes an observer (KIP-853).
 //
+// Changes by version:
+//
 //	0  flexible
 
 import (

@@ -2,6 +2,8 @@ package api
 
 // UpdateRaftVoter reports a voter's endpoints and supported KRaft versions to the leader (KIP-853).
 //
+// Changes by version:
+//
 //	0  flexible
 
 import (

@@ -2,6 +2,8 @@ package api
 
 // StreamsGroupHeartbeat: a stream thread joins a streams group, receives its tasks, or leaves (KIP-1071).
 //
+// Changes by version:
+//
 //	1  the status for missing client tags; a wider acceptable recovery lag
 
 import (

@@ -2,6 +2,8 @@ package api
 
 // StreamsGroupDescribe: the topology, members and tasks of streams groups (KIP-1071).
 //
+// Changes by version:
+//
 //	1  the assignor; topology descriptions (KIP-1331), of which none is stored
 //
 // A repeated group gets one result.

@@ -2,6 +2,8 @@ package api
 
 // DescribeShareGroupOffsets: the start offsets of share groups (KIP-932).
 //
+// Changes by version:
+//
 //	1  lag (KIP-1226)
 //
 // A repeated group gets one result. The lag is -1 if the partition's leader does not respond.

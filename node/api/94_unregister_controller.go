@@ -2,6 +2,8 @@ package api
 
 // UnregisterController: removes the registration of a controller that has left the cluster.
 //
+// Changes by version:
+//
 //	0  flexible
 
 import (

@@ -9,14 +9,14 @@ import (
 	"seedlog/node/internal/share/sharerpc"
 )
 
-// access declares how the requests of a key are authorized. Every entry of the table has one.
+// access declares how the requests of one API are authorized. Every [entry] has one.
 type access struct {
 	by enforcer
 	// op is the permission that the whole request needs, or 0 if that depends on its contents.
 	op acl.Operation
 }
 
-// enforcer is the code that authorizes a request.
+// enforcer says which part of the node authorizes a request.
 type enforcer uint8
 
 const (
@@ -29,20 +29,21 @@ const (
 // public requests need no permission.
 func public() access { return access{by: byNobody} }
 
-// needs declares an operation on the one resource that [resourceOf] finds. It is checked before
-// the handler runs, which may check more.
+// needs declares that a request requires permission for op on the resource that [resourceOf] returns. This is
+// checked before the handler runs. The handler may check further permissions.
 func needs(op acl.Operation) access { return access{byTable, op} }
 
 // perResource declares that the handler authorizes each resource of the request.
 func perResource() access { return access{by: byHandler} }
 
-// forwarded declares an operation on the cluster that the active controller checks.
+// forwarded declares that a request requires permission for op on the cluster, and that the active controller
+// checks it.
 func forwarded(op acl.Operation) access { return access{byController, op} }
 
 // forwardedPerResource declares that the active controller authorizes each resource.
 func forwardedPerResource() access { return access{by: byController} }
 
-// check returns the response to a request that its table entry denies, or nil.
+// check returns an error response if the caller lacks a permission declared with [needs], and otherwise nil.
 func (a access) check(c *caller, req kmsg.Request) kmsg.Response {
 	if a.by != byTable {
 		return nil

@@ -5,7 +5,7 @@ import (
 	"seedlog/node/internal/security/acl"
 )
 
-// aclEntries lists the keys of ACLs and client quotas, and Envelope.
+// aclEntries lists the APIs for ACLs and client quotas, and the Envelope API.
 func aclEntries() []entry {
 	return []entry{
 		{key: 29, access: needs(acl.Describe), at: both, min: 1, max: 3, maxFrame: 2 * smallFrame, handle: on((*Service).describeACLs)},

@@ -99,8 +99,9 @@ func (s *Service) Supports(key, version int16) (ok, flexible bool) {
 	return version >= e.min && version <= e.max, version >= e.flexible
 }
 
-// queuedBudgets limits the memory that queued slow requests may wait for, as a multiple of their budget.
-// Divided by growthText, this bounds their frames to 64 MiB.
+// queuedBudgets limits the queues of the budgets Service.slow and Service.wideFetches: together, the waiting
+// requests may ask for this many times the budget's size. A slow request asks for at least growthText bytes
+// per byte of its frame, so the frames of waiting slow requests take at most 64 MiB.
 const queuedBudgets = 6
 
 // forwardedHeaderBytes is the allowance for the header that a broker adds when it forwards a request.
@@ -143,7 +144,7 @@ func (s *Service) Serve(t *task.T, r *conn.Request, reply *conn.Reply) {
 		return
 	}
 	if e.slow {
-		reply.DetachBody() // s.slow bounds the frame's memory instead, even while the request is queued
+		reply.DetachBody() // from here on s.slow limits the frame's memory, even while the request is queued
 	}
 	req, held, err := s.decode(t, e, r)
 	if err != nil {

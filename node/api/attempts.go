@@ -9,8 +9,9 @@ import (
 	"seedlog/node/control"
 )
 
-// attemptLedger ensures that the controller runs a forwarded request at most once, however often a broker sends it and
-// however late it arrives. control.Ledger identifies attempts by the numbers in their client ids.
+// attemptLedger ensures that the controller runs a forwarded request at most once, however often a broker
+// resends it and however late it arrives. Each sending is an attempt, which the broker identifies by numbers
+// in its client id (see control.Attempt).
 type attemptLedger struct {
 	mu     task.Mutex // guards what follows
 	ledger control.Ledger[*cachedResponse]
@@ -36,9 +37,9 @@ func (s *Service) attempt(r *conn.Request) (control.Attempt, bool) {
 	return control.ParseAttempt(*r.ClientID)
 }
 
-// handleOnce runs the first attempt of a request, and sends the cached response to later attempts. Nothing
-// waits between the ledger lookup and the start of the handler, so an attempt that does not run now never
-// will.
+// handleOnce runs a forwarded request when it first arrives, and answers its retries with the cached response.
+// It does not block between the ledger lookup and the start of the handler, so a request is either started at
+// once or never run.
 func (s *Service) handleOnce(t *task.T, e *entry, r *conn.Request, req kmsg.Request, reply *conn.Reply, a control.Attempt) {
 	o := &cachedResponse{key: r.Key, version: r.Version}
 	o.done.Init(t.Runtime(), "api.cachedResponse")

@@ -7,13 +7,14 @@ import (
 	"seedlog/clock/task"
 )
 
-// budget limits the memory of requests that are being decoded and handled. An owner (see conn.OwnerOf) that
-// holds more than half of the budget must wait before it takes more. Because one request may take the whole
-// budget, small requests have an extra reserve. Each owner may use half of the reserve.
+// budget limits the memory of requests that are being decoded and handled. Usage is tracked per owner, which
+// identifies a client (see conn.OwnerOf). An owner that holds more than half of total must wait before it
+// takes more. One request may take all of total, so small requests may also draw on a reserve beyond it. Each
+// owner may use half of that reserve.
 type budget struct {
 	mu        task.Mutex
 	total     int64
-	wantedMax int64 // limits the bytes that requests wait for, since each keeps its frame meanwhile; negative is unlimited
+	wantedMax int64 // limits the sum that waiting requests ask for, since each holds its frame; negative is unlimited
 	all       demand
 	owners    map[string]demand
 	freed     task.Signal
@@ -60,8 +61,8 @@ func (b *budget) add(owner string, held, wanted int64) {
 	}
 }
 
-// reserve waits until an owner may take n bytes. It refuses more than the total, and a request that
-// the queue has no room for.
+// reserve takes n bytes for owner, waiting if necessary. It returns errOverBudget if n exceeds b.total, and
+// errBusy if it would have to wait and the queue is full.
 func (b *budget) reserve(t *task.T, owner string, n int64) error {
 	if n > b.total {
 		return fmt.Errorf("%w: %d of %d bytes", errOverBudget, n, b.total)

@@ -108,8 +108,9 @@ func (c *caller) authorizeNode() int16 {
 	return code
 }
 
-// authorizeTopic authorizes a topic that a request gives by name or by id; found is nil if it does
-// not exist. An unknown id has no name to authorize.
+// authorizeTopic authorizes op on a topic that a request gives by name or by id, and returns an error code.
+// found is nil if the topic does not exist. An unknown id returns 0, because there is no name to match ACLs
+// against.
 func (c *caller) authorizeTopic(op acl.Operation, found *meta.Topic, name string, byID bool) int16 {
 	if found != nil {
 		name = found.Name

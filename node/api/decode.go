@@ -10,10 +10,10 @@ import (
 	"seedlog/node/conn"
 )
 
-// The growth factors are upper bounds on the memory that a request takes per byte of its frame. An empty
-// element of two or three bytes decodes to a struct of 60 bytes, a tag adds a map of 400, and the response may
-// be as large again. The estimate is reserved from before decoding until the response is ready. APIs with
-// larger responses set entry.growth.
+// The growth factors are upper bounds on the memory that a request takes per byte of its frame. In the worst
+// case, an empty array element of two or three bytes decodes to a 60-byte struct, a tagged field adds a
+// 400-byte map, and the response doubles the total. The estimated memory is reserved before decoding and held
+// until the response is ready. APIs with larger responses set entry.growth.
 const (
 	growthPlain    = 64
 	growthFlexible = 128

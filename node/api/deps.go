@@ -68,11 +68,12 @@ type Deps struct {
 	StoreProblem func() error
 	// Watchdog knows the broker's partial failures. It may be nil.
 	Watchdog *watchdog.Watchdog
-	// Reports holds the stuck conditions of this node and others. It may be nil.
+	// Reports holds the health reports of this node and others, which list work that keeps failing. It may be nil.
 	Reports *stuck.Exchange
 	// SetAside lists and removes stray folders and backups. It may be nil.
 	SetAside *setaside.Keeper
-	// Usage is shared by the services of a node. If it is nil, the service has its own.
+	// Usage tracks the clients' quota usage, and is shared by the Services of a node. If it is nil, the Service
+	// creates its own.
 	Usage *throttle.Usage
 	// Rand draws fetch session ids.
 	Rand *rand.Rand

@@ -40,9 +40,9 @@ func (s *Service) propose(t *task.T, r *conn.Request, req kmsg.Request, timeoutM
 	return resp, nil
 }
 
-// visibleDeadline returns how long to wait for a change to appear in this broker's metadata: visibleMaxMs
-// after the commit, or half of the request's timeout if that is later. Requests without a timeout get no
-// extension, because franz-go retries them after 10 s.
+// visibleDeadline returns when to stop waiting for a committed change to appear in this broker's metadata: the
+// later of committed + visibleMaxMs and began + half of req's timeout. A request without a timeout field gets
+// only the former, because franz-go retries it after 10 s.
 func visibleDeadline(req kmsg.Request, began, committed clock.Instant) clock.Instant {
 	until := committed.Add(millis(visibleMaxMs))
 	if r, ok := req.(kmsg.TimeoutRequest); ok {
@@ -102,8 +102,8 @@ func optionalTimeout(timeoutMs int32) int32 {
 	return timeoutMs
 }
 
-// awaitEffect waits until shows returns true for this broker's metadata. It is used when the active controller
-// is another node, whose response carries no metadata offset to wait for.
+// awaitEffect waits until the predicate shows holds for this broker's metadata. It is used when the active
+// controller is another node, whose response carries no metadata offset to wait for.
 func (s *Service) awaitEffect(t *task.T, shows func(*meta.Image) bool, until clock.Instant) {
 	for {
 		image := s.Image()

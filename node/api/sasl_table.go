@@ -2,7 +2,7 @@ package api
 
 import "seedlog/node/internal/security/acl"
 
-// saslEntries lists the keys of SASL, of delegation tokens and of SCRAM credentials.
+// saslEntries lists the APIs for SASL, delegation tokens and SCRAM credentials.
 func saslEntries() []entry {
 	return []entry{
 		{key: 17, access: public(), at: both, min: 0, max: 1, maxFrame: smallFrame, handle: on((*Service).saslHandshake)},

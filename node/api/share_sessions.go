@@ -12,7 +12,7 @@ import (
 // shareMemberIDMax is the length of a UUID in its longest form.
 const shareMemberIDMax = 36
 
-// shareFetchEntries lists the keys that the leaders of partitions serve to share consumers.
+// shareFetchEntries lists the APIs that partition leaders serve to share consumers.
 func shareFetchEntries() []entry {
 	return []entry{
 		{key: 78, access: perResource(), min: 1, max: 2, maxFrame: mediumFrame, raw: (*Service).shareFetch},

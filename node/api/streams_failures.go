@@ -8,7 +8,7 @@ import (
 const creationFailuresMax = 1000
 
 // creationFailures remembers why the internal topics of streams groups could not be created, keyed by the
-// first missing topic. It is cleared when full, which costs each group one more attempt.
+// first missing topic. It is cleared when full, which only makes each group retry the creation early.
 type creationFailures struct {
 	mu      task.Mutex
 	byTopic map[string]creationFailure

@@ -13,7 +13,7 @@ import (
 const (
 	smallFrame  = 64 << 10
 	mediumFrame = 2 << 20
-	namesFrame  = 8 << 20 // the minimum limit for an API that has a layout
+	namesFrame  = 8 << 20 // the smallest frame limit of an API for which entry.layout is set
 	largeFrame  = 16 << 20
 )
 

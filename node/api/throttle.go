@@ -16,8 +16,9 @@ import (
 // requestOverhead is charged for reading a request and writing its response, which are not timed.
 const requestOverhead = 10 * time.Microsecond
 
-// throttle charges the request's time, mutes the connection for the longer of that quota's delay
-// and the given one, and returns the throttle time in milliseconds.
+// throttle charges the request's processing time to the client's request_percentage quota. It mutes the
+// connection for the resulting throttle time or for delay, whichever is longer, and returns that time in
+// milliseconds.
 func (s *Service) throttle(t *task.T, r *conn.Request, delay time.Duration) int32 {
 	c := callerOf(r)
 	if limit := &c.limits[quota.RequestTime]; limit.Rate != 0 && !c.exempt {
@@ -53,8 +54,9 @@ func setThrottle(resp kmsg.Response, ms int32) {
 	}
 }
 
-// fetchAllowance limits a consumer's request to one quota window of bytes, which keeps its throttle times
-// short. A client whose debt exceeds all windows has evaded throttling by reconnecting, and gets no records.
+// fetchAllowance caps maxBytes at what the consumer's fetch quota allows in one window, which keeps its
+// throttle times short. overQuota is set if the client's outstanding throttle time spans all quota windows.
+// Such a client has evaded throttling by reconnecting, and gets no records.
 func (s *Service) fetchAllowance(t *task.T, c *caller, maxBytes int32) (allowed int32, overQuota bool) {
 	rate := c.limits[quota.Fetch].Rate
 	if rate == 0 {
@@ -85,9 +87,9 @@ func (op *fetchOp) chargeQuota(t *task.T) time.Duration {
 	return op.s.chargeBytes(t, op.caller, quota.Fetch, bytes)
 }
 
-// mutationCharger returns a controller.Input.Charge that stores the throttle time in delayMs.
-// Clients that know THROTTLING_QUOTA_EXCEEDED are refused while they are in debt (KIP-599).
-// Older ones are only delayed.
+// mutationCharger returns a controller.Input.Charge function, which charges the controller mutation quota and
+// stores the throttle time in delayMs. A client over its quota is refused if its request version supports
+// THROTTLING_QUOTA_EXCEEDED (KIP-599), and otherwise only delayed.
 func (s *Service) mutationCharger(limit quota.Limit, req kmsg.Request, delayMs *task.Int64) func(int) bool {
 	key, version := kmsg.Key(req.Key()), req.GetVersion()
 	strict := key == kmsg.CreateTopics && version >= 6 || key == kmsg.DeleteTopics && version >= 5 || key == kmsg.CreatePartitions && version >= 3

@@ -12,7 +12,8 @@ import (
 	"seedlog/node/replica"
 )
 
-// Operations that a client without restrictions may do, as bits by Kafka's operation codes.
+// The authorized-operations bit masks of a client that no ACL restricts. Bit n stands for Kafka's ACL
+// operation code n.
 const (
 	allTopicOperations   = 1<<3 | 1<<4 | 1<<5 | 1<<6 | 1<<7 | 1<<8 | 1<<10 | 1<<11
 	allClusterOperations = 1<<5 | 1<<7 | 1<<8 | 1<<9 | 1<<10 | 1<<11 | 1<<12

@@ -9,7 +9,7 @@ import (
 	"seedlog/node/txn"
 )
 
-// txnEntries lists the keys of transactions, except InitProducerId.
+// txnEntries lists the transaction APIs, except InitProducerId.
 func txnEntries() []entry {
 	return []entry{
 		{key: 24, access: perResource(), txn: true, min: 0, max: 5, maxFrame: mediumFrame, handle: on((*Service).addPartitionsToTxn)},
@@ -39,7 +39,8 @@ func (s *Service) decideTxn(t *task.T, id string, c txn.Command, knowsFenced boo
 	return r
 }
 
-// withProducerID calls decide without a producer id, and again with a new one if it needs one.
+// withProducerID calls decide with txn.NoProducerID. If the result has NeedsID set, it allocates a producer id
+// and calls decide again with that id.
 func (s *Service) withProducerID(t *task.T, decide func(unused int64) txn.Result) txn.Result {
 	if r := decide(txn.NoProducerID); !r.NeedsID {
 		return r

@@ -18,7 +18,8 @@ const (
 	wideFetchBytes  = keepParts * wire.FetchPartMin
 	wideFetchGrowth = 48
 	// wideFetchWaitMs is how long a wide Fetch may wait for records; it equals the default fetch.max.wait.ms. The
-	// limit drops to a tenth while another request holds its frame and waits for the same budget.
+	// limit drops to a tenth while another wide Fetch is waiting for memory, because that request ties up its
+	// frame meanwhile.
 	wideFetchWaitMs = 500
 	// wideProducePart is the memory per partition of a wide Produce, in bytes, without the records.
 	wideProducePart = 512
@@ -49,8 +50,9 @@ func (op *fetchOp) waitMaxMs() int64 {
 	return wideFetchWaitMs
 }
 
-// reserveAndDecode decodes the request, reserving memory if it is wide. The frame size does not reveal the number of
-// partitions, so it retries with ten times the limit until they fit.
+// reserveAndDecode decodes the request, reserving memory if it is wide. The frame size does not reveal the
+// number of partitions, so it first decodes with a limit of keepParts partitions. While the request exceeds
+// the limit, it raises the limit tenfold, reserves memory for that many, and decodes again.
 func (op *produceOp) reserveAndDecode(t *task.T, body []byte, version int16) error {
 	err := op.Decode(body, version, keepParts)
 	for limit := keepParts; errors.Is(err, wire.ErrTooManyPartitions) && limit < wire.PartitionsMax; {

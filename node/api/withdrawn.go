@@ -1,8 +1,9 @@
 package api
 
-// A broker that is isolated, or whose disk hangs, withdraws: it sends its clients to other brokers. Its
-// metadata may be out of date, so it cannot name their new leaders and coordinators. It goes on serving
-// other nodes, administrative requests, and the partitions that no other broker can take over.
+// A broker that is isolated, or whose disk hangs, withdraws: it rejects clients' requests, so that they turn
+// to other brokers. It cannot tell them the new leaders and coordinators, because its metadata may be out of
+// date. It goes on serving other nodes, administrative requests, and the partitions that no other broker can
+// take over.
 
 import (
 	"errors"
@@ -62,7 +63,8 @@ func (s *Service) hideLeaderships(r *conn.Request, image *meta.Image, resp *kmsg
 	}
 }
 
-// givesHint reports whether an error comes with the current leader. A withdrawn broker would name itself.
+// givesHint reports whether a response with this error code should name the current leader (KIP-951). A
+// withdrawn broker gives no hints, because its metadata may still show it as the leader.
 func (s *Service) givesHint(code int16) bool {
 	return wantsHint(code) && !s.Watchdog.Status().Withdrawn
 }

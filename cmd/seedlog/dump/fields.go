@@ -25,7 +25,8 @@ func (f shownField) omits(v reflect.Value) bool {
 	return v.IsZero()
 }
 
-// field returns the rule for a field of a type. By default a field is always shown, in lower camel case.
+// field returns how the field typeName.name appears in JSON. By default a field is always shown, in lower
+// camel case.
 func field(typeName, name string) shownField {
 	f := fieldRules[typeName+"."+name]
 	if f.name == "" {

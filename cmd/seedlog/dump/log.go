@@ -66,9 +66,10 @@ func (s *segment) next() (b []byte, magic int8, err error) {
 // appendWait is how long a running broker gets to finish writing a segment's last batch.
 const appendWait = 50 * time.Millisecond
 
-// completed reports whether the partial batch at s.pos was an append in progress.
+// completed reports whether the partial batch at s.pos has since become complete, as happens if a running
+// broker was appending it.
 func (s segment) completed() bool {
-	if s.size%int64(os.Getpagesize()) == 0 { // a write extends the file page by page
+	if s.size%int64(os.Getpagesize()) == 0 { // an unfinished write ends at a page boundary
 		time.Sleep(appendWait)
 	}
 	info, err := s.file.Stat()

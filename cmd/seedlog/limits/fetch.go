@@ -115,7 +115,8 @@ func sendFile(write func(func(uintptr) bool) error, file int, off int64, n int) 
 	})
 }
 
-// whenWritable repeats a system call until it is done or fails for good.
+// whenWritable repeats call until it reports done or fails. It retries after EINTR, and after EAGAIN once the
+// socket is writable.
 func whenWritable(write func(func(uintptr) bool) error, call func(fd int) (done bool, err error)) error {
 	var failed error
 	err := write(func(fd uintptr) bool {

@@ -35,7 +35,7 @@ type Config struct {
 	Progress func(loop string, frame, done, rounds int)
 }
 
-// WritesPerSync is the size of a group in the Sync loop.
+// WritesPerSync is the number of writes that share one fdatasync in [Sync].
 const WritesPerSync = 64
 
 // Result holds the throughput of a loop.

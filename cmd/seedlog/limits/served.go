@@ -126,7 +126,7 @@ func (s *sockets) adopt(c *net.TCPConn) error {
 	return err
 }
 
-// readable waits for connections that have something to read, and appends them.
+// readable waits until some connections have data to read, and appends them to the slice to.
 func (s *sockets) readable(to []*os.File) ([]*os.File, error) {
 	var events [WritesPerSync]unix.EpollEvent
 	for {

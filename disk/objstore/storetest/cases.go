@@ -134,7 +134,8 @@ func noUpdateIsLost(c *check) {
 
 var errBody = errors.New("the body cannot be read")
 
-// failingBody is a Source whose last bytes can be read only passes times.
+// failingBody is a Source that fails at its last bytes once it has been read through a number of times, given
+// by the field passes.
 type failingBody struct {
 	objstore.Bytes
 	passes int
@@ -182,7 +183,7 @@ func prefixes(c *check) {
 	}
 }
 
-// pages deletes objects while it lists them, as a sweep does.
+// pages checks a paged listing during which objects are deleted.
 func pages(c *check) {
 	const writers, each = 8, objstore.MaxPage/8 + 2
 	c.concurrently(writers, func(c *check, i int) {

@@ -31,7 +31,8 @@ func Run(t *testing.T, factory func(tb testing.TB) Host) {
 	}
 }
 
-// check is one case in progress. It reports with Errorf only, because a task must not end its goroutine.
+// check is one test case in progress. It uses Errorf and never Fatal, because it runs in a task, which must
+// not call runtime.Goexit.
 type check struct {
 	tb testing.TB
 	t  *task.T

@@ -23,7 +23,8 @@ const requestTimeout = 5 * time.Second
 // errNeedsPlaintext is not retried, unlike connection errors.
 var errNeedsPlaintext = errors.New("moves and rebalances need a PLAINTEXT listener for clients")
 
-// CheckAdmin returns why the cluster cannot send itself administrative requests, or nil.
+// CheckAdmin returns an error if the first node has no plaintext listener, which this package needs for its
+// administrative requests.
 func (c *Cluster) CheckAdmin() error {
 	_, err := c.nodes[0].plaintextAddr()
 	return err

@@ -32,7 +32,8 @@ type Spec struct {
 	Nodes []NodeSpec
 	// Network is nil for TCP.
 	Network Network
-	// NoFaults runs the nodes as production does, without faults and without a report.
+	// NoFaults runs the nodes as production does, without the wrappers that inject faults and audit client
+	// traffic.
 	NoFaults bool
 }
 
@@ -127,7 +128,7 @@ func (c *Cluster) Dial(ctx context.Context, network, address string) (stdnet.Con
 // Start starts every stopped node and waits until all serve.
 func (c *Cluster) Start(ctx context.Context) error {
 	first := !c.started.Swap(true)
-	for _, n := range slices.Backward(c.nodes) { // node 1 needs the others' votes
+	for _, n := range slices.Backward(c.nodes) { // launch node 1 last: it may call an election at once
 		if err := n.launch(first && n.id == 1 && len(c.nodes) > 1); err != nil {
 			return err
 		}
@@ -181,7 +182,7 @@ func (c *Cluster) Report(ctx context.Context, transactionsBegunBy time.Time) (fi
 	return c.audit.Report(transactionsBegunBy)
 }
 
-// transactionWaitMax is how long an application that still runs may take to end its transaction.
+// transactionWaitMax is how long AwaitTransactions waits for clients to commit or abort.
 const transactionWaitMax = 10 * time.Second
 
 // AwaitTransactions waits up to transactionWaitMax for the end of the transactions that began no later than

@@ -11,9 +11,9 @@ import (
 // quorumTask is the name of the task that runs the election timer.
 const quorumTask = "quorum"
 
-// headStartRuntime saves a new cluster the second or two before its first election. Instead of letting the
-// quorum's task wait, it moves the node's monotonic clock ahead. No timeout changes, so later failovers take
-// as long as in production.
+// headStartRuntime lets a new cluster skip the second or two before its first quorum election. When the task
+// named quorumTask would wait, the runtime moves the node's monotonic clock ahead instead, until the head
+// start is used up. The configured timeouts stay the same, so later failovers take as long as in production.
 type headStartRuntime struct {
 	task.Runtime
 	ahead atomic.Int64  // nanoseconds

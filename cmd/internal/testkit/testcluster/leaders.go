@@ -126,7 +126,7 @@ func (c *Cluster) MoveLeader(ctx context.Context, p Partition, to int) error {
 	})
 }
 
-// prefer puts the node first among the replicas.
+// prefer makes n the preferred leader of p, by a reassignment that puts it first in replicas.
 func (n *Node) prefer(ctx context.Context, p Partition, replicas []int32) error {
 	own := int32(n.id)
 	order := append([]int32{own}, slices.DeleteFunc(slices.Clone(replicas), func(id int32) bool { return id == own })...)

@@ -132,8 +132,9 @@ func (r *clusterBench) latency() error {
 	return nil
 }
 
-// follower pauses a follower of one partition and waits until it leaves the ISR. It compares the other
-// partitions' throughput with their throughput just before and after the pause.
+// follower measures how much a stalled follower slows down unrelated partitions. It pauses a follower of one
+// partition until it leaves the ISR, and compares the other partitions' throughput during the pause with that
+// just before and after it.
 func (r *clusterBench) follower() error {
 	victim, err := r.quorumFollower()
 	if err != nil {
@@ -229,8 +230,8 @@ var smallSegments = [][2]string{{"segment.bytes", "16777216"}}
 // trimEvery is the interval between deletions of records, which bound the topics' use of tmpfs.
 const trimEvery = 500 * time.Millisecond
 
-// startLoad creates a topic with a producer for each replica list in others. It also starts a slow producer for
-// loser, the topic whose follower is paused.
+// startLoad creates one topic, and starts one producer, for each replica list in others. It also starts a slow
+// producer for the existing topic named by loser, whose follower will be paused.
 func (r *clusterBench) startLoad(loser string, leader int32, others [][]int32) (*followerLoad, error) {
 	batch, _, err := rig.Batch(16<<10, r.recordSize)
 	if err != nil {

@@ -70,7 +70,8 @@ func (f *comparison) printRows(w io.Writer, head []string, rows [][]string) {
 // inFlight is the number of outstanding requests on a connection.
 const inFlight = 8
 
-// requestSizes lists the measured request sizes. A round transfers --bytes divided by share.
+// requestSizes lists the measured request sizes. frame is the size in bytes, and a round at that size
+// transfers 1/share of the amount given by --bytes.
 var requestSizes = []struct {
 	frame int
 	share int64

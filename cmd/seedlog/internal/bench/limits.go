@@ -57,7 +57,8 @@ type limitsRun struct {
 	notes       []string // results that are printed below the table, one on each line
 }
 
-// limitsRow compares one raw loop with the broker.
+// limitsRow compares the broker's throughput with that of a raw loop, which does the same I/O without a broker
+// (see package limits).
 type limitsRow struct {
 	name        string
 	request     int

@@ -25,7 +25,8 @@ const (
 	replayTailPause    = time.Millisecond
 )
 
-// replayRun measures a tailing consumer with and without a replay.
+// replayRun measures the latency of a consumer at the end of a log, with and without a replay: another
+// consumer that reads old records from disk.
 type replayRun struct {
 	root       string
 	mb, rounds int

@@ -42,8 +42,8 @@ func (r *limitsRun) syncRequests(size int) int {
 	return int(max(min(r.bytes/int64(size), 4096), 2*limits.WritesPerSync))
 }
 
-// compareServed compares a minimal server with the raw loop, which has no network. The ratio shows the cost of
-// a round trip for each record.
+// compareServed compares limits.Served, a minimal server, with limits.Sync, which writes and syncs without a
+// network. The ratio shows the cost of a round trip for each record.
 func (r *limitsRun) compareServed() error {
 	batch, _, err := rig.Batch(1, r.recordSize)
 	if err != nil {
@@ -68,8 +68,8 @@ func (r *limitsRun) compareServed() error {
 	return nil
 }
 
-// compareSync compares the broker with the raw loop for one request size. each is the number of requests in
-// flight per producer.
+// compareSync compares the broker under flush.messages=1 with limits.Sync, for requests of about frame bytes.
+// The parameter each is the number of requests in flight per producer.
 func (r *limitsRun) compareSync(b *rig.Broker, c *rig.Conn, group *syncGroup, frame, each int) error {
 	batch, _, err := rig.Batch(frame, r.recordSize)
 	if err != nil {

@@ -15,7 +15,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// BrokerTimeout bounds the wait for one broker among others, which may be down and not fenced yet.
+// BrokerTimeout bounds the wait for each broker when a command queries several. A broker that is down stays in
+// the metadata until it is fenced.
 const BrokerTimeout = 5 * time.Second
 
 // ListTimeout is BrokerTimeout for responses that may be large.
@@ -38,11 +39,12 @@ func (b bootstrap) Request(ctx context.Context, req kmsg.Request) (resp kmsg.Res
 	return nil, failed
 }
 
-// slowSeedGrace is how much longer than the fastest bootstrap server the others may take.
+// slowSeedGrace is how long dropSilentSeeds waits for the other bootstrap servers once the first has
+// responded.
 const slowSeedGrace = 500 * time.Millisecond
 
-// dropSilentSeeds removes the bootstrap servers that do not respond, if another does. Each would
-// cost a timeout whenever the client picks it.
+// dropSilentSeeds removes unresponsive bootstrap servers from the client, provided that at least one server
+// responds. Each would cost a timeout whenever the client picks it.
 func dropSilentSeeds(ctx context.Context, cl *kgo.Client, servers []string) error {
 	if len(servers) < 2 {
 		return nil

@@ -48,8 +48,8 @@ func (f *ClientFlags) JSON() (bool, error) {
 	return false, Usagef("--format is %q: use text or json", f.format)
 }
 
-// Client opens a client, which the caller closes. Every command connects through it, so
-// connection options belong here. An immediate EOF is retried: it means that a node stopped.
+// Client opens a client, which the caller closes. Every command connects through it, so connection options
+// belong here. The client retries even after an EOF on a new connection, which happens when a node stops.
 func (f *ClientFlags) Client(opts ...kgo.Opt) (*kgo.Client, error) {
 	configured, err := f.commandConfigOptions()
 	if err != nil {
@@ -104,7 +104,8 @@ func Explain(err error, brokers []string) error {
 		return nil
 	}
 	op, _ := errors.AsType[*net.OpError](err)
-	// Match the text, because some client errors do not wrap their cause. A broker's own messages lack "dial tcp".
+	// Match the text, because some client errors do not wrap their cause. Requiring "dial tcp" rules out a
+	// "connection refused" inside an error message that a broker sent.
 	refused := strings.Contains(err.Error(), "dial tcp") && strings.Contains(err.Error(), "connection refused")
 	switch {
 	case op != nil && op.Op == "read" && op.Timeout():
@@ -119,7 +120,8 @@ func Explain(err error, brokers []string) error {
 	return fmt.Errorf("no broker answers at %s: start one with `seedlog start`, or name yours with -b", strings.Join(brokers, ","))
 }
 
-// nameFailedBrokers adds the brokers that failed their part of a request.
+// nameFailedBrokers prefixes err with the IDs of the brokers that failed, if err is from a request that kadm
+// split among brokers.
 func nameFailedBrokers(err error) error {
 	shards, ok := errors.AsType[*kadm.ShardErrors](err)
 	if !ok {

@@ -78,7 +78,7 @@ func TopicFlag(c *cobra.Command, topic *string) {
 	c.Flags().StringVarP(topic, "topic", "t", "", "the topic, if it is not the argument")
 }
 
-// TopicArg takes the topic from the argument or from --topic, as Kafka's tools spell it.
+// TopicArg returns the topic, given either as a positional argument or, as in Kafka's tools, with --topic.
 func TopicArg(args []string, flag string) (string, error) {
 	switch {
 	case len(args) == 1 && flag == "":

@@ -34,8 +34,8 @@ func CheckNoneHidden(ctx context.Context, cl *kgo.Client, broker int32, dirs kad
 	return nil
 }
 
-// WarnOfHiddenTopics warns if the user may not describe all topics. It replaces CheckNoneHidden for a broker
-// that is down. It probes a topic name that only a wildcard permission would cover.
+// WarnOfHiddenTopics warns if the user may not describe all topics. It finds out by asking for a made-up topic
+// that only a wildcard ACL would cover. Use it instead of CheckNoneHidden for a broker that is down.
 func WarnOfHiddenTopics(ctx context.Context, cl *kgo.Client, broker int32, w io.Writer) {
 	if hidden, _ := isHidden(ctx, cl, "any-topic.seedlog"); hidden {
 		fmt.Fprintf(w, "Warning: you lack DESCRIBE on all topics, so broker %d may have replicas that this command does not see.\n", broker)

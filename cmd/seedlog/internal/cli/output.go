@@ -21,7 +21,7 @@ import (
 	"golang.org/x/term"
 )
 
-// Print prints v with --format json, and the sentence otherwise.
+// Print prints v as JSON if --format is json. Otherwise it prints sentence, a Printf format for args.
 func (f *ClientFlags) Print(c *cobra.Command, v any, sentence string, args ...any) error {
 	if asJSON, err := f.JSON(); err != nil || asJSON {
 		return errors.Join(err, PrintJSON(c.OutOrStdout(), v))
@@ -66,8 +66,8 @@ type brokerError struct {
 func (e brokerError) Error() string { return e.code.Message + ": " + e.message }
 func (e brokerError) Unwrap() error { return e.code }
 
-// Detailed joins the broker's message to the name of the error. The message replaces the code's
-// generic description, which often names another cause.
+// Detailed adds a broker's error message to err. If err is a bare Kafka error code, message replaces the
+// code's generic description, which often suggests the wrong cause.
 func Detailed(err error, message string) error {
 	if err == nil || message == "" || strings.Contains(err.Error(), message) {
 		return err

@@ -50,8 +50,9 @@ func ReadProperties(path string) (map[string]string, error) {
 // settingName matches lower-case words with dots, and the two client properties that have no dot.
 var settingName = regexp.MustCompile(`^(?:[a-z][a-z0-9_-]*(?:\.[a-z0-9_-]+)+|acks|retries)$`)
 
-// Printable returns the name of an unknown property, or only its line number if the name does not look like a
-// setting. The name may be part of a key or password whose previous line lacks a backslash. f may be nil.
+// Printable returns how to refer to an unknown property in a message: by its name, or by its line number if it
+// does not look like a setting. If a multi-line private key or password lacks a continuation backslash, its
+// next line is parsed as a name, which must not be printed. f may be nil.
 func (f *PropertiesFile) Printable(name string) string {
 	if f == nil {
 		return name

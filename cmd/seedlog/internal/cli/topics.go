@@ -16,7 +16,8 @@ import (
 // topicsPerRequest keeps requests and responses well below the broker's size limits.
 const topicsPerRequest = 500
 
-// Topics returns a bootstrap server's metadata of the named topics, or else of all, internal ones included.
+// Topics returns a bootstrap server's metadata of the named topics. Without names it returns all topics,
+// including internal ones.
 func Topics(ctx context.Context, cl *kgo.Client, names ...string) (kadm.TopicDetails, error) {
 	req := kmsg.NewPtrMetadataRequest()
 	for _, name := range names {
@@ -43,7 +44,8 @@ func Topics(ctx context.Context, cl *kgo.Client, names ...string) (kadm.TopicDet
 	return topics, nil
 }
 
-// TopicConfigs returns the named settings of each topic, or else all. It skips topics that were deleted.
+// TopicConfigs returns the named settings of each topic, or all settings if none is named. It skips topics
+// that were deleted.
 func TopicConfigs(ctx context.Context, cl *kgo.Client, topics []string, names ...string) (map[string][]kmsg.DescribeConfigsResponseResourceConfig, error) {
 	configs := map[string][]kmsg.DescribeConfigsResponseResourceConfig{}
 	for some := range slices.Chunk(topics, topicsPerRequest) {
@@ -110,8 +112,8 @@ func EachPartitionState(ctx context.Context, cl *kgo.Client, topics []string, fn
 	return nil
 }
 
-// WarnOfOfflineCoordinators warns if partitions of a coordinator's topic have no leader. No broker lists
-// their groups or transactions.
+// WarnOfOfflineCoordinators warns if partitions of a coordinator's topic, such as __consumer_offsets, have no
+// leader. The groups or transactions stored in those partitions are then missing from listings.
 func WarnOfOfflineCoordinators(ctx context.Context, cl *kgo.Client, topic string, w io.Writer) {
 	topics, _ := Topics(ctx, cl, topic) // ignore errors: the user may lack permission for the topic
 	var offline []int32

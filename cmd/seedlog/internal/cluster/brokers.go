@@ -69,7 +69,8 @@ func (s *State) warnOfFenced(c *cobra.Command) {
 	}
 }
 
-// setAsideOn returns the set-aside data of those brokers that can list it.
+// setAsideOn returns the stray folders and backups that the brokers keep. It skips brokers that cannot list
+// them.
 func setAsideOn(ctx context.Context, cl *kgo.Client, c *cobra.Command, brokers []int32) (items []health.SetAsideItem) {
 	ctx, cancel := context.WithTimeout(ctx, cli.BrokerTimeout)
 	defer cancel()

@@ -40,7 +40,8 @@ func (h *Health) readElections(ctx context.Context, cl *kgo.Client, topics []str
 	})
 }
 
-// pendingElection follows the controller's rules for a partition without a leader.
+// pendingElection works out which brokers the leaderless partition p waits for, by mirroring the controller's
+// election rules.
 func (h *Health) pendingElection(topic string, p *cli.PartitionState) (e PendingElection, waits bool) {
 	online := func(b int32) bool { return h.online[replicaID{topic, p.Partition, b}] }
 	// A replica that was replaced by an empty log is listed as offline until it has fetched from a leader.

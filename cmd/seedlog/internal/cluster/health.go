@@ -192,8 +192,8 @@ func (s *State) readAdding(ctx context.Context, cl *kgo.Client) map[string]map[i
 	return adding
 }
 
-// internalTopicWarnings names the internal topics with unreplicated partitions, which a cluster keeps
-// when it grows from one broker.
+// internalTopicWarnings warns of internal topics that have partitions with a single replica. These are left
+// over when a cluster grows from one broker.
 func internalTopicWarnings(topics kadm.TopicDetails, brokers int) []string {
 	warnings := []string{}
 	for _, t := range topics.Sorted() {

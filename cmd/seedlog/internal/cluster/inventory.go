@@ -15,7 +15,7 @@ import (
 
 var errNoInventory = errors.New("it runs Kafka or an earlier release, which cannot list what is set aside")
 
-// inventory lists one node's set-aside data. It is incomplete if err is set.
+// inventory lists one node's set-aside data: its stray folders and backups. It is incomplete if err is set.
 type inventory struct {
 	health.SetAsideResponse
 	from kmsg.Requestor

@@ -21,14 +21,14 @@ type StuckCondition struct {
 	health.Condition
 }
 
-// SetAsideTotal is how much a node has set aside.
+// SetAsideTotal is the number and size of the stray folders and backups that a node keeps.
 type SetAsideTotal struct {
 	Node int32 `json:"node"`
 	health.SetAsideTotal
 }
 
-// addReports merges the brokers' own reports with those that the quorum leader has collected. A second process
-// with a broker's ID shows only in the latter.
+// addReports merges the health reports that came directly from brokers with those that the quorum leader has
+// collected. Only the leader's reports reveal a second process that uses a broker's ID.
 func (h *Health) addReports(reports []health.Report) {
 	h.Stuck = []StuckCondition{}
 	omitted := map[int32]int{}
@@ -50,7 +50,8 @@ func (h *Health) addReports(reports []health.Report) {
 	}
 }
 
-// readSetAside has the brokers scan their directories. For other nodes it uses the last scan, from their reports.
+// readSetAside fills h.SetAside with each node's total of stray folders and backups. It asks the healthy
+// brokers for a fresh scan. For other nodes it uses the total in their health reports.
 func (h *Health) readSetAside(ctx context.Context, cl *kgo.Client, brokers []int32) {
 	ctx, cancel := context.WithTimeout(ctx, cli.BrokerTimeout)
 	defer cancel()

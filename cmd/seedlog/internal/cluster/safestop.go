@@ -103,7 +103,7 @@ func readStopRisks(ctx context.Context, cl *kgo.Client, id int32) ([]StopRisk, e
 		return nil, fmt.Errorf("node %d is neither a broker nor a controller of this cluster", id)
 	}
 	usable := s.usable(s.unreachable(ctx, cl))
-	if err := s.readTopics(ctx, cl); err != nil { // after the waits, so that the ISRs are fresh
+	if err := s.readTopics(ctx, cl); err != nil { // after the slow checks above, so that the ISRs are fresh
 		return nil, err
 	}
 	if slices.Contains(usable, id) {
@@ -128,15 +128,16 @@ func (s *State) checkNoneHidden(ctx context.Context, cl *kgo.Client, id int32) e
 	return cli.CheckNoneHidden(ctx, cl, id, dirs, s.topics.Has)
 }
 
-// A live voter fetches twice a second.
+// How long and how often readLiveVoters polls. The wait covers several fetches, because a live voter fetches
+// twice a second.
 const (
 	liveVotersWait  = 3 * time.Second
 	liveVotersPause = 100 * time.Millisecond
 )
 
-// readLiveVoters polls the quorum, and returns the voters other than id that catch up with the leader
-// meanwhile. It returns as soon as they are a majority. A single reading would also count a voter that has
-// just died.
+// readLiveVoters polls the quorum, and returns the voters other than id that are caught up with the leader at
+// some time after the first poll. It returns as soon as they are a majority. A single poll would also count a
+// voter that has just died.
 func readLiveVoters(ctx context.Context, cl *kgo.Client, id int32) (q *quorumState, live []int32, err error) {
 	var first *quorumState
 	for deadline := time.Now().Add(liveVotersWait); ; time.Sleep(liveVotersPause) {

@@ -162,7 +162,8 @@ func (f *consumeFlags) run(c *cobra.Command, topic string) error {
 func (f *consumeFlags) committedOnly() bool { return f.isolation == "read_committed" }
 
 func (f *consumeFlags) options(topic string, start kgo.Offset, left *remaining) []kgo.Opt {
-	// Transaction markers are not printed, but they take offsets, often the last one.
+	// Receive transaction markers although they are not printed. A log often ends with one, and the command must
+	// see it to know that it has reached the end.
 	opts := []kgo.Opt{kgo.KeepControlRecords(), kgo.FetchIsolationLevel(isolation(f.committedOnly())), kgo.BrokerMaxReadBytes(clientMaxBytes)}
 	from := make(map[int32]kgo.Offset)
 	switch {
@@ -308,7 +309,7 @@ func (f *consumeFlags) findEnds(ctx context.Context, cl *kgo.Client, topic strin
 		}
 		start := b.starts[p].Offset
 		from := f.startOffset(start, end.Offset)
-		if at, ok := b.committed.Lookup(topic, p); ok && at.At >= start { // below the start, the client resets to --offset
+		if at, ok := b.committed.Lookup(topic, p); ok && at.At >= start { // a commit below the log start gives way to --offset
 			from, resumed = at.At, true
 		}
 		if from < end.Offset {

@@ -38,7 +38,8 @@ func isolation(committedOnly bool) kgo.IsolationLevel {
 	return kgo.ReadUncommitted()
 }
 
-// bounds are the offsets of a topic and of its group. Those of a partition without a leader are -1.
+// bounds holds the start and end offsets of a topic's partitions, and the group's committed offsets. The start
+// and end of a partition without a leader are -1.
 type bounds struct {
 	topic        kadm.TopicDetail
 	starts, ends map[int32]kadm.ListedOffset

@@ -28,8 +28,8 @@ var (
 	layoutVerb     = regexp.MustCompile(`%[%{}]|%[a-zA-Z](\{([^{}]|\{[^{}]*\})*\})?`)
 )
 
-// splitLayout returns the letters of a layout's verbs, and the literal text before, between and
-// after them.
+// splitLayout splits a record format such as "%k:%v" into the letters of its verbs ("kv") and the literal text
+// before, between and after them.
 func splitLayout(layout string) (verbs string, literals []string) {
 	unescape := func(text string) string {
 		return layoutEscape.ReplaceAllStringFunc(text, func(escape string) string {
@@ -144,7 +144,8 @@ func (in *input) parse() (*kgo.Record, error) {
 	return r, nil
 }
 
-// field keeps empty and null apart: a null value deletes its key from a compacted topic.
+// field returns the parsed key or value b, or nil if the layout lacks verb or b is the null marker. An empty
+// field is returned as non-nil, because a null value would delete its key from a compacted topic.
 func (in *input) field(verb string, b []byte) []byte {
 	switch {
 	case !strings.Contains(in.verbs, verb), in.nullMarker != "" && string(b) == in.nullMarker:

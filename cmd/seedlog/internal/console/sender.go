@@ -23,9 +23,9 @@ const (
 	headerOverhead = 10
 )
 
-// sender writes records in batches that fit their topic's max.message.bytes. The client library
-// refuses a record that is larger than its batches, so a second client sends those one at a
-// time, and the broker decides whether they fit.
+// sender writes records in batches that fit their topic's max.message.bytes. franz-go refuses any record above
+// its batch size limit, so a second client, single, sends oversized records one at a time and lets the broker
+// decide whether they fit.
 type sender struct {
 	batched, single *kgo.Client
 	admin           *kadm.Client

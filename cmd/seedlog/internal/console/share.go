@@ -35,9 +35,9 @@ func (f *consumeFlags) checkShareFlags(c *cobra.Command) error {
 	return nil
 }
 
-// isOtherGroupType reports whether the ID belongs to a group of another type, which the client would try to
-// join forever. Only the error message distinguishes this from a missing group. Other errors are left to the
-// consumer.
+// isOtherGroupType reports whether the group exists and is not a share group. The client would try to join
+// such a group forever. The broker returns the same code as for a missing group, so the error message is
+// inspected. Other errors are left for the consumer to report.
 func isOtherGroupType(ctx context.Context, cl *kgo.Client, group string) bool {
 	resp, err := (&kmsg.ShareGroupDescribeRequest{GroupIDs: []string{group}}).RequestWith(ctx, cl)
 	return err == nil && slices.ContainsFunc(resp.Groups, func(g kmsg.ShareGroupDescribeResponseGroup) bool {

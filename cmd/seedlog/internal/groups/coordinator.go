@@ -27,7 +27,8 @@ func coordinatorFor(ctx context.Context, cl *kgo.Client, group string, api kmsg.
 	return found.NodeID, err
 }
 
-// disabledIsNotFound treats a group type that the cluster has turned off as one without groups.
+// disabledIsNotFound maps UNSUPPORTED_VERSION, which a cluster returns for a disabled group type, to
+// GROUP_ID_NOT_FOUND.
 func disabledIsNotFound(err error) error {
 	if errors.Is(err, kerr.UnsupportedVersion) {
 		return kerr.GroupIDNotFound

@@ -12,7 +12,8 @@ import (
 	"seedlog/cmd/seedlog/internal/cli"
 )
 
-// leaderWait bounds the fetch of the first unread records. Time lags that are missing by then stay unknown.
+// leaderWait bounds the fetch of each partition's first unread record, whose age is the partition's time lag.
+// If the record does not arrive in time, that lag stays unknown.
 const leaderWait = 10 * time.Second
 
 // progress is a group's position in one partition. Nil fields are unknown.
@@ -132,8 +133,9 @@ func addTimeLag(ctx context.Context, f *cli.ClientFlags, partitions []*progress)
 	return ctx.Err()
 }
 
-// setTimeLag sets the time lag from an unread record, and reports whether the search is over.
-// Transaction markers do not count: a consumer that has read everything often stops before one.
+// setTimeLag sets p.TimeLagMs to the age of the unread record r. It returns false if r is a transaction marker
+// and the next record must be tried. A marker at the log end gives a lag of 0, because a consumer that has
+// read everything often stops before one.
 func (p *progress) setTimeLag(r *kgo.Record) bool {
 	switch {
 	case r.Attrs.IsControl() && r.Offset+1 < *p.End:

@@ -152,7 +152,7 @@ func commit(ctx context.Context, cl *kgo.Client, group string, share bool, moves
 	if errors.Is(err, kerr.UnknownMemberID) || errors.Is(err, kerr.NonEmptyGroup) {
 		return errors.New("it has members: stop its consumers first")
 	}
-	if share && errors.Is(err, kerr.GroupIDNotFound) { // the group exists, because the broker would create a missing one
+	if share && errors.Is(err, kerr.GroupIDNotFound) { // wrong group type: a missing group would have been created
 		return errors.New("it is not a share group: leave out --share, or use another group ID")
 	}
 	return err

@@ -24,7 +24,8 @@ const (
 	settingPrefix    = "KAFKA_CFG_"
 )
 
-// ownVariable matches the variables that are not settings. Each has a form NAME_FILE.
+// ownVariable matches Bitnami's environment variables that do not map to a Kafka setting. Each may have the
+// suffix _FILE, and then names a file that holds the value.
 var ownVariable = regexp.MustCompile(`^(KAFKA_(?:(?:INTER_BROKER|CONTROLLER|BROKER)_(?:USER|PASSWORD)|CLIENT_(?:USERS|PASSWORDS|LISTENER_NAME)|` +
 	`CERTIFICATE_PASSWORD|TLS_TYPE|TLS_TRUSTSTORE_FILE|TLS_(?:\w+_)?CLIENT_AUTH|MOUNTED_CONF_DIR|` +
 	`(?:NODE_ID|BROKER_ID|BROKER_RACK|CONTROLLER_QUORUM_VOTERS)_COMMAND))(_FILE)?$`)
@@ -63,7 +64,8 @@ func (r *reader) writtenForBitnami() bool {
 	return slices.ContainsFunc(cli.SortedKeys(r.env), isSetting) || r.mounted("server.properties") != ""
 }
 
-// hasBitnamiDefaults reports whether the image's own server.properties would be the base of the settings.
+// hasBitnamiDefaults reports whether the defaults in Bitnami's built-in server.properties apply: the setup is
+// for that image, and no properties file was given.
 func (r *reader) hasBitnamiDefaults() bool { return r.Inputs.File == nil && r.writtenForBitnami() }
 
 // mounted returns the path of a file in the image's configuration directories, or "".
@@ -72,7 +74,8 @@ func (r *reader) mounted(name string) string {
 	return firstPresent(filepath.Join(dir, name), filepath.Join(r.path(bitnamiConfigDir), name))
 }
 
-// prepareBitnami resolves the variables and files that stand for other inputs.
+// prepareBitnami resolves Bitnami's indirect inputs. For example, it replaces each variable NAME_FILE with a
+// variable NAME that holds the file's contents.
 func (r *reader) prepareBitnami() (err error) {
 	for _, name := range cli.SortedKeys(r.env) {
 		if r.env[name] == "" {

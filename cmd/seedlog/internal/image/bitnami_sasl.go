@@ -117,7 +117,8 @@ func (r *reader) configureMechanism(listener, mechanism string, own login, users
 	return nil
 }
 
-// hasOtherJAAS reports whether a listener has login modules without the mechanism's own setting.
+// hasOtherJAAS reports whether a listener may get login modules from a JAAS file, or from a sasl.jaas.config
+// without a mechanism prefix.
 func (r *reader) hasOtherJAAS(listener string) bool {
 	options, err := jvm.Parse(func(name string) string { return r.env[name] })
 	return err != nil || options.NamesJAASFile() || // the node reports the error

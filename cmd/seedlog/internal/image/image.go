@@ -30,9 +30,9 @@ const (
 // Source is where the inputs come from.
 type Source struct {
 	Environ []string
-	// Root is the directory that the images' own paths are in.
+	// Root is the directory under which the images' fixed paths are looked up.
 	Root string
-	// File is the properties file, or "" for the image's.
+	// File is the path of the properties file. If it is "", the images' standard locations are tried.
 	File string
 	// QuickStart holds the defaults of a single node.
 	QuickStart map[string]string
@@ -57,8 +57,9 @@ type Inputs struct {
 // ScramUser is one SCRAM credential.
 type ScramUser struct{ Mechanism, Name, Password string }
 
-// ClusterIDFor returns the cluster ID that the variables give. Without one, it returns that of a
-// formatted directory, because Bitnami's image generates it, or else the default of apache/kafka.
+// ClusterIDFor returns the cluster ID from the environment, or else the one in dir's meta.properties, or else
+// the default of apache/kafka. The stored ID is needed because Bitnami's image generates an ID if none is
+// given.
 func (in *Inputs) ClusterIDFor(dir string) string {
 	stored, _ := cli.ReadProperties(filepath.Join(dir, checkpoint.MetaPropertiesFile)) // formatting reports a damaged file
 	return cmp.Or(in.clusterID, stored["cluster.id"], clusterID)
@@ -134,7 +135,8 @@ func (r *reader) readVariables() error {
 	return nil
 }
 
-// set reads a value as the images do: they write it into a properties file without escaping it.
+// set stores text as the setting name. It parses text as a value in a properties file, escapes included,
+// because the images copy variables into such a file verbatim.
 func (r *reader) set(name, text string) error {
 	d := config.BrokerDef(name)
 	if d == nil && !strings.HasPrefix(name, "config.providers.") {
@@ -145,8 +147,9 @@ func (r *reader) set(name, text string) error {
 	if err != nil {
 		return err
 	}
-	// The images end a value at its first line break. Kafka cannot start with a truncated PEM text or login
-	// module, so accepting those whole changes no working setup. Other values with line breaks are rejected.
+	// The images cut a value off at its first line break, so reject multi-line values. PEM text and JAAS configs
+	// are the exception, and are accepted whole. Kafka cannot start if they are cut off, so no working setup
+	// changes.
 	if multiline && !strings.HasSuffix(name, "sasl.jaas.config") && !strings.Contains(value, "-----BEGIN") {
 		return errors.New("the value has a line break, where Kafka would end it: join the lines, or end each with a backslash")
 	}

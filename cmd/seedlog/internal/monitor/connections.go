@@ -66,7 +66,8 @@ func withConn(ctx context.Context, c net.Conn) context.Context {
 	return context.WithValue(ctx, connKey{}, c)
 }
 
-// watchedWriter keeps its connection in a list while it writes.
+// watchedWriter keeps conn in the list writing during each write, so that limitScrapes can find clients that
+// are not reading.
 type watchedWriter struct {
 	http.ResponseWriter
 	conn    net.Conn

@@ -11,7 +11,7 @@ import (
 	"seedlog/node/txn"
 )
 
-// fieldMetrics are the metrics that follow a numeric field of an event.
+// fieldMetrics lists the metrics whose values come from a numeric field of an event, multiplied by scale.
 var fieldMetrics = []struct {
 	event, field string
 	scale        float64
@@ -27,13 +27,15 @@ var fieldMetrics = []struct {
 	{"log-scrubbed", "bytes", 1, false, "scrubber_verified_bytes_total", "Bytes verified in complete passes over a log."},
 }
 
-// watchedEvents start at 0, because rate() misses the first increase of a new series.
+// watchedEvents lists the events whose counters are exported as 0 before they first occur, because
+// Prometheus's rate() misses the first increase of a new series.
 var watchedEvents = []string{
 	"authentication-failed", "authorization-denied", "security-reload-failed", "quota-exceeded",
 	"log-damaged", "log-repaired", "group-rebalanced", "txn-timed-out", "remote-log-gap",
 }
 
-// eventCounter counts events and passes them on. Only constants become labels.
+// eventCounter counts events and passes them on to next. It uses only constant strings as label values, so the
+// number of series is bounded.
 type eventCounter struct {
 	next                                       event.Sink
 	events                                     *prometheus.CounterVec

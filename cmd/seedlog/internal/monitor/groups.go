@@ -61,7 +61,8 @@ func readShareLags(rt *live.Runtime, n *node.Node, limit int) (list []node.Share
 	return list
 }
 
-// offsetReader keeps a coordinator that waits for replication from delaying scrapes.
+// offsetReader calls read in the background and keeps its last result. A scrape can thus go ahead while the
+// group coordinator is blocked, waiting for replication.
 type offsetReader[E any] struct {
 	read func() []E
 

@@ -23,7 +23,8 @@ type Metrics struct {
 	syncs    prometheus.Observer
 }
 
-// Instrument makes a host on the real disk report to the returned metrics.
+// Instrument changes h so that its requests, events and file syncs are recorded in the returned metrics. It
+// replaces h.Disk with the real file system.
 func Instrument(h *node.Host) *Metrics {
 	m := &Metrics{registry: prometheus.NewRegistry()}
 	m.registry.MustRegister(collectors.NewGoCollector(), collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}))

@@ -62,7 +62,8 @@ func (j *decommission) plan(ctx context.Context, r *runner, v *view) (placement.
 	return plan, nil
 }
 
-// checkIDs accepts an unregistered broker that still has replicas.
+// checkIDs fills j.registered. It fails if j.ids has an unknown broker or if no broker would remain. An
+// unregistered broker counts as known if it still has replicas.
 func (j *decommission) checkIDs(v *view) error {
 	var others []int32
 	for _, b := range v.brokers {
@@ -101,7 +102,8 @@ func (j *decommission) checkNoneHidden(ctx context.Context, r *runner, v *view) 
 	return nil
 }
 
-// awaits returns false for a reassignment that keeps or adds one of the brokers, because the plan replaces it.
+// awaits reports whether p's reassignment in progress already moves it off all brokers in j.ids. One that
+// keeps or adds such a broker is not awaited, because the plan replaces it.
 func (j *decommission) awaits(p *partition) bool {
 	return containsAny(p.removing, j.ids) && !containsAny(p.Replicas, j.ids)
 }
@@ -131,8 +133,8 @@ func (j *decommission) end(_ context.Context, _ *runner, v *view) (string, error
 	return strings.Join(lines, "\n"), nil
 }
 
-// checkNoneLeft fails if partitions still need a move. If the plan was empty, these are partitions without a
-// leader.
+// checkNoneLeft fails if needsMove is true for any partition. Once the plan is empty, that can only be a
+// partition without a leader to copy from.
 func (v *view) checkNoneLeft(needsMove func(*partition) bool) error {
 	var left []placement.Partition
 	for _, p := range v.partitions {

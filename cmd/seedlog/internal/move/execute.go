@@ -78,8 +78,8 @@ func (r *runner) start(ctx context.Context, batch []placement.Move) ([]placement
 	})
 }
 
-// reassignRequest lets the controller refuse a change of the replication factor that the plan does not
-// intend. A plan from outdated metadata could make one.
+// reassignRequest builds the request that starts moves. It forbids changes of the replication factor unless a
+// move asks for one, because a plan from outdated metadata could change it by accident.
 func reassignRequest(moves []placement.Move) *kmsg.AlterPartitionAssignmentsRequest {
 	req := kmsg.NewPtrAlterPartitionAssignmentsRequest()
 	req.TimeoutMillis = int32(requestTimeout.Milliseconds() / 2)

@@ -36,7 +36,8 @@ func (f *Flags) Register(c *cobra.Command) {
 	c.Flags().IntVar(&f.maxMoves, "max-moves", 100, "how many partitions move at once")
 }
 
-// minThrottle catches a rate that was meant in megabytes.
+// minThrottle is the lowest accepted --throttle, in bytes per second. A lower value was probably meant as
+// megabytes.
 const minThrottle = 1024
 
 func (f *Flags) check(c *cobra.Command) error {
@@ -143,7 +144,8 @@ func (r *runner) runJob(ctx context.Context, v *view, plan placement.Plan) (summ
 	if err := r.setThrottle(ctx); err != nil {
 		return "", err
 	}
-	// The first plan was computed before job.begin, so the job continues even if that plan is empty.
+	// An empty first plan does not end the loop: it was computed before job.begin, which may have changed the
+	// cluster.
 	for first := true; ; first = false {
 		awaited := r.awaited(v)
 		switch {

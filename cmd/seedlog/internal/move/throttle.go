@@ -12,8 +12,8 @@ import (
 	"seedlog/cmd/seedlog/internal/cli"
 )
 
-// throttleSetting is reserved for these commands. They therefore never change an operator's throttle, and a
-// later run knows which setting to remove.
+// throttleSetting is a broker setting reserved for this package's commands. They therefore never overwrite a
+// throttle that an operator has set, and can safely remove one that an earlier run left behind.
 const throttleSetting = "reassignment.throttled.rate.override"
 
 // cleanUpMax is the timeout for removing the throttle, which also happens after Ctrl-C.

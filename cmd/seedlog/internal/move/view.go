@@ -173,8 +173,8 @@ func partitionsOf(metadata *kmsg.MetadataResponse, moving []kmsg.ListPartitionRe
 	return byKey, nil
 }
 
-// compute returns a plan for the view. adjust sets the goal of each partition. A partition without a leader
-// never moves, because there is nothing to copy from.
+// compute plans moves onto the brokers that are not in leaving. adjust is called for each partition to edit
+// the planner's input. A partition without a leader never moves, because there is nothing to copy from.
 func (v *view) compute(leaving []int32, o placement.Options, adjust func(*partition, *placement.Partition)) placement.Plan {
 	var brokers []placement.Broker
 	for _, b := range v.brokers {

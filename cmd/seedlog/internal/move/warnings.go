@@ -14,7 +14,9 @@ import (
 	"seedlog/node/placement"
 )
 
-// movesPauseWrites reports whether some broker may count the replicas being added towards min.insync.replicas.
+// movesPauseWrites reports whether a partition may refuse writes during a reassignment. That can happen if a
+// broker counts replicas that are still being added when it applies min.insync.replicas. The controller rules
+// it out by returning meta.WritableMovesTag.
 func (r *runner) movesPauseWrites(ctx context.Context) (pause bool, err error) {
 	req := kmsg.NewPtrListPartitionReassignmentsRequest()
 	req.TimeoutMillis, req.Topics = int32(requestTimeout.Milliseconds()/2), []kmsg.ListPartitionReassignmentsRequestTopic{}
@@ -28,8 +30,8 @@ func (r *runner) movesPauseWrites(ctx context.Context) (pause bool, err error) {
 	return pause, cli.ResponseError(resp.ErrorCode, resp.ErrorMessage)
 }
 
-// readMinISR returns min.insync.replicas of the topics. It returns nothing if no move can pause writes, or if
-// the user may not read the setting. It warns of the latter once.
+// readMinISR returns min.insync.replicas of the topics. It returns nothing if movesPauseWrites is false. If
+// the user may not read the setting, it also returns nothing, and warns once.
 func (r *runner) readMinISR(ctx context.Context, topics []string) (minISR map[string]int, err error) {
 	if r.minISRHidden {
 		return nil, nil

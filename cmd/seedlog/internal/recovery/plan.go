@@ -15,7 +15,7 @@ import (
 	"seedlog/node/quorum"
 )
 
-// probeTimeout is how long a former address has to accept a connection.
+// probeTimeout is the dial timeout for checking whether a lost or moved node still listens at its old address.
 const probeTimeout = 2 * time.Second
 
 func planCommand() *cobra.Command {

@@ -84,8 +84,8 @@ func formatVolume(w io.Writer, cfg *config.Config, in *image.Inputs, wait time.D
 	_, err := os.Stat(filepath.Join(cfg.MetadataLogDir, checkpoint.MetaPropertiesFile))
 	joins := cfg.IsController && len(cfg.Voters) == 0 && len(cfg.BootstrapServers) > 0 && in.InitialControllers == ""
 	if errors.Is(err, os.ErrNotExist) && joins && !anyListens(cfg.BootstrapServers, wait) {
-		// Neither way of formatting is safe. Without voters, the node could never start a quorum. As the only voter,
-		// it could start a second quorum while the real one is merely unreachable.
+		// Neither way of formatting is safe. If formatted without voters, the node could never start a new quorum. If
+		// formatted as the only voter, it could start a second quorum while the real one is merely unreachable.
 		return fmt.Errorf("this controller has no voters, and no quorum answers at %s, so nothing was formatted: "+
 			"for a new cluster, set KAFKA_CONTROLLER_QUORUM_VOTERS or KAFKA_INITIAL_CONTROLLERS; to join one, start its controllers first",
 			strings.Join(cfg.BootstrapServers, ","))

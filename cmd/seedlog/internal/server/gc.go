@@ -10,8 +10,9 @@ import (
 // gcHeadroomBytes is how much garbage a medium-sized heap may accumulate between collections.
 const gcHeadroomBytes = 16 << 20
 
-// gcPercent lets a small heap triple, which saves collections, and a large one grow by half. A large
-// heap is mostly partitions and groups, and the data path allocates little.
+// gcPercent returns the GOGC value for a heap size. It lets a small heap triple, which saves collections, and
+// a large one grow by half. That suffices because a large heap is mostly long-lived partitions and groups, and
+// the data path allocates little.
 func gcPercent(liveBytes uint64) int {
 	return int(min(max(100*gcHeadroomBytes/max(liveBytes, 1), 50), 200))
 }

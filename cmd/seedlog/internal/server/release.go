@@ -10,7 +10,8 @@ const (
 	// A node is idle if it allocates less than idleBytes within idlePeriod.
 	idlePeriod = 2 * time.Second
 	idleBytes  = 1 << 20
-	// releaseMinBytes is the least memory whose return is worth a collection.
+	// releaseMinBytes is the least amount of garbage for which a collection is forced to return memory to the
+	// system.
 	releaseMinBytes = 64 << 20
 )
 
@@ -32,8 +33,9 @@ func (u heapUsage) worthReleasing(previous heapUsage) bool {
 	return u.allocated-previous.allocated < idleBytes && u.held >= u.live+max(releaseMinBytes, u.live/4)
 }
 
-// releaseWhenIdle returns the garbage of a burst of work, such as a start with many partitions, to the
-// system. The runtime would keep it as room for the next burst. It never returns.
+// releaseWhenIdle runs forever, and gives unused heap memory back to the system whenever the node is idle.
+// After a burst of work, such as a start with many partitions, the Go runtime would otherwise keep that
+// memory.
 func releaseWhenIdle() {
 	previous := readHeapUsage()
 	for range time.Tick(idlePeriod) {

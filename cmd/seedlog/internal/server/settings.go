@@ -130,8 +130,8 @@ func checkHTTPAddress(addr string) error {
 	return nil
 }
 
-// checkPrefixCase refuses a security setting with capitals in its listener prefix if it contradicts the
-// lower-case or unprefixed setting. Seedlog would use the former, and Kafka the latter.
+// checkPrefixCase refuses a security setting such as listener.name.CLIENT.x if listener.name.client.x or plain
+// x has a different value. Seedlog would use the setting with capitals, whereas Kafka ignores it.
 func checkPrefixCase(props map[string]string) error {
 	for _, name := range cli.SortedKeys(props) {
 		lower := strings.ToLower(name)

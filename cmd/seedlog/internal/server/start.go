@@ -105,8 +105,8 @@ func (f *startFlags) serve(log *slog.Logger) error {
 
 	rt := live.New(live.Options{})
 	host := livenode.Host(rt, log)
-	// Only a node without a properties file formats its directory. Otherwise an unmounted disk could become an
-	// empty voter.
+	// Only a node without a properties file formats its directory automatically. A configured node whose disk is
+	// not mounted could otherwise format the mount point, and vote in the quorum with an empty log.
 	host.Format = f.file == "" && f.base == nil
 	objects, release, err := livenode.NodeObjectStore(cfg, log)
 	if err != nil {

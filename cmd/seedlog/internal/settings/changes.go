@@ -99,7 +99,8 @@ func (ch Changes) Apply(ctx context.Context, cl *kgo.Client, r Resource) error {
 	return err
 }
 
-// checkDeletions catches a misspelt name, which the broker would delete without complaint.
+// checkDeletions refuses to delete a setting whose name is unknown. The broker would report success for a
+// misspelt name.
 func (ch Changes) checkDeletions(ctx context.Context, cl *kgo.Client, r Resource) error {
 	for _, name := range cli.SortedKeys(ch) {
 		if ch[name] != nil || definition(r.Type, name) != nil {
@@ -116,7 +117,8 @@ func (ch Changes) checkDeletions(ctx context.Context, cl *kgo.Client, r Resource
 	return nil
 }
 
-// WarnNoEffect names the settings that were set but have no effect, or none before a restart.
+// WarnNoEffect warns of the changed settings that have no effect at all, or that take effect only after a
+// restart.
 func (ch Changes) WarnNoEffect(w io.Writer, kind kmsg.ConfigResourceType) {
 	for _, name := range cli.SortedKeys(ch) {
 		if d := definition(kind, name); ch[name] != nil && d != nil && d.Status != config.Supported {

@@ -105,7 +105,8 @@ func startDirMoves(ctx context.Context, a *kadm.Client, moves []dirMove, bytesPe
 	return nil
 }
 
-// clearDirThrottle removes the rate from the plan's brokers that move no replica any more.
+// clearDirThrottle deletes the setting logDirRate from those brokers of the plan that have finished all moves
+// between their directories.
 func clearDirThrottle(ctx context.Context, a *kadm.Client, plan *reassignment) error {
 	brokers := map[int32]bool{}
 	for _, p := range plan.Partitions {

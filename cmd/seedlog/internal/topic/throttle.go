@@ -99,8 +99,9 @@ func setConfig(name, value string) kadm.AlterConfig {
 	return kadm.AlterConfig{Op: kadm.SetConfig, Name: name, Value: &value}
 }
 
-// removableThrottles returns the plan's topics that have no moves in progress. brokers is true if no topic has any,
-// because all moves share the brokers' rates.
+// removableThrottles returns the plan's topics that have no moves in progress, and so need no throttle. The
+// result brokers reports whether the brokers' rates can be removed too. All moves share those, so it requires
+// that nothing in the cluster is moving.
 func (r *reassignment) removableThrottles(under kadm.ListPartitionReassignmentsResponses) (topics []string, brokers bool) {
 	topics = slices.DeleteFunc(r.set().Topics(), func(topic string) bool { return len(under[topic]) > 0 })
 	slices.Sort(topics)

@@ -54,8 +54,8 @@ With --topic, --partition and --start-offset, a hanging transaction is aborted o
 	return c
 }
 
-// abortByID fences the producer, as a new instance would. A plain EndTxn would let a version 1
-// producer commit the rest of its transaction.
+// abortByID aborts the open transaction of id by fencing its producer with InitProducerId. After a plain
+// EndTxn, a producer on version 1 of the transaction protocol could go on and commit the rest of its records.
 func abortByID(ctx context.Context, cl *kgo.Client, id string) error {
 	t, err := describeTxn(ctx, kadm.NewClient(cl), id)
 	if err != nil {

@@ -137,8 +137,8 @@ func describeOpen(ctx context.Context, a *kadm.Client, partitions kadm.TopicsSet
 	return open, err
 }
 
-// findOwners returns the transactional ids by producer id. It fails while a coordinator is offline,
-// whose transactions would all seem to hang.
+// findOwners returns the transactional ids by producer id. It fails if a coordinator is offline, because all
+// of that coordinator's transactions would be reported as hanging.
 func findOwners(ctx context.Context, a *kadm.Client, open []openTxn) (map[int64]kadm.DescribedTransaction, error) {
 	m, err := a.Metadata(ctx, stateTopic)
 	if err != nil {

@@ -13,7 +13,8 @@ import (
 )
 
 const (
-	// commitsPerClient and maxCommitters keep the search for a linearization short.
+	// commitsPerClient and maxCommitters keep the history of offset commits small enough for the linearizability
+	// check.
 	commitsPerClient = 50
 	maxCommitters    = 3
 )
@@ -24,7 +25,7 @@ func (w *workload) commitOffsets(ctx context.Context, id int) error {
 	if id >= maxCommitters {
 		return nil
 	}
-	// A hidden retry could apply one commit twice.
+	// Disable the client's own retries, which could apply one recorded commit twice.
 	cl, err := w.Client(kgo.RequestRetries(0))
 	if err != nil {
 		return err
@@ -33,7 +34,8 @@ func (w *workload) commitOffsets(ctx context.Context, id int) error {
 	admin := kadm.NewClient(cl)
 	for i := 0; err == nil && i < commitsPerClient && w.pace(ctx, i, commitsPerClient); i++ {
 		err = w.retry(ctx, "commit offsets", func(ctx context.Context) error {
-			// Reading first avoids commits with unknown outcomes while there is no coordinator.
+			// Fetch first. While there is no coordinator, the fetch fails harmlessly, whereas a failed commit would add an
+			// unknown outcome to the history.
 			if err := w.fetchOffset(ctx, admin, id); err != nil {
 				return err
 			}
@@ -73,8 +75,9 @@ func (w *workload) recordOffset(op linear.OffsetOp) {
 	w.offsets = append(w.offsets, op)
 }
 
-// resolvedOffsets returns the offset operations, except commits with unknown outcomes whose value was never
-// read. Values are unique, so such commits cannot explain any read, and each would double the search.
+// resolvedOffsets returns the recorded offset commits and fetches, without the commits whose outcome is
+// unknown and whose value was never fetched. Values are unique, so no fetch depends on such a commit, and each
+// would double the work of the linearizability check.
 func (w *workload) resolvedOffsets() (ops []linear.OffsetOp) {
 	read := make(map[int64]bool)
 	for _, op := range w.offsets {

@@ -60,8 +60,8 @@ func (p *proxy) serve(client net.Conn) {
 	}
 }
 
-// stripProducer removes the producer ids from a flexible Produce request in place, so that the
-// broker notices no gap or repeat. It returns a response that claims success.
+// stripProducer removes the producer ids from a flexible Produce request in place, so that the broker cannot
+// detect a dropped or repeated batch by its sequence number. It returns a forged response that claims success.
 func stripProducer(frame []byte) []byte {
 	req := kmsg.ProduceRequest{Version: int16(binary.BigEndian.Uint16(frame[2:]))}
 	clientID := int(binary.BigEndian.Uint16(frame[8:]))

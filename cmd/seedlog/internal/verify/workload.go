@@ -207,7 +207,7 @@ func (w *workload) consume(ctx context.Context, id int, ends []int64) error {
 			if len(p.Records) == 0 {
 				return
 			}
-			// The client fetches ahead, so its high watermarks cannot be ordered in time.
+			// Record no high watermark. The client prefetches, so the value may date from before this poll began.
 			poll := history.Poll{Client: id, Partition: int(p.Partition), Invoke: invoked, Return: w.stamp(), From: next[p.Partition], HighWatermark: -1}
 			for _, r := range p.Records {
 				poll.Records, next[p.Partition] = append(poll.Records, history.Seen{Offset: r.Offset, Digest: digest(r)}), r.Offset+1

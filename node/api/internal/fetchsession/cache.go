@@ -16,8 +16,8 @@ import (
 const (
 	epochInitial = 0
 	epochFinal   = -1
-	// evictionAge is how long a session must be unused, or how old a small one must be, before it can be
-	// evicted.
+	// evictionAge is the idle time after which a session can be evicted. It is also the age after which a session
+	// that is in use can be evicted for a larger one.
 	evictionAge = 2 * time.Minute
 	// partitionsPerSlot bounds the partitions of all sessions, on average per slot.
 	partitionsPerSlot = 1000

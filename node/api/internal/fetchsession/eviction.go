@@ -55,9 +55,10 @@ func (c *Cache) outdated(n int, replica bool, now clock.Instant) *Session {
 	return cmp.Or(stalest, smallest)
 }
 
-// outranked returns a consumer's session that can be evicted at any age, even during a request. A follower may
-// evict any consumer's session. A consumer may evict only those of an owner with more than half of the cache,
-// and only if its own owner stays within half. fair reports that no owner has more than half.
+// outranked returns a consumer's session that the new session may evict regardless of age, even during a
+// request. A follower may evict any consumer's session. A consumer may evict only a session whose owner (see
+// conn.OwnerOf) holds more than half of the cache, and only if its own owner stays within half. fair reports
+// that no owner holds more than half.
 func (c *Cache) outranked(n int, replica bool, owner string) (victim *Session, fair bool) {
 	// A session counts as its share of the slots or its share of the partitions, whichever is larger.
 	weights := map[string]int{}

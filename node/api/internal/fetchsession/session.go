@@ -133,8 +133,9 @@ func (p *Partition) Changed() (keep bool) {
 	return keep
 }
 
-// mark queues a partition for the next read. While the partition was idle, its leader did not see the
-// follower's requests, so mark reports when the follower was last caught up. mu must be held.
+// mark queues p for the next read. Requests skip an idle partition, so its replica has not seen the follower's
+// recent fetches. mark therefore tells the replica that the follower was still caught up at s.readAt. mu must
+// be held.
 func (s *Session) mark(p *Partition) {
 	if p.marked {
 		return
@@ -224,8 +225,9 @@ func (s *Session) close() {
 	}
 }
 
-// AppendActive appends the partitions that the request must read now, in order. During a request, each call
-// yields at least the partitions of the previous one. A new view activates all partitions.
+// AppendActive appends to targets the partitions that the request must read now, in order. During a request,
+// each call yields at least the partitions of the previous call. If view differs from that of the last read,
+// it yields all partitions.
 func (s *Session) AppendActive(targets []Target, view View, now clock.Instant) []Target {
 	for _, p := range s.activate(view, now) {
 		targets = append(targets, Target{Request: &p.request, Cached: p, Topic: p.key.topic})
@@ -256,15 +258,15 @@ func (s *Session) activate(view View, now clock.Instant) []*Partition {
 	return s.active
 }
 
-// Wait parks until need more bytes may be readable than at the targets' last read, the session is evicted,
-// or the deadline passes. It returns false if the node stops.
+// Wait parks until enough new data may be readable, the session is evicted, or the deadline passes. need is
+// the required number of bytes, counted from the targets' last read. It returns false if the node stops.
 func (s *Session) Wait(t *task.T, purgatory *replica.Purgatory, targets []Target, need int64, deadline clock.Instant) bool {
 	seen := s.woken.Generation()
 	return s.expect(targets, need) || purgatory.Park(t, &s.woken, seen, deadline) != task.Stopping
 }
 
-// expect arranges for woken to be raised once need more bytes are readable than at the targets' last read. It
-// reports whether the wait is already over.
+// expect arranges for s.woken to be raised once the bytes that became readable since the targets' last read
+// reach need. It reports whether the wait is already over.
 func (s *Session) expect(targets []Target, need int64) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -5,8 +5,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// shortTextBytes is the prefix of each string that a Layout does not count as text. These bytes can make an
-// element distinct and so add a result to the response, which costs far more memory than text does.
+// shortTextBytes is the number of leading bytes of each string that a Layout leaves out of its count. Counted
+// bytes get a low memory estimate. The first few bytes are not cheap, because they suffice to make a name
+// distinct, and each distinct name adds a result to the response.
 const shortTextBytes = 4
 
 // A Layout locates the strings of a request without decoding it. It reads one field and returns the number of

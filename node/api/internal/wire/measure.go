@@ -2,8 +2,9 @@ package wire
 
 import "github.com/twmb/franz-go/pkg/kbin"
 
-// Group requests can carry megabytes of opaque bytes, and may wait for minutes. A worst-case estimate would
-// reserve too much, so their elements and tags are counted before decoding. These are the costs in bytes.
+// The memory, in bytes, that one decoded array element and one tagged field take. The Measure functions count
+// both before decoding. A worst-case estimate from the frame size would reserve too much for group requests,
+// which can carry megabytes of opaque bytes and may wait for minutes.
 const (
 	costElement = 128 // a struct with its string headers, and its entry in the response
 	costTag     = 448 // a map with one entry
