@@ -10,7 +10,8 @@ import (
 	"seedlog/storage"
 )
 
-// quorumConfig returns the settings of the metadata quorum, without the node's identity and endpoints.
+// quorumConfig derives the metadata quorum's settings from c. It leaves the fields Identity and Endpoints
+// unset.
 func quorumConfig(c *config.Config) quorum.Config {
 	cfg := quorum.Config{
 		NodeID: c.NodeID, SnapshotBytes: c.MetadataSnapshotBytes,
@@ -55,7 +56,8 @@ func metadataLogConfig(c config.MetadataLog) storage.Config {
 	}
 }
 
-// Stopped describes a node for a recovery of the quorum.
+// Stopped returns the settings in cfg that quorum.ExportNode and quorum.ApplyRecovery need to work on the node
+// while it is not running.
 func Stopped(cfg *config.Config) quorum.StoppedNode {
 	n := quorum.StoppedNode{
 		NodeID: cfg.NodeID, LogDirs: cfg.LogDirs, MetadataLogDir: cfg.MetadataLogDir, Broker: cfg.IsBroker,

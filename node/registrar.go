@@ -22,7 +22,8 @@ type registrar struct {
 	quorum      *quorum.Host
 	router      *control.Router
 	incarnation meta.UUID
-	// displaced is the pause before the registration of another process with this node.id is replaced.
+	// displaced is the current back-off of reclaims: how long to wait before registering again after another
+	// process has registered with this node.id.
 	displaced time.Duration
 }
 
@@ -37,7 +38,8 @@ var errDisplaced = errors.New("another process has registered with this node.id:
 // registerMax bounds one attempt.
 const registerMax = 5 * time.Second
 
-// run registers whenever the metadata does not show this incarnation. It also starts auto join.
+// run registers the controller whenever the metadata lacks a registration with r.incarnation. It also starts
+// quorum.Host.AutoJoin, if that is enabled.
 func (r *registrar) run(t *task.T) {
 	if len(r.env.cfg.ControllerListeners) == 0 {
 		return // a single node without a controller listener has no endpoint to register
@@ -72,8 +74,9 @@ func (r *registrar) run(t *task.T) {
 	}
 }
 
-// reclaims waits, longer each time, and reports whether to replace another process's registration. Two
-// running processes would otherwise replace each other's without end. The one that is the voter wins.
+// reclaims reports whether to register again after another process with this node.id has replaced this one's
+// registration. Two running processes must not keep replacing each other's in a tight loop. So reclaims first
+// sleeps, longer on each call, and returns false if the voter set has this node.id with another directory ID.
 func (r *registrar) reclaims(t *task.T) bool {
 	r.displaced = retry.Backoff{Min: retryMax, Max: registerMax}.Next(r.displaced)
 	if !t.Sleep(t.Now().Add(r.displaced)) {

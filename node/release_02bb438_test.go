@@ -41,7 +41,8 @@ const (
 	secondUserSecret = "-secret" // a password is the user's name with this suffix
 )
 
-// ledger is the topic "ledger": each transaction writes its id twice.
+// ledger lists the transactions in the topic "ledger", and how each ends. Each writes two records that hold
+// its id.
 var ledger = []struct{ id, end string }{{"first", "commit"}, {"mistake", "abort"}, {"second", "commit"}, {openTxn, ""}}
 
 var secondUsers = map[string]kadm.ScramMechanism{"alice": kadm.ScramSha256, "bob": kadm.ScramSha512}

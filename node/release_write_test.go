@@ -25,8 +25,8 @@ func TestWriteReleaseData(t *testing.T) {
 	writeRelease(t, *releaseBinary, releaseData, releasePort, nil, func(string, string, int16) {})
 }
 
-// writeRelease runs a binary on one node and on three, and packs its directories into folder. fillMore
-// adds to what fillRelease writes.
+// writeRelease runs a released Seedlog binary as one node and as three, fills each cluster with data, and
+// archives the data directories in folder. fillMore writes further data after fillRelease.
 func writeRelease(t *testing.T, binary, folder string, port int, settings []string, fillMore func(dir, addr string, nodes int16)) {
 	addr := fmt.Sprint("127.0.0.1:", port)
 	for _, c := range []struct {

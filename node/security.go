@@ -33,8 +33,9 @@ func (s *security) load(t *task.T) (err error) {
 	return err
 }
 
-// check validates the listeners under the dynamic settings on disk. A setting that only Kafka supports is an
-// obstacle only in a takeover. Later, it may have been fixed in metadata that is not on this disk yet.
+// check validates the listeners' security settings, including the dynamic ones in the metadata on disk. It
+// adds settings that only Kafka supports to in.Obstacles, but only if Kafka was the last to register this
+// node. On later starts, such a setting may already be fixed in metadata that this node has yet to fetch.
 func (s *security) check(t *task.T, in *quorum.Inspection) error {
 	if n := in.Image.NumDelegationTokens(); n > 0 && s.env.cfg.DelegationTokens().Secret == "" && in.Image.RegisteredByKafka(s.env.cfg.NodeID) {
 		in.Obstacles = append(in.Obstacles, fmt.Errorf("the metadata contains delegation tokens (%d): set delegation.token.secret.key as in Kafka, or run kafka-delegation-tokens --expire", n))
@@ -49,7 +50,8 @@ func (s *security) check(t *task.T, in *quorum.Inspection) error {
 	return err
 }
 
-// loadCredentials reads the SCRAM credentials that a controller listener uses until there is an image.
+// loadCredentials reads the SCRAM credentials from the metadata on disk. Controller listeners authenticate
+// with them until the quorum publishes its first metadata image.
 func (s *security) loadCredentials(t *task.T, q *quorum.Host) (err error) {
 	if slices.ContainsFunc(s.env.cfg.ControllerListeners, s.authn.AcceptsScram) {
 		s.storedCredentials, err = q.StoredCredentials(t)

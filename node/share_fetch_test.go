@@ -211,7 +211,8 @@ func TestAnExpiredLockWakesAWaitingFetch(t *testing.T) {
 	q.worker("b").expect("0-0:2")
 }
 
-// A second leader that chose the latest offset again would skip the record.
+// A share group starts at the latest offset, which must be stored at the first fetch. Otherwise a restarted
+// leader would pick the latest offset again, and skip the records written in between.
 func TestTheInitialOffsetIsStoredBeforeAnyAcknowledgement(t *testing.T) {
 	dir := t.TempDir()
 	q := newWorkQueue(t, dir, nil)

@@ -104,7 +104,8 @@ func (s *shareGroups) runJob(t *task.T, epoch int32, job group.ShareJob) []share
 	return results
 }
 
-// stampJob returns a stamp above those of the group's earlier jobs, unless the epoch has ended.
+// stampJob returns a stamp that orders a new job of group id after the group's earlier jobs. ok is false if
+// this broker no longer leads the group's partition of __consumer_offsets in epoch.
 func (s *shareGroups) stampJob(id string, epoch int32) (stamp sharestate.Stamp, ok bool) {
 	image := s.env.image.Load()
 	p := image.Topic(coord.Topic).Partition(coord.GroupPartition(image, id))
@@ -112,8 +113,8 @@ func (s *shareGroups) stampJob(id string, epoch int32) (stamp sharestate.Stamp, 
 	return stamp, p != nil && p.Leader == s.env.cfg.NodeID && p.LeaderEpoch == epoch
 }
 
-// replaceLostState initializes the share-partitions that have no state. A summary may be stale, so it
-// uses the first state epoch, which leaves any existing state alone.
+// replaceLostState initializes those of keys for which the share coordinator reports no state. The report may
+// be stale, so it initializes with state epoch 1, the lowest, which leaves any existing state alone.
 func (s *shareGroups) replaceLostState(t *task.T, keys []sharestate.Key, stamp sharestate.Stamp, until clock.Instant) {
 	var lost []sharestate.Init
 	for i, r := range s.state.Summarize(t, keys, until) {

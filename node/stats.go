@@ -53,7 +53,8 @@ type Stats struct {
 	Impairment partition.Impairment
 	// Shares is zero on a node that is not a broker.
 	Shares ShareStats
-	// SetAside is from the last scan of the log directories.
+	// SetAside lists the data that was set aside rather than deleted, such as stray partitions, as of the last
+	// scan of the log directories.
 	SetAside []SetAsideItem
 }
 

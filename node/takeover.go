@@ -11,8 +11,9 @@ import (
 	"seedlog/node/quorum"
 )
 
-// InspectTakeover adds to in.Obstacles the dynamic settings that only Kafka applies. It adds nothing
-// once Seedlog has registered the node, because the remedies need Kafka.
+// InspectTakeover checks a node whose directories Seedlog is taking over from Kafka. It adds to in.Obstacles
+// the dynamic settings that Kafka applies and Seedlog does not. It adds nothing once Seedlog has registered
+// the node, because the suggested fixes need a running Kafka.
 func InspectTakeover(_ *task.T, _ disk.Disk, in *quorum.Inspection, nodeID int32, _ []string) error {
 	if !in.Image.RegisteredByKafka(nodeID) {
 		return nil

@@ -37,8 +37,9 @@ type Broker struct {
 	State State
 }
 
-// MissingRacks returns the open brokers without a rack, if another open broker has one. That is usually
-// an oversight, and a balance would copy a replica of most partitions to the smaller group.
+// MissingRacks returns the open brokers without a rack, if another open broker has one. That is usually an
+// oversight, and a costly one: brokers without a rack count as one more rack, so a plan with Options.Balance
+// would copy many replicas just to spread partitions over it and the real racks.
 func MissingRacks(brokers []Broker) (ids []int32) {
 	someHaveOne := false
 	for _, b := range brokers {
@@ -70,16 +71,20 @@ type Partition struct {
 	Fixed bool
 }
 
-// PausesWhileCopied reports whether a new replica stops acks=all writes until it is in sync, if Kafka or an
-// earlier release leads. They limit min.insync.replicas to the number of replicas, including those being added.
+// PausesWhileCopied reports whether adding a replica to p would stop acks=all writes until that replica is in
+// sync. This happens if p has fewer than minISR replicas and its leader runs Kafka or an earlier Seedlog
+// release. Such a leader requires min(minISR, number of replicas) in-sync replicas, and counts the replicas
+// being added in that number.
 func (p Partition) PausesWhileCopied(minISR int) bool { return len(p.Replicas) < minISR }
 
 // Options say how much a plan may copy.
 type Options struct {
-	// Balance permits copies that only serve racks and balance. Without it, a plan copies just the
-	// replicas that goal 1 requires, and pursues the other goals by where it puts them.
+	// Balance permits copying replicas only to even out racks and brokers. Without it, a plan copies just the
+	// replicas needed to reach the replication factors and empty the leaving brokers, and improves the balance
+	// only by where it puts those.
 	Balance bool
-	// SlackBytes is a difference between two brokers that is never worth another copy.
+	// SlackBytes is the tolerated difference between two brokers' total bytes. No replica is copied to reduce a
+	// difference this small.
 	SlackBytes int64
 }
 
@@ -99,8 +104,8 @@ func (m Move) Removed() []int32 { return without(m.Replicas, m.Target) }
 type Plan struct {
 	// Moves are in the order of the partitions.
 	Moves []Move
-	// Short lists the partitions that have too few brokers for goal 1. They keep replicas on leaving
-	// brokers rather than lose them.
+	// Short lists the partitions for which too few brokers remain to reach the replication factor. They keep
+	// replicas on leaving brokers rather than lose them.
 	Short []Partition
 }
 

@@ -40,8 +40,8 @@ func inState(brokers []Broker, state State) (ids []int32) {
 	return ids
 }
 
-// drawPartitions puts replicas on the first brokers only, so that the others are new. No partition
-// wants more than most replicas.
+// drawPartitions draws random partitions whose replicas are on a prefix of brokers, so that the remaining
+// brokers are empty. The argument most limits the wanted replication factor.
 func drawPartitions(t *rapid.T, brokers []Broker, most int) []Partition {
 	var ids []int32
 	for _, b := range brokers[:rapid.IntRange(1, len(brokers)).Draw(t, "old brokers")] {
@@ -161,7 +161,7 @@ func openBrokers(n, racks int) []Broker {
 	return brokers
 }
 
-// striped places a topic on consecutive brokers below n.
+// striped returns a topic's partitions, with the replicas of partition i on brokers i, i+1, ... modulo n.
 func striped(topic string, partitions, factor, n int, bytes int64) []Partition {
 	out := make([]Partition, partitions)
 	for i := range out {
@@ -173,7 +173,7 @@ func striped(topic string, partitions, factor, n int, bytes int64) []Partition {
 	return out
 }
 
-// sum adds a value of each partition to its brokers, which are numbered from 0.
+// sum returns, by broker ID, the total of value(p) over the partitions that have a replica on that broker.
 func sum(partitions []Partition, brokers int, value func(Partition) int64) []int64 {
 	out := make([]int64, brokers)
 	for _, p := range partitions {

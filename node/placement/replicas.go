@@ -81,7 +81,8 @@ func (l *layout) vacancy(p int) int32 {
 	return best
 }
 
-// spreadOverRacks moves replicas out of racks that have two more of a partition than another rack.
+// spreadOverRacks moves a partition's replicas out of any rack that holds at least two more of them than
+// another rack.
 func (l *layout) spreadOverRacks() {
 	for p := range l.partitions {
 		for len(l.racks) > 1 && l.spreadOnce(p) {

@@ -18,8 +18,9 @@ import (
 	"seedlog/node/raft"
 )
 
-// silentChecks is how many times in a row a voter must be found silent before a node with its ID
-// removes it. Once is not enough, because a new leader has not heard from anyone.
+// silentChecks applies when a voter has this node's ID but another directory ID. This node requests that
+// voter's removal after this many consecutive checks show no recent fetch from it. One check is not enough,
+// because a new leader has not heard from anyone.
 const silentChecks = 2
 
 var errVoterRuns = errors.New("another running node is a voter with this node.id")

@@ -502,8 +502,9 @@ func (c *cluster) change(fn func(t *task.T, h *quorum.Host) int16) (code int16) 
 	return code
 }
 
-// If only an isolated leader's log has the raised level, truncation undoes it. That node uses the static
-// voters again, even after a restart, and the next leader can raise the level.
+// An isolated leader appends a raise of kraft.version that no other node receives, so the record is later
+// truncated. That node then uses the static voters again, even after a restart, and the next leader can raise
+// kraft.version.
 func TestTruncationUndoesARaisedVersion(t *testing.T) {
 	for _, restart := range []bool{false, true} {
 		c := newCluster(t, 22, 3, sched.Calm())

@@ -69,7 +69,7 @@ type member struct {
 	inc      *incarnation
 }
 
-// incarnation is one process.
+// incarnation is one run of a member's process, from boot until it exits or is killed.
 type incarnation struct {
 	m     *member
 	rt    *sched.Runtime
@@ -493,7 +493,7 @@ func (c *cluster) leader() *member {
 	return best
 }
 
-// up formats and boots all members. The first members, as many as voters, form the quorum.
+// up formats and boots all members, with c.members[:voters] as the voter set.
 func (c *cluster) up(voters int) {
 	for i, m := range c.members {
 		n := voters

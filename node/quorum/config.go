@@ -26,20 +26,24 @@ type Env struct {
 	Net    net.Network
 	Rand   *rand.Rand // for election timeouts
 	Events event.Sink // may be nil
-	// LeaderMoved, if set, is called when Leader has changed. It must not wait.
+	// LeaderMoved, if set, is called when the result of Host.Leader has changed. It must not wait.
 	LeaderMoved func()
 	// Credentials secure the connections to other members; nil is PLAINTEXT.
 	Credentials peer.Credentials
-	// DiskFull, if set, reports that space is short. Snapshots then keep the log small.
+	// DiskFull, if set, reports whether disk space is short. The Host then takes snapshots more often, to keep the
+	// log small.
 	DiskFull func() bool
-	// HeldBack, if set, reports that a listener has not acted on any delta yet, although it may have
-	// received some. Until it has, deletions count as unseen and no snapshot is taken.
+	// HeldBack, if set, reports whether a Listener is still putting off the deltas that it receives, as a starting
+	// broker does until it hosts its partitions. Meanwhile the Host takes no snapshot and remembers all topic
+	// deletions, so that a crash cannot make the Listener miss one.
 	HeldBack func() bool
-	// DiskCalls, if set, counts the steps that may write to the metadata directory.
+	// DiskCalls, if set, tracks the Raft loop's steps that may write to the metadata directory, so that the
+	// watchdog can detect a hung disk.
 	DiskCalls *watchdog.DiskCalls
 	// TagFetch, if set, may add tagged fields to each Fetch request. It must not wait.
 	TagFetch func(*kmsg.Tags)
-	// DataDirs, if set, lists the node's other log directories. Each records which metadata is committed.
+	// DataDirs, if set, lists the log directories that do not hold the metadata log. The Host keeps a file in each
+	// that records which metadata is committed.
 	DataDirs func() []*storage.Dir
 }
 

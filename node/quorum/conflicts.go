@@ -10,7 +10,8 @@ import (
 	"seedlog/node/internal/failure/stuck"
 )
 
-// conflictLogInterval is the shortest pause between two log lines of one kind. Health counts every refusal.
+// conflictLogInterval is the shortest pause between two log lines for the same kind of conflict. The node's
+// health monitor still counts every rejected message.
 const conflictLogInterval = time.Minute
 
 const divergedRemedy = `Voters that started empty or from old copies formed another quorum. Nothing was deleted. Stop all nodes, and choose the side to keep. ` +

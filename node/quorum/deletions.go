@@ -15,18 +15,18 @@ import (
 	"seedlog/storage/record"
 )
 
-// deletions maintains metadir.DeletedFile, and belongs to the Raft loop's task.
+// deletions maintains metadir.DeletedFile, a list of deleted topic IDs. Only the Raft loop's task uses it.
 //
-// A snapshot does not record deletions. Without the file, a broker that is killed after installing a leader's
-// snapshot would treat the directories of deleted topics as strays. Stale entries are harmless, because topic
-// IDs are never reused.
+// A snapshot does not record topic deletions. Without the file, a broker that is killed after installing a
+// leader's snapshot would not know that those topics were deleted, and would keep their directories as strays.
+// Stale entries are harmless, because topic IDs are never reused.
 type deletions struct {
 	disk   disk.Disk
 	path   string
 	reader *logReader
 
 	topics []meta.UUID
-	end    int64 // the end of the snapshot; topics can be dropped once the listeners have reached it
+	end    int64 // the end offset of the leader's snapshot; topics is obsolete once the listeners reach it
 }
 
 // add appends the topics that are not listed yet.
@@ -62,9 +62,10 @@ func (d *deletions) load(t *task.T, r *replayer) error {
 	return nil
 }
 
-// save updates the file before a leader's snapshot replaces the log. It lists the topics that the replayed
-// image or the log has and the snapshot lacks, and the deletions that some listener has not seen. Any of these
-// topics may have directories on this node, even from before a restart.
+// save updates metadir.DeletedFile before the leader's snapshot id, whose content is image, replaces the log.
+// The file lists the topics that are in r.image or the local log but not in image, and the deleted topics that
+// some listener has yet to hear of. Any of these topics may have directories on this node, even from before a
+// restart.
 func (d *deletions) save(t *task.T, id raft.SnapshotID, image *meta.Image, r *replayer, p *publisher) error {
 	if p.published.Load() >= d.end-1 {
 		d.topics = nil

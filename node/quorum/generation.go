@@ -1,11 +1,12 @@
 package quorum
 
-// A recovery begins a new generation of the quorum, whose log contradicts the earlier one's. Members
-// of different generations must never vote for or fetch from each other. So a recovered member
-// appends its recovery's ID to the cluster ID in its requests, which every release refuses otherwise.
+// Quorum recovery (see PlanRecovery) replaces a lost quorum with a new "generation", whose log contradicts the
+// old one. Members of different generations must never vote for or fetch from each other. So a recovered
+// member appends the recovery's ID to the cluster ID in its requests. A member without that recovery, whatever
+// release it runs, sees a foreign cluster ID and rejects the request.
 //
-// A refusal names the refusing member's generation in a tagged field. A member that learns of a later
-// generation this way stops, and does not start again before the recovery is applied to it.
+// The rejection carries the rejecting member's generation number in a tagged field. A member that learns of a
+// later generation this way stops, and does not start again before the recovery is applied to it.
 
 import (
 	"encoding/binary"
@@ -28,7 +29,8 @@ var ErrSuperseded = errors.New("the metadata quorum was recovered without this n
 
 const (
 	recoverySeparator = "/recovery/"
-	// generationTag is far above Kafka's tags. Its value is an int32.
+	// generationTag is the tagged field in which a rejection carries the responder's generation, as an int32. Its
+	// number is far above those of Kafka's tags.
 	generationTag = 0x5eed
 )
 

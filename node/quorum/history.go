@@ -35,7 +35,8 @@ func newHistory(env *Env, log Log, path string) *history {
 
 func (h *history) current() lineage.History { return *h.known.Load() }
 
-// load reads the files, and returns how far they and the newest snapshot show the log to be committed.
+// load reads the history file of each log directory. It returns the offset below which those files or the
+// newest snapshot prove the local log to be committed.
 func (h *history) load(t *task.T, own raftLog, generation int32) (proven int64, err error) {
 	stored, err := h.files.read(t)
 	if err != nil {
@@ -93,8 +94,8 @@ func (h *history) commit(t *task.T, end int64) error {
 	return nil
 }
 
-// stamp returns the CRC of the span's first batch if that batch begins the epoch, and otherwise 0. It ignores
-// read errors, because the replayer reports them if it needs the batch.
+// stamp computes s.Stamp: the CRC of the batch at s.From if that batch begins s.Epoch, and otherwise 0. It
+// ignores read errors, because the replayer reports them if it needs the batch.
 func (h *history) stamp(t *task.T, s lineage.Span) (crc uint32) {
 	b, err := h.log.ReadInto(t, s.From, 1, storage.ToLogEnd, true, nil)
 	it := record.NewBatches(b)

@@ -16,7 +16,8 @@ import (
 // historyRetry is the pause after a failed write.
 const historyRetry = 10 * time.Second
 
-// historyFiles writes the history to the log directories. Each has a task, so that a slow disk delays no other.
+// historyFiles stores which metadata is known to be committed, in metadir.HistoryFile of every log directory.
+// Each directory has its own writer task, so that a slow disk delays no other.
 type historyFiles struct {
 	dirs   []metadir.HistoryDir // the first one holds the metadata log
 	known  *task.Published[lineage.History]
@@ -54,8 +55,9 @@ func (f *historyFiles) request(end int64) {
 	}
 }
 
-// awaitTopics waits until the metadata directory's history file covers the topics that a delta creates, or its
-// write has failed. A replica must not exist on disk before the record that its topic is committed.
+// awaitTopics returns at once unless d creates a topic. Then it waits until the metadata directory's history
+// file records d as committed, or the write has failed. A replica's folder must not be created before the file
+// shows its topic to be committed.
 func (f *historyFiles) awaitTopics(t *task.T, d *meta.Delta) {
 	if !slices.ContainsFunc(d.Topics, func(c meta.TopicDelta) bool { return c.Old == nil }) {
 		return

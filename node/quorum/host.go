@@ -70,8 +70,9 @@ func (h *Host) AutoJoin(t *task.T) {
 	j.run(t)
 }
 
-// AwaitCloneCheck waits until this node has checked its address in the voter set for another process with its
-// identity. It returns false if the node must stop.
+// AwaitCloneCheck waits for the startup check that detects whether this node is a copy of one that still runs.
+// The check contacts the address that the voter set lists for this node. AwaitCloneCheck returns false if the
+// node must stop.
 func (h *Host) AwaitCloneCheck(t *task.T) bool { return h.filter.awaitCloneCheck(t) }
 
 // ClusterID returns the cluster's ID.
@@ -111,7 +112,7 @@ func (h *Host) Leader() (id, epoch int32) {
 }
 
 // LeaderAddr is like Leader, and also returns the leader's controller address as "host:port", or "". A leader
-// that has committed different metadata counts as unknown.
+// whose committed metadata contradicts this node's counts as unknown.
 func (h *Host) LeaderAddr() (id, epoch int32, addr string) { return h.filter.trustedLeader() }
 
 // Leads reports whether this node is the leader. Comparing IDs is not enough, because a misconfigured node may have the same ID.
@@ -124,27 +125,29 @@ func (h *Host) WithoutLeader(now clock.Instant) string { return h.view.explainNo
 // OtherVoters returns the IDs of the other voters in the log's latest voter set.
 func (h *Host) OtherVoters() []int32 { return h.view.otherVoters() }
 
-// NamesakeVotes reports whether a voter has this node's ID and another directory.
+// NamesakeVotes reports whether the voter set has an entry with this node's ID but a different directory ID.
 func (h *Host) NamesakeVotes() bool { return h.view.hasVoterWithOtherDirectory() }
 
-// AwaitTerm waits until this node leads in an epoch after past, and has replayed all earlier epochs.
+// AwaitTerm waits until this node is the leader in an epoch greater than past, and has replayed the records of
+// all earlier epochs.
 func (h *Host) AwaitTerm(t *task.T, past int32) (Term, error) { return h.term.awaitTerm(t, past) }
 
-// Append queues records as one batch at offset base, in the term of epoch, and returns the batch's last
-// offset. It does not wait for the disk; use WaitCommitted for that.
+// Append queues records as one batch at offset base, if this node still leads in epoch, and returns the
+// batch's last offset. It does not wait for the disk; use WaitCommitted for that.
 //
-// The caller is the term's only appender and tracks base itself. If a voter change has taken that offset,
-// Append returns ErrMoved. The caller must then call NextOffset and rebuild any records that depend on their
-// offset.
+// Only one caller may append in a Term, and it tracks base itself. The Host also appends voter changes. If one
+// has taken offset base, Append returns ErrMoved. The caller must then call NextOffset and rebuild any records
+// that depend on their offset.
 func (h *Host) Append(unixMilli int64, epoch int32, base int64, records []meta.Record) (last int64, err error) {
 	return h.term.enqueue(unixMilli, epoch, base, records)
 }
 
-// NextOffset returns the base offset for the next Append, or ErrNotLeader outside the term of epoch.
+// NextOffset returns the base offset for the next Append, or ErrNotLeader unless this node has a current Term
+// with the given epoch.
 func (h *Host) NextOffset(epoch int32) (int64, error) { return h.term.nextOffset(epoch) }
 
-// WaitCommitted waits until offset is committed in the term of epoch. After ErrNotLeader, ErrTimeout or
-// ErrStopping, the record may or may not be committed later.
+// WaitCommitted waits until offset is committed while this node leads in epoch. After ErrNotLeader, ErrTimeout
+// or ErrStopping, the record may or may not be committed later.
 func (h *Host) WaitCommitted(t *task.T, epoch int32, offset int64, until clock.Instant) error {
 	return h.term.waitCommitted(t, epoch, offset, until)
 }

@@ -77,8 +77,9 @@ func Inspect(t *task.T, d disk.Disk, dir string, cfg Config) (*Inspection, error
 	return in, nil
 }
 
-// CheckLogDirs returns an error if the log directories were last used with another metadata log than the
-// inspected one, and no other voter can supply the right log.
+// CheckLogDirs detects a moved, lost or shortened metadata log. It returns an error if the log is in one of
+// logDirs instead of metadataLogDir. It returns ErrLost if the directories show that the log once had more
+// committed records, and no other voter can supply them.
 //
 // It uses only cfg.NodeID, StaticVoters and Bootstrap.
 func (in *Inspection) CheckLogDirs(t *task.T, d disk.Disk, metadataLogDir string, logDirs []string, cfg Config) error {

@@ -43,8 +43,9 @@ type joinGuard struct {
 	superseded bool          // a later generation of the quorum has rejected this node
 }
 
-// checkClusterID stops this node if err shows that the quorum has another cluster ID. A recovered node is
-// exempt, because voters of the old generation return the same error to it.
+// checkClusterID stops a node that has not joined yet if err, from the controller at addr, is
+// INCONSISTENT_CLUSTER_ID. A node that has applied a quorum recovery is exempt, because voters of its own
+// cluster return that error until they apply the recovery too.
 func (g *joinGuard) checkClusterID(addr string, err error) {
 	if g.joined() || g.self.recovery().ID != "" || !errors.Is(err, kerr.InconsistentClusterID) {
 		return
@@ -74,8 +75,9 @@ func (g *joinGuard) checkLeaderID(t *task.T, r *raft.Reply) {
 	}
 }
 
-// checkRecovery stops this node if err shows that a later generation rejected it. A marker file keeps the node
-// from starting again, even if it cannot reach the new quorum then.
+// checkRecovery stops this node if err shows that the quorum was recovered without it. It writes
+// metadir.SupersededFile, which keeps the node from starting again even if it cannot reach the new quorum
+// then.
 func (g *joinGuard) checkRecovery(t *task.T, err error) {
 	var later generationError
 	if !errors.As(err, &later) || later.generation <= g.self.recovery().Generation {

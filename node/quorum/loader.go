@@ -12,7 +12,7 @@ import (
 	"seedlog/storage/record"
 )
 
-// loader restores the parts whose state is on disk. It exists only during Open, before any other task runs.
+// loader restores a Host's state from disk. It exists only during Open, before any other task runs.
 type loader struct {
 	self         *localNode
 	disk         disk.Disk
@@ -147,7 +147,8 @@ func (l *loader) loadSnapshot(t *task.T, id raft.SnapshotID) (n logSummary, err 
 		return n, err
 	}
 	if id.EndOffset == 0 {
-		// Kafka 4.4 keeps the bootstrap records here. They count once a leader has appended them.
+		// Kafka 4.4 keeps the bootstrap records in the snapshot at offset 0. Leave them out of the image: they take
+		// effect only when a leader appends them to the log.
 		l.bootstrap, s.Records = metadir.BootstrapRecords(s), nil
 	}
 	image, err := metadir.SnapshotImage(s, id)

@@ -22,8 +22,9 @@ type localNode struct {
 	lastRecovery task.Published[meta.Recovery]
 }
 
-// resolveEndpoints returns the endpoints that the core advertises. If none are configured, or only their ports
-// are, it prefers this node's entry in the latest voter set. The result replaces guessed endpoints in n.
+// resolveEndpoints returns the endpoints that this node advertises to the quorum, normally n.endpoints. It
+// uses this node's entry in the latest voter set instead if n.endpoints is empty, or if their host names were
+// guessed and the entry has the same ports. If guessed is set, it also stores the result in n.endpoints.
 func (n *localNode) resolveEndpoints(guessed bool, sets []raft.VoterSet) []raft.Endpoint {
 	endpoints := n.endpoints
 	if (len(endpoints) == 0 || guessed) && len(sets) > 0 {

@@ -91,8 +91,8 @@ func (l *raftLoop) run(t *task.T) error {
 // one chunk of the log. If there was no work, it waits for some.
 func (l *raftLoop) turn(t *task.T) error {
 	seen := l.inbox.work.Generation()
-	// Handle the queued messages at a time before the core's next deadline. They may have arrived in time, and any
-	// step at or after the deadline would trigger the timeout.
+	// While the queued messages are handled, keep l.now below the core's next deadline. They may have arrived
+	// before that deadline, and a step at or after it would trigger the timeout.
 	began := l.clock.Progress(t.Now())
 	l.now = max(l.now, min(began, l.core.NextDeadline()-1))
 	in := l.inbox.take()

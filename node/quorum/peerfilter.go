@@ -122,7 +122,7 @@ func (f *peerFilter) classify(t *task.T, from *processInfo) (objection, ticket) 
 	f.mu.Unlock()
 	next, own := ticket{f.process, number}, key == f.voterKey(f.self.key)
 	switch {
-	case from.registered && !own: // a registered broker may have replaced a hung process, which the controller rejects
+	case from.registered && !own: // a registered broker may be replacing a hung process; the controller rejects the old one
 	case verdict == clones.Clone, own && p.Ticket > 0 && p.Started > f.started:
 		return provenClone, next
 	case verdict == clones.Hold, own:
@@ -174,8 +174,9 @@ func (f *peerFilter) accept(t *task.T, addr string, resp kmsg.Response) (process
 	return from, nil
 }
 
-// reportCommit passes another node's committed end to the core of a starting controller, whose own log may be
-// an old copy.
+// reportCommit tells the Raft core how far another node has committed the log, if that is further than this
+// node knew. Only a controller that is still starting needs this, because its own log may have been restored
+// from an old copy.
 func (f *peerFilter) reportCommit(from *processInfo) {
 	if end := endOf(from.history); !f.observer && !f.joined() && end.EndOffset > f.history.required().EndOffset {
 		f.inbox.post(inbound{event: raft.CommitReported{End: end}})
@@ -189,9 +190,10 @@ func (f *peerFilter) hasDiverged(addr string) bool {
 	return slices.Contains(f.diverged, addr)
 }
 
-// checkOwnAddress sends Fetch requests to this node's address in the voter set. Normally the node reaches
-// itself. A clone reaches the original instead, and so is detected even without a leader. The node sends
-// nothing else until this returns, because the leader would count a clone's fetches as the original's.
+// checkOwnAddress detects whether this node is a clone, that is, a copy of a node that still runs. It sends
+// Fetch requests to the address that the voter set lists for this node. Normally the node reaches itself. A
+// clone reaches the original instead, and so is detected even without a leader. The node sends nothing else
+// until this returns, because the leader would count a clone's fetches as the original's.
 func (f *peerFilter) checkOwnAddress(t *task.T) {
 	defer f.checked.Set()
 	voters := f.view.voters()

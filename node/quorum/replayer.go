@@ -121,8 +121,9 @@ func (r *replayer) beforePublish(delta *meta.Delta) (*meta.Delta, error) {
 	return delta, nil
 }
 
-// afterPublish reports whether the listeners act on deltas yet. Until they do, it keeps each delta's deletions
-// and does not mark the image as ready for a snapshot.
+// afterPublish is called after delta was published. While Env.HeldBack is true, it adds the delta's deleted
+// topics to r.deleted and returns false. Otherwise it clears r.deleted, allows a snapshot unless a metadata
+// transaction is open, and returns true.
 func (r *replayer) afterPublish(delta *meta.Delta) bool {
 	if r.heldBack != nil && r.heldBack() {
 		r.deleted = append(r.deleted, delta.Deleted...)

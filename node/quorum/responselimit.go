@@ -8,15 +8,15 @@ import (
 )
 
 const (
-	// responseMinBytes is the size below which the limit is not halved. A leader always sends at least one whole
-	// batch.
+	// responseMinBytes is the size at which a responseLimit stops shrinking. A leader sends at least one whole
+	// batch whatever the limit.
 	responseMinBytes     = 512
 	responseDefaultBytes = 1 << 20
 )
 
-// responseLimit is how many bytes a follower asks the leader for. A response that takes longer than
-// the fetch timeout is abandoned, so a fixed limit would keep a follower on a slow link from ever
-// catching up. The zero value asks for the most.
+// responseLimit adapts how many bytes a follower asks the leader for. A response that takes longer than the
+// fetch timeout is abandoned, so a fixed limit would keep a follower on a slow link from ever catching up. The
+// zero value asks for the configured maximum.
 type responseLimit struct {
 	halvings    int
 	outstanding bool // the last request has no response yet
@@ -39,7 +39,8 @@ func (l *responseLimit) responded(took, timeout time.Duration) {
 	}
 }
 
-// sharedLimit is a responseLimit with a lock. An abandoned request's task may still use it beside its successor.
+// sharedLimit is a responseLimit with a lock. It needs one because the task of an abandoned request may still
+// be running when another task sends the next request.
 type sharedLimit struct {
 	maxBytes int32
 	timeout  time.Duration

@@ -57,8 +57,9 @@ func (sn *snapshotter) dueAt(r *replayer) clock.Instant {
 	return clock.Never
 }
 
-// threshold returns how many bytes are replayed between snapshots. On a full disk it is about the size of a
-// snapshot, so that restarts and elections do not use up the reserved space.
+// threshold returns how many bytes of log are replayed between snapshots. On a full disk it drops to about the
+// size of a snapshot. The log is then trimmed sooner, so the records that restarts and elections append do not
+// use up the disk's reserved space.
 func (sn *snapshotter) threshold(image *meta.Image) int64 {
 	if sn.diskFull != nil && sn.diskFull() {
 		return min(sn.snapshotBytes, 16<<10+256*int64(image.NumPartitions()))

@@ -14,7 +14,8 @@ import (
 const (
 	// processTag holds a processInfo. A response has this tag only if its request had it.
 	processTag = 10030
-	// catchingUpTag is empty. It is raft.Fetch.CatchingUp in a request, and raft.Reply.Provisional in a response.
+	// catchingUpTag is a flag without a value. Its presence sets raft.Fetch.CatchingUp in a request, and
+	// raft.Reply.Provisional in a response.
 	catchingUpTag = 10031
 )
 
@@ -38,7 +39,8 @@ type processInfo struct {
 	address string
 	// registered is true for a broker-only node whose registration the controller has accepted.
 	registered bool
-	// ticket is newly issued in a response, and the last one received in a request. See package clones.
+	// ticket is a number that each response issues and the next request echoes. Package clones uses it to detect
+	// two processes with one identity.
 	ticket    ticket
 	objection objection // set only in a response
 	history   lineage.History

@@ -103,9 +103,9 @@ func (w *view) destination(s *raft.Send) string {
 	return addr
 }
 
-// anyAddress returns the next server to ask for the leader, or "" if there is only this node. It
-// rotates through the bootstrap servers and the voters in the log, since the voters may have
-// changed. It skips the target of the last Fetch: a hung leader would cost another fetch timeout.
+// anyAddress returns the next server to ask who the leader is, or "" if there is only this node. It rotates
+// through the bootstrap servers and also the voters in the log, since the bootstrap list may be out of date.
+// It skips the target of the last Fetch, which may be a hung leader that would cost another fetch timeout.
 func (w *view) anyAddress() string {
 	w.mu.Lock()
 	defer w.mu.Unlock()

@@ -1,10 +1,11 @@
 package raft
 
-// Raft assumes that a voter keeps its log and its vote. A voter that starts without them may have
-// acknowledged records that it no longer has, so it is catching up until it reaches a leader's high
-// watermark. Until then its vote and its Fetch count only if the other voters make them safe.
+// Raft assumes that a voter never loses its log or its vote. A voter that starts without them may have
+// acknowledged records that it no longer has. It is called "catching up" until its log reaches a leader's high
+// watermark. Meanwhile its votes and fetches count only if enough other voters take part to make up for what
+// it forgot; see Core.conclusive.
 //
-// A new cluster is the exception: voters with empty logs elect one of them, unless they know of
+// A new cluster is the exception: voters with empty logs elect one of themselves, unless they know of
 // committed records.
 
 import (
@@ -63,9 +64,10 @@ func (c *Core) endCatchUp(s *step) {
 	}
 }
 
-// conclusive reports whether a group of voters, of which catchingUp are catching up, knows every decision of
-// any earlier majority. That holds if every majority overlaps the group's intact voters, or if the group is
-// the whole voter set.
+// conclusive reports whether a group of voters is large enough to know every vote and commit of any earlier
+// majority. voters is the group's size, and catchingUp is how many of its members may have lost state. The
+// other members must be at least half of the voter set, so that they overlap every majority, or else the group
+// must be the whole voter set.
 func (c *Core) conclusive(voters, catchingUp int) bool {
 	n := len(c.Voters())
 	return voters-catchingUp >= n-n/2 || voters >= n
@@ -80,8 +82,9 @@ func (c *Core) elected(s *step) bool {
 	return c.majority(len(c.granted)) && c.conclusive(len(c.granted), provisional) && !c.LacksCommitted(s.now)
 }
 
-// markProvisional makes a granted vote provisional if this node is catching up. A vote for a candidate with an
-// empty log counts fully, because it starts a new cluster.
+// markProvisional turns r.Granted into r.Provisional if this node is catching up. A vote for a candidate with
+// an empty log stays granted, because that election starts a new cluster. Unless it is a pre-vote, it also
+// ends the catch-up.
 func (c *Core) markProvisional(r *Reply, m Vote, s *step) {
 	switch {
 	case !r.Granted || !c.catchingUp:
@@ -92,15 +95,16 @@ func (c *Core) markProvisional(r *Reply, m Vote, s *step) {
 	}
 }
 
-// rejoin tracks a voter that is catching up. Its witnesses are the voters that have fetched since the leader
-// learned that.
+// rejoin is the leader's record of a voter that is catching up. witnesses are the voters that have fetched
+// since the record was created, and so still accept this leader.
 type rejoin struct {
 	voter     ReplicaKey
 	witnesses []ReplicaKey
 }
 
-// admits reports whether the leader may serve a Fetch. A voter that is catching up may have forgotten that
-// it elected a later leader, so the other voters must first confirm this one.
+// admits reports whether the leader may serve the Fetch m. A voter that is catching up may have forgotten that
+// it elected a later leader. It is served only after enough other voters have fetched to show that this node
+// still leads.
 func (c *Core) admits(m Fetch, s *step) bool {
 	l := c.lead
 	if c.voter(m.Replica) == nil {

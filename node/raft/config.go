@@ -43,7 +43,8 @@ type Config struct {
 	KRaftVersion int16
 	// HighWatermark is the initial high watermark: the end offset of the newest snapshot.
 	HighWatermark int64
-	// Committed is how far the log was known to be committed before the start. Nothing below it is truncated.
+	// Committed is the offset below which the local log is known to be committed at startup. Nothing below it is
+	// truncated.
 	Committed int64
 	// Required is the end of the records that were known to be committed, even if the log has lost them. The node
 	// does not vote for a candidate whose log ends earlier.

@@ -2,22 +2,22 @@ package raft
 
 import "time"
 
-// ConnectionRefused is a [NoResponse] with evidence: nothing listens at the other node's address.
+// ConnectionRefused is a [NoResponse] whose cause is known: nothing listens at the other node's address.
 type ConnectionRefused struct{ Seq uint64 }
 
 func (ConnectionRefused) event() {}
 
 const (
-	// suspicionDelay gives the other followers time to find the leader's port closed. They reject a
-	// pre-vote until then.
+	// suspicionDelay is the least time between finding the leader's port closed and starting a pre-vote. The other
+	// followers reject the pre-vote until they have found the port closed too.
 	suspicionDelay = 50 * time.Millisecond
 	// suspicionStagger separates the voters' elections, so that they do not split the vote.
 	suspicionStagger = 100 * time.Millisecond
 )
 
-// onConnectionRefused ends the fetch timeout early when the leader's port is closed. A voter then
-// starts a pre-vote, which fails while a majority still hears the leader. It does so only if the
-// leader had answered, and at most once per fetch timeout.
+// onConnectionRefused shortens the fetch timeout if the leader refused the connection for a Fetch. A voter
+// then starts its pre-vote early, which is harmless because it fails while a majority still hears the leader.
+// A voter shortens the timeout only if this leader has responded before, and at most once per fetch timeout.
 func (c *Core) onConnectionRefused(seq uint64, s *step) {
 	fromLeader := c.role == Follower && seq != 0 && seq == c.fetch.seq
 	c.onNoResponse(seq, s)
@@ -31,7 +31,7 @@ func (c *Core) onConnectionRefused(seq uint64, s *step) {
 	}
 }
 
-// followerRank counts the voters with a lower ID, without the leader.
+// followerRank counts the voters, other than the leader, whose ID is lower than this node's.
 func (c *Core) followerRank() (rank int) {
 	for _, v := range c.Voters() {
 		if v.Key.ID < c.cfg.Self.ID && v.Key.ID != c.state.LeaderID {

@@ -138,7 +138,8 @@ func (c *Core) advanceHighWatermark(s *step) {
 	}
 }
 
-// majorityEnd is the largest end that a majority of the voters has reached.
+// majorityEnd returns the highest offset that a majority of the voters has reached, given their log end
+// offsets. It sorts ends.
 func majorityEnd(ends []int64) int64 {
 	if len(ends) == 0 {
 		return 0

@@ -1,8 +1,8 @@
 package raft
 
-// New voters count as soon as they are in the log. If a majority of them is not alive, the change is
-// never committed and nobody can be elected to take it back. A leader therefore appends an addition or
-// a removal only after a majority of the new voters has fetched since the request.
+// A new voter set takes effect as soon as it is in the log. If it has no live majority, the change is never
+// committed, and no leader can be elected to undo it. A leader therefore adds or removes a voter only after a
+// majority of the resulting set has fetched since the change was requested.
 
 import (
 	"fmt"

@@ -48,8 +48,8 @@ func (c *Core) replica(k ReplicaKey) *replica {
 	return nil
 }
 
-// replicaFetched records a valid Fetch, which shows that the log is durable below its offset in the replica's
-// directory from.
+// replicaFetched records the valid Fetch m, which shows that the sender's log is durable below m.Offset. from
+// is the sender's directory ID.
 func (c *Core) replicaFetched(m Fetch, from [16]byte, s *step) {
 	if m.Replica.ID < 0 {
 		return

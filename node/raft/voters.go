@@ -36,9 +36,9 @@ func (c *Core) KRaftVersionAt(end int64) int16 {
 // IsVoter reports whether this node, with this directory, is one of the voters.
 func (c *Core) IsVoter() bool { return c.cfg.CanVote && c.voter(c.cfg.Self) != nil }
 
-// canCampaign reports whether this node may start an election. A removed voter may do so, without its own
-// vote, until it knows that its removal is committed. The other voters may lack the removal record and still
-// need this node's vote, which it would refuse to their shorter logs.
+// canCampaign reports whether this node may start an election. A removed voter may do so, without counting its
+// own vote, until it knows that its removal is committed. Otherwise elections could deadlock: voters that lack
+// the removal record may need this node's vote, and it refuses them because their logs are shorter.
 func (c *Core) canCampaign() bool {
 	if c.stopping || c.failed || !c.cfg.CanVote || c.state.Epoch == math.MaxInt32 {
 		return false

@@ -15,7 +15,8 @@ func (p *Partition) admitFetched(t *task.T, n int) error {
 	return p.log.Dir().AdmitCopy(t, int64(n))
 }
 
-// beingAdded reports whether a reassignment adds a broker's replica, which is not in sync yet.
+// beingAdded reports whether a reassignment is adding a replica on broker, and that replica is not in the ISR
+// yet.
 func (p *Partition) beingAdded(broker int32) bool {
 	state := p.env.image.Load().Partition(p.key.Topic, p.key.Partition)
 	return state != nil && slices.Contains(state.AddingReplicas, broker) && !slices.Contains(state.ISR, broker)

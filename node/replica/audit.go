@@ -29,7 +29,8 @@ type audited struct {
 	minInSync int
 	broker    *config.Config
 	overrides meta.Config
-	// epoch is the last partition epoch seen. The partition entered that epoch after the time in before.
+	// epoch is the last partition epoch seen. before is the time of the last audit before that epoch was first
+	// seen.
 	epoch  int32
 	before clock.Instant
 }

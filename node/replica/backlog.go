@@ -12,16 +12,17 @@ import (
 // backlogBatch is the most new logs that a metadata change creates synchronously.
 const backlogBatch = 32
 
-// backlog holds the new replicas of large metadata changes, whose logs are created in the background so
-// that the metadata is published meanwhile. Such a replica neither leads nor fetches, as on a broker
-// that has not seen the change. Topics take turns, so a small one does not wait for a large one.
+// backlog queues the new replicas of a metadata change that adds many at once. Their logs are created in the
+// background, so that publishing the metadata does not wait for the disk. A queued replica neither leads nor
+// fetches, as if the broker had not seen the change yet. Topics are served round-robin, so a small one does
+// not wait for a large one.
 type backlog struct {
 	rt      task.Runtime
 	self    int32
 	changed task.Signal
 
-	// waiting holds the replicas in turns that still need a log. Only the task that holds
-	// reconciler.gate uses it.
+	// waiting is the set of queued replicas that still need a log. Only the task that holds reconciler.gate uses
+	// it.
 	waiting map[Key]bool
 
 	mu     task.Mutex
@@ -44,11 +45,13 @@ func newBacklog(rt task.Runtime, self int32) *backlog {
 
 func (b *backlog) batchSize() int { return task.Knob(b.rt, "backlog-batch", 1, backlogBatch) }
 
-// postpone moves the new replicas to the backlog if they are many, and returns the rest of the work.
-// A replica that is there already gets the newest metadata when its turn comes.
+// postpone queues the new replicas in work if there are more than b.batchSize(), and returns the assignments
+// to apply now. It also leaves out replicas that were queued earlier, which get the newest metadata when their
+// logs are created.
 func (b *backlog) postpone(work []assignment) []assignment {
 	assignedHere := func(a assignment) bool { return slices.Contains(a.state().Replicas, b.self) }
-	// The coordinators need the logs of the internal topics with the same change.
+	// Internal topics are never postponed: the coordinators need their logs while handling this same metadata
+	// change.
 	mayWait := func(a assignment) bool { return a.fresh && assignedHere(a) && !strings.HasPrefix(a.topic.Name, "__") }
 	n := 0
 	for _, a := range work {

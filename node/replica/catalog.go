@@ -203,7 +203,8 @@ func (c *catalog) claimLog(l *storage.Log) bool {
 	return c.unclaimed.take(l)
 }
 
-// setDeletedTopics records the topic deletions in the first metadata, until forgetUnclaimed.
+// setDeletedTopics stores the topics that the first metadata delta after startup lists as deleted.
+// forgetUnclaimed drops them.
 func (c *catalog) setDeletedTopics(topics []meta.UUID) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -216,7 +217,8 @@ func (c *catalog) topicDeleted(topic meta.UUID) bool {
 	return slices.Contains(c.unclaimed.deletedTopics, topic)
 }
 
-// forgetUnclaimed releases the state that only the first metadata needs.
+// forgetUnclaimed releases the state that was needed only to match the logs loaded at startup with the
+// metadata.
 func (c *catalog) forgetUnclaimed() {
 	c.mu.Lock()
 	defer c.mu.Unlock()

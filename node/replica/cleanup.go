@@ -5,7 +5,8 @@ import "seedlog/node/internal/logs/cleaner"
 // cleanable is a partition as the cleaner sees it.
 type cleanable struct{ *Partition }
 
-// cleanables yields the hosted partitions, once their settings are current.
+// cleanables yields the hosted partitions. It yields none while topic settings may be stale; see
+// maintenance.settingsCurrent.
 func (m *maintenance) cleanables(yield func(cleaner.Replica) bool) {
 	if m.settingsCurrent.Load() == 0 {
 		return

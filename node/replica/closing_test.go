@@ -2,7 +2,8 @@ package replica
 
 import "testing"
 
-// A closed replica has not fenced its log, which still writes the batches that it staged as leader.
+// A closed replica must not become a follower in a later epoch. Partition.close does not call
+// storage.Log.Fence, so the log may still write batches that it buffered as leader.
 func TestAClosedReplicaEntersNoLaterEpoch(t *testing.T) {
 	inCluster(t, 2, nil, func(c *cluster) {
 		k := c.create(1, 1, 2)

@@ -1,6 +1,7 @@
 package replica
 
-// DeleteRecords is recorded in the metadata log, so that it also holds on a replica that missed or forgot it.
+// The log start offset that DeleteRecords sets is also recorded in the metadata log. A replica that was down
+// at the time, or lost the offset in a crash, can then still apply it.
 
 import (
 	"fmt"
@@ -51,7 +52,8 @@ func (d *Deletion) recorded() bool {
 	return d.LogStart == 0 || r.DeletedEpoch == d.LeaderEpoch && r.DeletedBelow >= d.LogStart
 }
 
-// removals returns the deletions and expiries that the newest metadata records for the partition.
+// removals returns what the newest metadata records about the partition's DeleteRecords requests and its
+// expired tombstones and transaction markers.
 func (p *Partition) removals() meta.Removals {
 	if state := p.env.image.Load().Partition(p.key.Topic, p.key.Partition); state != nil {
 		return state.Removals
@@ -59,7 +61,8 @@ func (p *Partition) removals() meta.Removals {
 	return meta.Removals{}
 }
 
-// deletedBelow is the lowest log start offset that the recorded deletion allows.
+// deletedBelow returns the offset below which this log's records are deleted, according to the DeleteRecords
+// recorded in the metadata.
 func (p *Partition) deletedBelow() int64 {
 	r := p.removals()
 	return partition.DeletedBelow(r.DeletedBelow, r.DeletedEpoch, p.log.LatestEpoch(), replicaEpochs{p.log})
@@ -71,8 +74,9 @@ func (p *Partition) missesDeletion() bool {
 	return p.leaderHW.Load() == 0 && p.deletedBelow() > p.log.LogStartOffset()
 }
 
-// repeatDeletion applies the recorded deletion to an elected replica. A log that ends below the deletion's
-// offset restarts at that offset, so that no new record gets a deleted offset. The caller holds the role gate.
+// repeatDeletion applies the DeleteRecords recorded in the metadata to a replica that is becoming leader. If
+// the log ends below the recorded offset, it is emptied and restarts at that offset, so that no new record
+// gets a deleted offset. The caller holds p.role.
 func (p *Partition) repeatDeletion(t *task.T) error {
 	o, to := p.log.Offsets(), p.deletedBelow()
 	if to <= o.LogStart {

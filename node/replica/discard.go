@@ -10,8 +10,8 @@ import (
 	"seedlog/storage/destroy"
 )
 
-// discardUnclaimed discards every loaded log that the first metadata did not claim. Its topic was deleted
-// or recreated, or its replica reassigned, while the broker was down.
+// discardUnclaimed discards every log that was loaded at startup but matches no replica in the first metadata
+// image. Such a log's topic was deleted or recreated, or its replica reassigned, while the broker was down.
 func (o *logOpener) discardUnclaimed(t *task.T) {
 	for _, d := range o.env.dirs {
 		for _, l := range d.Dir.Logs() {
@@ -41,7 +41,7 @@ func (o *logOpener) discard(t *task.T, l *storage.Log) error {
 	return l.Dir().Stray(t, l)
 }
 
-// dropWithheld deletes the partition's withheld log, if there is one.
+// dropWithheld deletes the partition's log if it was loaded but kept out of service; see catalog.withhold.
 func (o *logOpener) dropWithheld(t *task.T, k Key, why destroy.Reason) {
 	log := o.catalog.takeWithheld(k)
 	if log == nil {
@@ -91,7 +91,8 @@ func removalReason(image *meta.Image, k Key, broker int32) destroy.Reason {
 	return destroy.TopicDeleted{Recorded: image.TopicByID(k.Topic) == nil}
 }
 
-// deleteLog deletes a log if the reason covers its records, and otherwise renames it to -stray.
+// deleteLog deletes l if destroy.Check accepts why as a reason to destroy all its records. Otherwise it
+// renames l's folder with the suffix -stray.
 func deleteLog(t *task.T, l *storage.Log, why destroy.Reason) error {
 	o := l.Offsets()
 	if l.Unloaded() {

@@ -14,11 +14,12 @@
 //	logReporter  describes the logs of leaderless partitions to the controller
 //	Purgatory    holds delayed operations until a partition changes
 //
-// A [Partition] is one log with its role. Package partition makes its decisions. The packages dirmove,
-// cleaner, scrubber, repairer and tiering see it through small interfaces.
+// A [Partition] is one log with its role, leader or follower. It leaves decisions about the ISR, the high watermark
+// and truncation to package partition. The packages dirmove, cleaner, scrubber, repairer and tiering use a Partition
+// through small interfaces.
 //
-// A partition's role gate serializes fetcher writes with role changes, so that records fetched in one leader
-// epoch are never appended in another. The log itself rejects leader appends from an old epoch
+// The lock Partition.role, called the role gate, serializes fetcher writes with role changes, so that records fetched
+// in one leader epoch are never appended in another. The log itself rejects leader appends from an old epoch
 // (storage.Log.Fence).
 //
 // Partitions are identified by topic ID, never by name alone: a topic that is deleted and recreated must not

@@ -13,8 +13,9 @@ import (
 	"seedlog/storage"
 )
 
-// A replica has folders in two log directories if a move could not remove the old one, or if an
-// operator has copied it. A start may see both, or only the outdated one.
+// A replica has folders in two log directories if a move between directories could not remove the old folder,
+// or if an operator has copied it. A starting broker may find both folders, or only the outdated one if the
+// other directory is offline.
 
 // chooseNewest returns the newest of a replica's loaded logs and sets the others aside. It never deletes a log
 // with records, because only reading both logs in full could prove them redundant.
@@ -51,8 +52,9 @@ func (o *logOpener) chooseNewest(t *task.T, logs []*storage.Log, state *meta.Par
 	return best
 }
 
-// forgetStrayStarts rewrites the log start checkpoint of each directory in which chooseNewest has set folders
-// aside. Their offsets must not apply to folders that an operator puts in their place.
+// forgetStrayStarts rewrites the log start checkpoint of each directory in which chooseNewest has renamed
+// folders to -stray. That drops their entries, which would otherwise apply to any folder that an operator
+// later puts there under the original name.
 func (o *logOpener) forgetStrayStarts(t *task.T) {
 	o.mu.Lock()
 	dirs := o.strayed
@@ -74,8 +76,9 @@ func (o *logOpener) summarize(l *storage.Log, state *meta.Partition) partition.H
 	return h
 }
 
-// checkSuperseded refuses a log while the replica is assigned to another directory that may be offline.
-// A move there may have ended without removing this log, which then lacks all later records.
+// checkSuperseded returns storage.ErrOffline if the metadata assigns the replica to a directory other than
+// log's, and that directory may be offline. log may then be the leftover of a finished move, and lack all
+// records written since.
 func (o *logOpener) checkSuperseded(state *meta.Partition, log *storage.Log) error {
 	assigned, known := state.Dir(o.env.self)
 	if !known || meta.ReservedUUID(assigned) {
@@ -97,7 +100,8 @@ func (o *logOpener) checkSuperseded(state *meta.Partition, log *storage.Log) err
 		storage.ErrOffline, log.Path(), strings.Join(offline, " or "))
 }
 
-// reportRelocated warns of a sole replica whose assigned directory is gone, and which has records elsewhere.
+// reportRelocated emits a warning if log is a partition's only replica, is not empty, and was found outside
+// its assigned directory, which the broker no longer has.
 func (o *logOpener) reportRelocated(state *meta.Partition, log *storage.Log) {
 	assigned, _ := state.Dir(o.env.self)
 	if end := log.LogEndOffset(); len(state.Replicas) == 1 && assigned != meta.DirLost && o.env.assignedDirLost(state) && end > 0 {

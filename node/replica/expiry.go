@@ -1,7 +1,9 @@
 package replica
 
-// A replica that misses an expired tombstone or marker would keep a deleted key or an open transaction.
-// So the controller records each expiry first, and a follower that may have missed one copies the log again.
+// Compaction eventually removes ("expires") tombstones and transaction markers. A follower that had not
+// fetched one by then would keep the deleted key or the open transaction forever. So each expiry is first
+// recorded in the metadata (meta.Removals.ExpiredBelow), and a follower that may have missed an expired record
+// copies the whole log again.
 
 import (
 	"time"
@@ -37,9 +39,12 @@ func (p cleanable) RecordExpiry(t *task.T) bool {
 // ExpiredBelow implements repairer.Replica.
 func (p repairable) ExpiredBelow() int64 { return p.removals().ExpiredBelow }
 
-// restartIfOutdated empties the log if the fetched batches skip offsets at which a tombstone or marker may
-// have expired. Such gaps are harmless only if the whole log came from this leader. The leader removes a value
-// at least one pass before its tombstone, and starts no expiry while this replica is outside the ISR.
+// restartIfOutdated empties the follower's log if batches skip offsets below ExpiredBelow. A skipped offset
+// may have held the tombstone or transaction marker for a record that this log still has.
+//
+// Such gaps are harmless if the whole log was fetched from the current leader (x.fromStart). That is because
+// the leader removes a value at least one compaction pass before its tombstone, and starts no expiry while
+// this replica is outside the ISR.
 func (x *followed) restartIfOutdated(t *task.T, a partition.Answer, batches []byte) (restarted bool, err error) {
 	if len(batches) == 0 || a.Code != 0 || a.Diverges {
 		return false, nil

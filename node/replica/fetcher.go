@@ -63,7 +63,8 @@ type followed struct {
 	// fromStart is set if the log was empty at some time in this epoch; see restartIfOutdated.
 	fromStart bool
 
-	// noHistoryAt is one above the offset for which the leader had no complete producer state, or 0.
+	// noHistoryAt keeps a futile query for producer state from being repeated. It is the query's offset plus 1 if
+	// the leader had no complete state there, and initially 0.
 	noHistoryAt  int64
 	subscription Subscription
 }
@@ -268,7 +269,8 @@ func (f *fetcher) fetchable(t *task.T, x *followed) (at position, retryAt clock.
 	return at, now.Add(f.pause(1)), false
 }
 
-// fetchVersion has topic ids, the diverging epoch, and the replica's state in a tag.
+// fetchVersion is the version of the Fetch requests that followers send. It supports topic IDs, the diverging
+// epoch and the ReplicaState tagged field.
 const fetchVersion = 17
 
 // throttlePause is how long a throttled replica waits before it checks the rate again.

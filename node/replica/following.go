@@ -106,7 +106,7 @@ func (p *Partition) cutDiverged(t *task.T, d partition.Decision) error {
 	return err
 }
 
-// truncation is a decision that a follower carried out in a leader epoch.
+// truncation records how a follower truncated or restarted its log, and in which leader epoch.
 type truncation struct {
 	partition.Decision
 	leaderEpoch int32
@@ -167,8 +167,9 @@ func (p *Partition) appendFetched(t *task.T, epoch int32, local partition.Replic
 	return partition.Append, nil
 }
 
-// appendUnaligned handles batches that do not begin at the log end. If partition.AfterMisfit allows, it
-// restarts the log and appends them. Otherwise it returns why, the error of the first attempt.
+// appendUnaligned handles batches whose append failed, with the error why, because they do not begin at the
+// log end. If partition.AfterMisfit allows, it empties the log, restarts it at a new offset and appends them.
+// Otherwise it returns that error.
 func (p *Partition) appendUnaligned(t *task.T, epoch int32, local partition.Replica, leaderStart int64, batches []byte, why error) (storage.AppendInfo, error) {
 	h, err := record.ParseHeader(batches)
 	if err != nil {
@@ -220,8 +221,8 @@ func (p *Partition) Serves(currentEpoch int32, anyReplica bool) (epoch int32, le
 	}
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	// An elected replica that waits for the object store must not serve as a follower. Clients take it for the
-	// leader, and would reset their offsets after OFFSET_OUT_OF_RANGE.
+	// A replica that was elected leader but must first recover from the object store must not serve as a follower.
+	// Clients take it for the leader, and would reset their offsets after OFFSET_OUT_OF_RANGE.
 	if p.leader == nil && !p.closed && anyReplica && p.reg.Leader != p.env.self && !p.missesDeletion() {
 		if err := partition.CheckEpoch(currentEpoch, p.reg.LeaderEpoch); err != nil {
 			return -1, false, fmt.Errorf("%s: %w", p, err)

@@ -96,9 +96,10 @@ const gatherMax = 5 * time.Millisecond
 // describe the previous sync: served is the number of requests that it covered, took its duration, waiting the
 // number of requests that arrived during it, and back the time from its start to the last arrival.
 //
-// If all producers can send again within the duration of a sync, one sync for all is fastest. On a faster disk
-// it is better to alternate between two halves, serving one while syncing the other. The wait then shrinks as
-// more producers are already waiting, so that the disk and the CPUs do not idle for a few latecomers.
+// Requests thus arrive about back/waiting apart. If all served+waiting producers can arrive within took at
+// that rate, one sync for all of them is fastest. Otherwise the disk is fast enough to alternate between two
+// groups of producers, appending for one while syncing for the other. The wait is then at most
+// took*(served-waiting)/served, so that the disk and the CPUs do not idle for a few latecomers.
 func planGather(served, waiting int, took, back time.Duration) (producers int, patience time.Duration) {
 	if waiting == 0 || served == 0 { // served is 0 after a truncation of synced records
 		return served, took

@@ -24,8 +24,9 @@ func (l *logReporter) next(most int) (reports []logreport.Report, more bool) {
 	return reports, len(l.unreported) > 0
 }
 
-// logReport describes a log that is online and has no leader. The controller drops a report whose
-// leader epoch is over, so a role change during the call does no harm.
+// logReport describes the replica's log for an election by the controller. ok is false if the partition has a
+// leader, or the log is offline or under repair. The controller drops a report from an old leader epoch, so a
+// role change during the call does no harm.
 func (p *Partition) logReport() (r logreport.Report, ok bool) {
 	p.mu.Lock()
 	reg := p.reg

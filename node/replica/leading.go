@@ -64,8 +64,8 @@ func (p *Partition) FollowerFetched(epoch int32, f partition.FollowerFetch) erro
 	return nil
 }
 
-// FollowerCaughtUp notes the last time at which a follower's fetch session skipped the partition as
-// idle in a leader epoch.
+// FollowerCaughtUp records that follower was caught up at the given time, if this broker still leads in epoch.
+// Fetch sessions call it for idle partitions, which they skip without calling FollowerFetched.
 func (p *Partition) FollowerCaughtUp(epoch, follower int32, at clock.Instant) {
 	p.mu.Lock()
 	defer p.mu.Unlock()

@@ -8,8 +8,9 @@ import (
 	"seedlog/storage"
 )
 
-// moveLogStarts adopts all log start offsets of a response with one checkpoint. Retention on the leader moves
-// many at once, and a checkpoint for each would stall replication.
+// moveLogStarts raises the log start offsets of the partitions in r to the leader's, and checkpoints them
+// together. Retention on the leader raises many at once, and a checkpoint write for each would stall
+// replication.
 func (f *fetcher) moveLogStarts(t *task.T, r *kmsg.FetchResponse) {
 	var moves []*storage.StartMove
 	for i := range r.Topics {
@@ -45,8 +46,8 @@ func (x *followed) planLogStart(t *task.T, p *kmsg.FetchResponseTopicPartition) 
 	return x.p.log.PlanLeaderStart(t, a.LogStart)
 }
 
-// applyLogStart finishes the move even if the leader has changed since. The checkpoint has the new
-// start already, and the leader had committed all below it.
+// applyLogStart raises the log's start to the checkpointed offset in stored, even if the leader has changed
+// since the fetch. That is safe because the old leader had committed all records below that offset.
 func (x *followed) applyLogStart(t *task.T, stored storage.StoredStart) {
 	x.p.role.Enter(t)
 	defer x.p.role.Leave(t)

@@ -18,8 +18,9 @@ type maintenance struct {
 	cleaner    *cleaner.Cleaner
 	tiers      *tiering.Manager // nil without tiered storage
 
-	// settingsCurrent becomes 1 once the metadata shows this run of the broker. Cleanup and tiering do
-	// nothing until then, because older settings could delete records that the current ones keep.
+	// settingsCurrent becomes 1 once the metadata includes this broker process's registration, and so is no older
+	// than the process. Cleanup and tiering do nothing until then, because older settings could delete records
+	// that the current ones keep.
 	settingsCurrent task.Int64
 }
 
@@ -49,8 +50,8 @@ func (m *maintenance) startPeriodic(cfg *config.Config) {
 	m.env.group.Go("idle producers", m.expireProducers)
 }
 
-// metadataChanged is called after the partitions have applied d. registered is true if d.To shows this run
-// of the broker.
+// metadataChanged is called after the partitions have applied d. registered is true if d.To includes this
+// broker process's registration.
 func (m *maintenance) metadataChanged(d *meta.Delta, registered bool) {
 	if len(d.Configs) > 0 {
 		m.cleaner.Reconfigured()
@@ -65,7 +66,7 @@ func (m *maintenance) metadataChanged(d *meta.Delta, registered bool) {
 
 // checkpointEvery starts a task that checkpoints each online directory every ms milliseconds. A failed write
 // takes the directory offline. Full directories are skipped: these checkpoints only shorten recovery, and
-// would use up the directory's ballast.
+// would use up the space that the directory reserves for essential writes.
 func (m *maintenance) checkpointEvery(name string, ms int64, write func(*storage.Dir, *task.T) error) {
 	m.env.group.Go(name, func(t *task.T) {
 		for t.Sleep(t.Now().Add(millis(ms))) {

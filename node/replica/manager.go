@@ -170,13 +170,15 @@ func (m *Manager) PlaceOf(k Key) (id meta.UUID, ok bool) { return m.moves.dirToR
 // PlaceTold records that the controller has acknowledged id as the replica's directory.
 func (m *Manager) PlaceTold(k Key, id meta.UUID) { m.moves.dirReported(k, id) }
 
-// LogReports describes the logs of up to most leaderless replicas. Successive calls cycle through all of
-// them, and more is true until a cycle ends. Only the heartbeat task may call it.
+// LogReports describes the logs of leaderless replicas, so that the controller can elect the best one. The
+// argument most limits the reports per call. Successive calls cycle through all such replicas, and more is
+// true until a cycle ends. Only the heartbeat task may call it.
 func (m *Manager) LogReports(most int) (reports []logreport.Report, more bool) {
 	return m.reporter.next(most)
 }
 
-// BeginFollowerRead notes that a follower's fetch waits for this broker's disks until End is called.
+// BeginFollowerRead starts timing the log reads for a follower's fetch, so that a slow disk on this broker
+// does not count as the follower's lag. Call End on the result when the reads are done.
 func (m *Manager) BeginFollowerRead(t *task.T, follower int32) FollowerRead {
 	return m.isr.beginFollowerRead(t, follower)
 }

@@ -205,8 +205,8 @@ func TestLogsAreFoundAgainAfterARestart(t *testing.T) {
 	})
 }
 
-// A broker leads only once the metadata shows its current incarnation. Since older metadata was written, it
-// may have lost the leadership or the tail of its log.
+// A broker leads only once the metadata has the registration of its current process. Older metadata may name
+// it as leader although it has since lost the leadership or the tail of its log.
 func TestNothingIsLedBeforeTheRegistration(t *testing.T) {
 	path := t.TempDir()
 	before, _ := withRecords(t, meta.Empty(), append(topicOf("orders", 7, 3), &meta.RegisterBrokerRecord{BrokerID: self, IncarnationID: meta.UUID{1}})...)

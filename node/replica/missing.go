@@ -14,9 +14,10 @@ import (
 // elect. The replica gets a log once the metadata records the loss.
 var errMissing = errors.New("the partition's folder or its last segments are missing")
 
-// checkMissing returns errMissing if an empty log could be mistaken for the replica that this broker had
-// before it started. That includes an out-of-sync replica with an assigned directory, which an unclean
-// election could choose. For a sole replica it only emits a warning.
+// checkMissing decides whether a replica whose log was not found at startup may get an empty one. It returns
+// errMissing if the controller could still elect the replica in the belief that it has its records. That
+// includes an out-of-sync replica with an assigned directory, which an unclean election could choose. For a
+// partition's only replica, it emits a warning and returns nil.
 func (o *logOpener) checkMissing(a assignment, state *meta.Partition) error {
 	if a.atStart && len(state.Replicas) == 1 {
 		o.env.emit(replicaMissing{a.topic.Name, a.index})
@@ -54,9 +55,10 @@ func (e *brokerEnv) assignedDirLost(state *meta.Partition) bool {
 	return known && (dir == meta.DirLost || !meta.ReservedUUID(dir) && !slices.ContainsFunc(e.dirs, func(d Dir) bool { return d.ID == dir }))
 }
 
-// replacesLost reports whether the log is an empty replacement for a lost one. The controller is
-// not told its directory until it has fetched from a leader. The lost directory in the metadata
-// keeps it from being elected meanwhile, across restarts of brokers and controllers.
+// replacesLost reports whether p's log is an empty replacement for one in a lost directory. The broker does
+// not report the new log's directory to the controller until the replica has fetched from a leader. Until then
+// the metadata still names the lost directory, which keeps the empty replica from being elected, even across
+// restarts of brokers and controllers.
 func (p *Partition) replacesLost(state *meta.Partition) bool {
 	if len(state.Replicas) < 2 || !p.env.assignedDirLost(state) || p.log.Unloaded() {
 		return false

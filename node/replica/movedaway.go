@@ -6,9 +6,10 @@ import (
 	"seedlog/node/meta"
 )
 
-// movedAway reports whether a log that a broker finds at its start is redundant, because a reassignment has
-// finished without the broker. lastEpoch is the log's latest leader epoch. In any doubt the log
-// is kept as a stray: unlike a replica that is removed while it runs, it was never compared with the leader's.
+// movedAway reports whether a log found at startup is safe to delete, because a finished reassignment has
+// moved partition k off broker. lastEpoch is the log's latest leader epoch. In any doubt it returns false, and
+// the log is kept as a stray: unlike the log of a running follower, it has not been compared with the
+// leader's, and may hold records that no other replica has.
 func movedAway(image *meta.Image, k Key, broker, lastEpoch int32) bool {
 	p := image.Partition(k.Topic, k.Partition)
 	switch {

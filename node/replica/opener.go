@@ -46,8 +46,9 @@ func (o *logOpener) reuse(t *task.T, a assignment, log *storage.Log, cfg storage
 	return nil
 }
 
-// openNew creates the log of a replica that has no loaded log, unless an earlier log may still matter.
-// future is the replica's loaded future log, or nil.
+// openNew creates an empty log for a replica that has no loaded log. It fails instead if the empty log could
+// be mistaken for an earlier one that is offline or missing. future is the replica's loaded future log, or
+// nil.
 func (o *logOpener) openNew(t *task.T, a assignment, future *storage.Log, cfg storage.Config) (*storage.Log, error) {
 	state := a.state()
 	at := slices.Index(state.Replicas, o.env.self)
@@ -65,8 +66,8 @@ func (o *logOpener) openNew(t *task.T, a assignment, future *storage.Log, cfg st
 	if err := o.clearName(t, a.name()); err != nil {
 		return nil, err
 	}
-	// A fresh replica's log starts untiered. Otherwise it would be taken for the replacement of a lost
-	// log, whose records may be in the object store.
+	// Create a newly assigned replica's log with tiering off, and turn it on afterwards. A log that is created
+	// with tiering on counts as the replacement of a lost log, whose records may be in the object store.
 	first := cfg
 	first.Tiered = cfg.Tiered && !a.fresh
 	log, err := o.create(t, a, at, first)
@@ -126,9 +127,10 @@ func (o *logOpener) mayBeOffline(state *meta.Partition, at int) error {
 	return nil
 }
 
-// checkLoneFuture handles a future log f whose source log is missing. If the metadata may assign the replica
-// to f's directory, it returns an error: the move was about to finish, and f or an empty log would be mistaken
-// for the complete log. Otherwise it sets f aside.
+// checkLoneFuture handles a future log f, the partial copy made by a move between directories, whose source
+// log is missing. If the metadata assigns the replica to f's directory, or the assignment is unknown, it
+// returns an error: the move may have been about to finish, and f or an empty log would be mistaken for the
+// complete log. Otherwise it sets f aside. f may be nil.
 func (o *logOpener) checkLoneFuture(t *task.T, f *storage.Log, state *meta.Partition) error {
 	if f == nil {
 		return nil

@@ -36,7 +36,7 @@ func (k Key) Compare(o Key) int {
 	return cmp.Or(bytes.Compare(k.Topic[:], o.Topic[:]), cmp.Compare(k.Partition, o.Partition))
 }
 
-// hash relies on topic ids being random.
+// hash returns a hash of k. Topic IDs are random, so four of their bytes suffice.
 func (k Key) hash() uint32 { return binary.BigEndian.Uint32(k.Topic[12:]) + uint32(k.Partition) }
 
 // Partition is this broker's replica of one partition.
@@ -180,7 +180,8 @@ func (p *Partition) AppendIn(t *task.T, ownEpoch int32, batches []byte, origin s
 	return p.appendChecked(t, ownEpoch, batches, origin, allISR, nil)
 }
 
-// AppendTxn is AppendIn for one transactional batch or marker, which must pass the check.
+// AppendTxn is like AppendIn for one transactional batch or marker. It fails unless the producer's state in
+// the log satisfies check.
 func (p *Partition) AppendTxn(t *task.T, ownEpoch int32, batch []byte, origin storage.Origin, allISR bool, check producer.TxnCheck) (storage.AppendInfo, error) {
 	info, _, err := p.appendChecked(t, ownEpoch, batch, origin, allISR, &check)
 	if errors.Is(err, partition.ErrFencedLeaderEpoch) { // the epoch is the broker's own, not a client's

@@ -15,8 +15,10 @@ import (
 	"seedlog/storage/record"
 )
 
-// A replica that lacks its storage.ProducerHistory would store a retry twice. A follower gets it from its leader
-// before it fetches, and so before it joins the ISR. A leader asks the ISR before it appends for a producer.
+// A replica that lacks the producer state of earlier records (storage.ProducerHistory) cannot recognize a
+// retried batch, and would store it twice. Such a follower requests the state from its leader before it
+// fetches, and so before it joins the ISR. Such a leader requests it from the other ISR members before it
+// appends a producer's batch.
 
 const (
 	// historyQueries is how many partitions a follower asks about between two fetches.

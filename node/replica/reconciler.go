@@ -61,7 +61,8 @@ func (r *reconciler) apply(t *task.T, d *meta.Delta) {
 			continue
 		}
 		for _, index := range topic.Changed() {
-			// A replica in the first image is never fresh: its log may be in an offline directory.
+			// The first image after startup lists every replica as new. Do not mark those as fresh: they may already have
+			// a log in an offline directory.
 			before := topic.Old.Partition(index)
 			fresh := d.From.Offset >= 0 && (before == nil || !slices.Contains(before.Replicas, r.env.self))
 			work = append(work, assignment{topic: topic.New, index: index, fresh: fresh, atStart: d.From.Offset < 0})
@@ -92,7 +93,8 @@ func (r *reconciler) brokersChanged() {
 	}
 }
 
-// registered reports whether the metadata shows this run of the broker.
+// registered reports whether the metadata has this broker's registration with r.incarnation. A zero
+// r.incarnation disables the check.
 func (r *reconciler) registered(image *meta.Image) bool {
 	b := image.Broker(r.env.self)
 	return r.incarnation == meta.UUID{} || b != nil && b.IncarnationID == r.incarnation

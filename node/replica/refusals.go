@@ -12,8 +12,9 @@ func (p *Partition) NoteRefused(batch []byte) {
 	p.log.NoteRefused(epoch, batch)
 }
 
-// deferGap turns an out-of-order error into a retriable one if an earlier batch may still arrive. A partition
-// with one replica keeps the error, as Kafka does.
+// deferGap returns the error for a batch that was rejected with gap, an out-of-order sequence error. If the
+// producer may still resend the missing earlier batch, the result is the retriable producer.ErrUnconfirmed
+// instead of gap. A partition with one replica keeps gap, as Kafka does.
 func (p *Partition) deferGap(epoch int32, batch []byte, gap error) error {
 	p.mu.Lock()
 	if _, err := p.leaderEpoch(epoch); err != nil {

@@ -39,7 +39,8 @@ type repairable struct {
 	activator activator
 }
 
-// repairables yields the replicas that may be damaged.
+// repairables yields all hosted replicas for the repairer to examine, or none if no log directory has ever
+// suspected damage.
 func (m *maintenance) repairables(a activator) iter.Seq[repairer.Replica] {
 	return func(yield func(repairer.Replica) bool) {
 		if !slices.ContainsFunc(m.env.dirs, func(d Dir) bool { return d.Dir.EverSuspected() }) {

@@ -87,9 +87,10 @@ func (p *Partition) lead(t *task.T, reg partition.Registration) error {
 	return nil
 }
 
-// follow makes the replica a follower of reg.Leader, which may be no broker. Delayed operations fail at once,
-// and leader appends in progress finish before anything is fetched. A closed replica enters no new epoch: its
-// log has not been fenced, and still writes its staged batches when it closes.
+// follow makes the replica a follower of reg.Leader, which may be meta.NoLeader. Delayed operations fail at
+// once, and leader appends in progress finish before anything is fetched. A closed replica stays in its old
+// epoch, because its log has not been fenced (storage.Log.Fence) and may still write batches that it buffered
+// as leader.
 func (p *Partition) follow(t *task.T, reg partition.Registration) {
 	p.role.Enter(t)
 	defer p.role.Leave(t)

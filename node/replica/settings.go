@@ -17,7 +17,8 @@ type derivedSettings struct {
 	topic     config.Topic
 }
 
-// topicSettings returns the settings of a topic. Consecutive calls with the same result share it.
+// topicSettings returns the settings of a topic. It caches the last result, so consecutive calls with the same
+// broker settings and topic overrides return the same pointer.
 func (r *reconciler) topicSettings(broker *config.Config, image *meta.Image, topic string) *config.Topic {
 	overrides, last := image.Config(meta.TopicResource, topic), r.lastSettings.Load()
 	if last.broker != broker || !slices.Equal(last.overrides, overrides) {

@@ -13,7 +13,7 @@ import (
 	"seedlog/storage"
 )
 
-// reserveBytes is the reserve of the brokers of a cluster, which share one disk.
+// reserveBytes is the disk space that the test cluster's brokers keep in reserve. They all share one disk.
 const reserveBytes = 1 << 20
 
 // leaveFree fills the disk, as another process would.

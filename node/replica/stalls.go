@@ -10,7 +10,7 @@ import (
 	"seedlog/node/internal/failure/watchdog"
 )
 
-// allFollowers stands for every follower in a leaderStall.
+// allFollowers is the value of leaderStall.follower for a stall that affects every follower.
 const allFollowers = -1
 
 // leaderStall is a period in which this broker kept a follower from catching up.
@@ -54,8 +54,9 @@ func (r FollowerRead) End(t *task.T) {
 	s.note(r.read, now, lagMax)
 }
 
-// stallMin returns the shortest delay that counts as a stall. A follower needs two fetches to catch up, and
-// two shorter delays use less than half of lagMax.
+// stallMin returns the shortest delay that counts as a stall, given replica.lag.time.max.ms. Shorter delays
+// are harmless: a follower needs two fetches to catch up, and even if both are delayed it loses less than
+// lagMax/2.
 func stallMin(lagMax time.Duration) time.Duration { return lagMax / 4 }
 
 // note records a delay that has lasted until now, if it is a stall. The caller holds mu.
@@ -70,7 +71,8 @@ func (s *leaderStalls) note(x leaderStall, now clock.Instant, lagMax time.Durati
 	s.last[x.follower] = x
 }
 
-// slept notes a wait of the ISR task. If it ended long after its deadline, the process was paused.
+// slept is called when the isrKeeper's task wakes from a wait that began at from. If now is long after
+// deadline, the process must have been paused, and slept records a stall for all followers.
 func (s *leaderStalls) slept(from, deadline, now clock.Instant, lagMax time.Duration) {
 	if now.Sub(max(from, deadline)) >= stallMin(lagMax) {
 		s.mu.Lock()

@@ -161,9 +161,10 @@ func (p *Partition) awaitsRemote(t *task.T, reg partition.Registration, elected 
 	return waits
 }
 
-// mayLackTiered reports whether an elected replica's log may lack records that were uploaded. After a clean
-// election it has them all. A sole replica with intact files has them too: only synced records are uploaded,
-// and a reassignment keeps the other replicas until the leader has recovered.
+// mayLackTiered reports whether a newly elected leader's log may lack records that are in the object store. A
+// cleanly elected leader lacks none. Nor does a partition's only replica if its files are intact: only synced
+// records are uploaded, and a reassignment does not reduce a partition to one replica until that leader has
+// recovered from the store.
 func (p *Partition) mayLackTiered(reg partition.Registration) bool {
 	p.mu.Lock()
 	r, leads := p.recovery, p.leader != nil && p.reg.LeaderEpoch == reg.LeaderEpoch
@@ -176,8 +177,9 @@ func (p *Partition) mayLackTiered(reg partition.Registration) bool {
 		open := p.log.OngoingTxns()
 		unfinished := len(open) > 0 && open[0].FirstOffset < p.log.LocalStartOffset() // a crash ended the last recovery
 		suspect = p.log.LatestEpoch() < 0 && p.log.HasEvicted() || p.log.LostTail() && !r.done || unfinished || r.waiting
-		// A quorum recovery may have used a copy of the disk that is older than the object store. A recovery skips
-		// many leader epochs, so a large gap shows that the log has had no appends since then.
+		// After a recovery of the metadata quorum, this broker may run on a copy of its disk that is older than the
+		// object store. Such a recovery skips many leader epochs, so a large gap between the log's last epoch and the
+		// current one shows that nothing was appended since.
 		last := max(p.log.LatestEpoch(), 0)
 		unwritten := reg.LeaderEpoch-last > meta.RecoveryEpochGap(last)/2
 		suspect = suspect || reg.Recovering && unwritten && p.env.image.Load().Recovery().ID != ""
@@ -190,9 +192,9 @@ func (p *Partition) mayLackTiered(reg partition.Registration) bool {
 	return topic.Enabled && !(r.done && r.leaderEpoch == reg.LeaderEpoch && r.generation == topic.Generation)
 }
 
-// ReadRemote continues a consumer's read that the log has refused with storage.ErrNotLocal. It does not
-// wait for the store. After ErrRemotePending, RemoteLoads changes and Appended is checked when the read is
-// worth repeating.
+// ReadRemote serves from the object store a consumer's read that the local log has refused with
+// storage.ErrNotLocal. It returns ErrRemotePending rather than wait for the store. When the read is worth
+// repeating, the result of RemoteLoads changes and the operations that watch p.Appended are checked.
 func (p *Partition) ReadRemote(t *task.T, offset int64, maxBytes int32, bound storage.Bound, minOne bool, f *storage.Fetched) error {
 	if p.remote == nil {
 		return storage.ErrNotLocal
@@ -233,11 +235,13 @@ func (p *Partition) UploadedEnd(t *task.T, until clock.Instant) (int64, error) {
 	return p.remote.UploadedEnd(t, until)
 }
 
-// earliestLocalTimestamp asks ListOffsets for the local start.
+// earliestLocalTimestamp is the ListOffsets timestamp that asks for the first offset on the leader's local
+// disk.
 const earliestLocalTimestamp = -4
 
-// restartFromRemote restarts from the object store those followers whose logs end below the leader's local
-// start. They back off meanwhile, as after any error.
+// restartFromRemote handles followers whose next records the leader has only in the object store. It asks the
+// leader for its first local offset, and has each follower's log restarted with state from the store. Their
+// fetches back off meanwhile, as after any error.
 func (f *fetcher) restartFromRemote(t *task.T, behind []*followed) {
 	starts, err := f.listOffsets(t, behind, earliestLocalTimestamp)
 	if err != nil && !errors.Is(err, errStaleFetch) {
@@ -250,7 +254,8 @@ func (f *fetcher) restartFromRemote(t *task.T, behind []*followed) {
 	}
 }
 
-// movedToRemote reports whether a leader's error code sends a follower to the store.
+// movedToRemote reports whether code is OFFSET_MOVED_TO_TIERED_STORAGE and the partition is tiered on this
+// broker too.
 func (x *followed) movedToRemote(code int16) bool {
 	return code == kerr.OffsetMovedToTieredStorage.Code && x.p.tiered()
 }

@@ -22,7 +22,7 @@ func keyOf(l *storage.Log) Key { return Key{l.TopicID(), l.Partition()} }
 type unclaimedLogs struct {
 	byKey         map[Key][]*storage.Log // duplicates and logs without a topic ID share a key
 	byName        map[partitionName][]*storage.Log
-	deletedTopics []meta.UUID // the deletions recorded in the first metadata
+	deletedTopics []meta.UUID // the deletions in the first metadata delta after startup
 }
 
 func newUnclaimedLogs() unclaimedLogs {

@@ -123,8 +123,9 @@ func (c *cluster) warnf(format string, args ...any) {
 	c.report.Warnings = append(c.report.Warnings, fmt.Sprintf(format, args...))
 }
 
-// addManifests gives the partitions their manifests. Manifests are newer than the backup, so they may show
-// topics, partitions and generations that it lacks.
+// addManifests attaches each manifest, the list of a partition's uploaded segments, to its partition. A
+// manifest may be newer than the metadata backup, so addManifests also adds the topics, partitions and tiering
+// settings that the backup lacks.
 func (c *cluster) addManifests(manifests []remotelog.Manifest) {
 	for i := range manifests {
 		m := &manifests[i]

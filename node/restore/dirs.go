@@ -23,7 +23,8 @@ const progressFile = "restore-in-progress"
 // nodeDirs are the directories of the node that is restored.
 type nodeDirs struct {
 	progress string
-	// formatting says that an interrupted restore has finished the logs, which a node may have used since.
+	// formatting is true if an interrupted restore had already written the logs and begun to format the
+	// directories. A node may have used those logs since.
 	formatting bool
 }
 

@@ -29,7 +29,8 @@ type plan struct {
 	Retention *bucket.Retention `json:"retention,omitempty"`
 }
 
-// newPlan reads the store. With fence, it also rewrites the manifests of the restored partitions.
+// newPlan builds a plan from the old cluster's backups and manifests in store. If fence is set, it also
+// rewrites the manifests of the restored partitions, so that the old cluster's in-flight writes to them fail.
 func newPlan(t *task.T, spec *Spec, store objstore.Store, fence bool) (*plan, error) {
 	var stored bucket.Backup
 	if err := withRetries(t, func() (err error) {

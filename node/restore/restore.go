@@ -1,11 +1,14 @@
 // Package restore creates the nodes of a new cluster from what another cluster stored in its object store.
 //
-// Each node is restored by itself, in any order or at once. Whichever comes first takes the prefix from the
-// old cluster and stores a plan there. All nodes are formatted from that plan, so they agree.
+// Each node is restored separately, in any order or concurrently. The first one makes the new cluster the owner of
+// the old cluster's key prefix in the store, which locks the old cluster out. It rewrites the manifests, which list
+// each partition's uploaded segments, so that the old cluster's in-flight writes fail. It then stores a plan: the new
+// cluster's initial metadata and group offsets. All nodes are formatted from that plan, so they agree.
 //
 //	check ──> take the prefix ──> rewrite the manifests ──> store the plan ──> write the directories
 //
-// Nothing changes before the check has read everything once. Every later step can be repeated.
+// The check is a dry run: it builds and validates a plan without writing anything. Every later step can be repeated
+// after an interruption.
 package restore
 
 import (
@@ -33,7 +36,8 @@ type Spec struct {
 	Config *config.Config
 	// Format has the new cluster's ID and voters. Its Records are added to the restored ones.
 	Format quorum.FormatSpec
-	// From is the ID of the cluster that owns the prefix. It keeps a mistake from stopping another cluster.
+	// From is the ID of the old cluster, which must be the current owner of Objects. The check keeps a mistyped
+	// key prefix from locking an unrelated cluster out of its store.
 	From string
 	// Brokers are the IDs of the new cluster's brokers. Nil means that they are the old ones.
 	Brokers []int32
@@ -129,7 +133,8 @@ func Run(t *task.T, spec Spec) (*Report, error) {
 	return &p.Report, dirs.write(t, &spec, p, image)
 }
 
-// currentOwner falls back on the writer of the metadata if the owner object was lost.
+// currentOwner returns the cluster that owns the store, from the object at bucket.OwnerKey. If that object is
+// lost, it returns the cluster that wrote the metadata backup.
 func currentOwner(t *task.T, s objstore.Store) (owner bucket.Owner, version objstore.Version, err error) {
 	err = withRetries(t, func() (err error) {
 		if owner, version, err = bucket.ReadOwner(t, s, clock.Never); !errors.Is(err, objstore.ErrNotExist) {
@@ -145,7 +150,7 @@ func currentOwner(t *task.T, s objstore.Store) (owner bucket.Owner, version objs
 	return owner, version, err
 }
 
-// takeOver makes the new cluster the owner, unless it is already.
+// takeOver records the new cluster as the owner of the object store, unless it is the owner already.
 func takeOver(t *task.T, spec *Spec) (bucket.Owner, error) {
 	owner, version, err := currentOwner(t, spec.Objects)
 	id := spec.Format.ClusterID
@@ -179,7 +184,8 @@ func takeOver(t *task.T, spec *Spec) (bucket.Owner, error) {
 	return owner, bucket.Write(t, spec.Objects, bucket.OwnerKey, owner, version)
 }
 
-// agreeOnPlan returns the stored plan of the owner's restore, and creates it first if there is none.
+// agreeOnPlan returns the plan that all nodes of this restore share. It reads the plan from the object store,
+// or creates and stores it if no node has yet.
 func agreeOnPlan(t *task.T, spec *Spec, store objstore.Store, owner bucket.Owner) (p *plan, err error) {
 	var own *plan
 	err = withRetries(t, func() error {

@@ -8,13 +8,14 @@ import (
 	"seedlog/node/meta"
 )
 
-// settingsOn returns a new node's settings under the restored cluster-wide ones.
+// settingsOn returns node's settings, overridden by the cluster-wide dynamic broker settings in the backup.
 func (c *cluster) settingsOn(node *config.Config) *config.Config {
 	return node.WithDynamic(nil, c.image.Config(meta.BrokerResource, "").Map())
 }
 
-// keepRetention gives tiered topics the retention that they inherited in the old cluster, where the new
-// node's differs. Otherwise a forgotten line of server.properties would delete the only copy of their records.
+// keepRetention adds topic overrides so that tiered topics keep old, the old cluster's default retention,
+// wherever node's default differs. Otherwise a line missing from the new server.properties could delete the
+// only copy of their records.
 func (c *cluster) keepRetention(old *bucket.Retention, node *config.Config) {
 	if old == nil {
 		return

@@ -95,7 +95,8 @@ func TestTheRestoredClusterStarts(t *testing.T) {
 	}
 }
 
-// An orchestrator formats lost disks with the old cluster ID. That cluster must not touch what a restore needs.
+// After all disks are lost, an orchestrator may format new ones with the old cluster ID. The resulting empty
+// cluster must not change the objects that a restore needs.
 func TestAClusterThatIsFormattedAgainLeavesTheStoreAlone(t *testing.T) {
 	w := newWorld(t, 1)
 	for id := int32(1); id <= 3; id++ {

@@ -201,7 +201,7 @@ func (p *jaasParser) bare(what string) string {
 	if p.at == start {
 		p.fail(what)
 	} else if rest := p.text[p.at:]; strings.HasPrefix(rest, "/") {
-		// Part of a path, URL or password would be read as a comment.
+		// Reject a slash in an unquoted value, such as a path, URL or password: the rest would be read as a comment.
 		if p.text[p.at-1] == ':' || !strings.HasPrefix(rest, "//") && !strings.HasPrefix(rest, "/*") {
 			p.fail("quotes around a value that has a slash")
 		}

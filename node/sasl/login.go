@@ -20,12 +20,13 @@ type LoginModule struct {
 	Options map[string]string
 }
 
-// FindModule returns the module in the value of sasl.jaas.config. If that is empty, it returns the
-// mechanism's module from a section of a JAAS file, or else the section's first, because Kafka
-// accepts the credentials of any module. Without either it returns the zero module.
+// FindModule returns the login module for mechanism. It parses jaasConfig, the value of sasl.jaas.config,
+// unless that is empty. Otherwise it picks from modules, a section of a JAAS file: the module of the
+// mechanism's class, or else the first, because Kafka accepts the credentials of any module. If both are
+// empty, it returns the zero module.
 //
-// For PLAIN, the user_NAME options of the result are those of every PlainLoginModule, and of no
-// other class. The first module that names a user gives its password.
+// For PLAIN, the result has the user_NAME options of all modules of class PlainLoginModule, and of no others.
+// If several name the same user, the first wins.
 func FindModule(mechanism, jaasConfig string, modules []LoginModule) (LoginModule, error) {
 	if jaasConfig != "" {
 		m, err := ParseJAAS(jaasConfig)
@@ -88,8 +89,9 @@ func withPlainUsers(options map[string]string, modules []LoginModule) map[string
 	return out
 }
 
-// withCredentials adds the username and password that options lacks from the section's modules.
-// Kafka pools those of all PLAIN and SCRAM modules, and picks among several in no defined order.
+// withCredentials fills in a username or password that is missing from options, taking it from modules. Kafka
+// likewise pools the credentials of all PLAIN and SCRAM modules in a JAAS section, and picks among them in no
+// defined order.
 func withCredentials(options map[string]string, section []LoginModule) map[string]string {
 	out := map[string]string{}
 	maps.Copy(out, options)

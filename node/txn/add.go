@@ -32,7 +32,8 @@ func (c Add) apply(s *Shard, k Ticket) {
 	}
 }
 
-// protocolVersion is the version as records and markers carry it. Kafka writes 0 for version 1.
+// protocolVersion returns the transaction protocol version to store in state records and markers. As in Kafka,
+// version 1 is stored as 0.
 func protocolVersion(v2 bool) int16 {
 	if v2 {
 		return Version2

@@ -15,7 +15,7 @@ const Version2 = 2
 type Config struct {
 	// Version is the finalized transaction.version.
 	Version int16
-	// IDExpirationMs is how long an id without an open transaction is kept after its last change.
+	// IDExpirationMs is how long a transactional id without an open transaction is kept after its last change.
 	IDExpirationMs int64
 	// PrepareWaitMs is how long a command waits for the markers of the previous transaction.
 	PrepareWaitMs int64
@@ -63,7 +63,7 @@ type Add struct {
 	ID         string
 	Producer   Producer
 	Partitions []Partition
-	// VerifyOnly changes nothing and fills Result.Missing.
+	// VerifyOnly adds no partitions. It only lists in Result.Missing those that are not in the transaction.
 	VerifyOnly bool
 	// V2 is set if the request belongs to version 2 of the protocol.
 	V2 bool
@@ -80,10 +80,12 @@ type End struct {
 	UnusedID int64
 }
 
-// MarkersWritten reports that every partition has committed the id's [Markers]. It has no reply.
+// MarkersWritten reports that every partition has committed the [Markers] of a transactional id. It has no
+// reply.
 type MarkersWritten struct{ ID string }
 
-// Describe requests one id. The reply is a kmsg.DescribeTransactionsResponseTransactionState.
+// Describe requests the state of one transactional id. The reply is a
+// kmsg.DescribeTransactionsResponseTransactionState.
 type Describe struct{ ID string }
 
 // List requests the ids that pass every filter; a nil filter passes all. The reply is a
@@ -96,7 +98,7 @@ type List struct {
 	LongerThanMs int64
 }
 
-// Expired reports that the timer of an id is due. It has no reply.
+// Expired reports that the [Timer] of a transactional id is due. It has no reply.
 type Expired struct{ ID string }
 
 // Result is the reply to Init, Add and End.
@@ -107,7 +109,7 @@ type Result struct {
 	Producer Producer
 	// NeedsID asks the caller to repeat the command with an UnusedID.
 	NeedsID bool
-	// Missing holds the verified partitions that are not in the transaction.
+	// Missing holds the partitions of an Add with VerifyOnly that are not in the transaction.
 	Missing map[Partition]bool
 }
 
@@ -140,13 +142,13 @@ type Reply struct {
 	Msg    any
 }
 
-// Timer sets or moves the one timer of an id. clock.Never cancels it.
+// Timer sets or moves the single timer of a transactional id. A deadline of clock.Never cancels it.
 type Timer struct {
 	ID string
 	At clock.Instant
 }
 
-// Effects is what the host does after a step.
+// Effects is what a Shard's caller must do after each step.
 type Effects struct {
 	// Record, if not nil, is appended. The next call must be Appended or Refused.
 	Record *Record
@@ -157,8 +159,8 @@ type Effects struct {
 	Events  []event.Event
 }
 
-// Barrier writes a record without effect: the tombstone of the empty id, which no producer can have. Its
-// reply, a [Result], shows that the coordinator has not been replaced.
+// Barrier checks that this coordinator has not been replaced, by committing a record that has no effect: a
+// tombstone for the empty transactional id, which no producer can have. The reply is a [Result].
 type Barrier struct{}
 
 func (Barrier) apply(s *Shard, k Ticket) {

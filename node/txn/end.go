@@ -13,15 +13,15 @@ func (c End) apply(s *Shard, k Ticket) {
 	case code != 0:
 		s.reply(k, Failed(code))
 	case e.state == ongoing, c.V2 && !c.Commit:
-		// A version 2 client cannot know whether a failed Produce opened a transaction, so it may
-		// always abort. The bump fences that Produce.
+		// A version 2 client cannot know whether a failed Produce opened a transaction, so it may always abort. The
+		// abort bumps the producer epoch, which fences that Produce if it arrives late.
 		c.prepare(s, k, e)
 	default:
 		s.reply(k, Failed(kerr.InvalidTxnState.Code))
 	}
 }
 
-// repeats reports whether the command names the transaction that completed last.
+// repeats reports whether c refers to e's last completed transaction, as a retried EndTxn does.
 func (c End) repeats(e *entry) bool {
 	if c.V2 {
 		return e.completed() && e.version >= Version2 && c.Producer == e.bumpedFrom()
@@ -71,8 +71,8 @@ func (c End) prepare(s *Shard, k Ticket, e *entry) {
 	s.proposeFor(k, c.ID, m, func(e *entry) { s.reply(k, Result{Producer: e.successor()}) })
 }
 
-// fence returns the metadata that aborts an open transaction on the coordinator's initiative. The
-// bump keeps the producer from continuing as if its transaction were still open.
+// fence returns the metadata that aborts an open transaction on the coordinator's initiative. It bumps the
+// producer epoch, so that the producer cannot continue as if its transaction were still open.
 func (s *Shard) fence(e *entry) metadata {
 	m := s.transition(e)
 	m.state, m.version = prepareAbort, protocolVersion(s.cfg.Version >= Version2)

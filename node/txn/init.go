@@ -26,13 +26,14 @@ func (c Init) apply(s *Shard, k Ticket) {
 	}
 }
 
-// DelayedInit is an Init that has waited for its UnusedID, so that its own retry may have overtaken it.
+// DelayedInit is an Init that had to wait for the allocation of its UnusedID. Meanwhile the client may have
+// sent a retry that was handled first.
 type DelayedInit Init
 
 func (c DelayedInit) apply(s *Shard, k Ticket) {
 	if e := s.ids[c.ID]; e != nil && e.producer.Epoch < lastClientEpoch {
-		// Another request has initialized the id meanwhile. Fail with a retriable error, so that only a client that is
-		// still waiting retries and fences that producer.
+		// Another request has initialized the transactional id meanwhile, and going on would fence its producer. Fail
+		// with a retriable error instead: the client retries only if it is still waiting for this response.
 		s.reply(k, Failed(kerr.ConcurrentTransactions.Code))
 		return
 	}

@@ -33,7 +33,7 @@ type entry struct {
 	waiters  []waiter
 }
 
-// stage is a record between its proposal and Appended or Refused.
+// stage holds a record that was returned in Effects.Record, until the caller reports Appended or Refused.
 type stage struct {
 	id      string
 	record  Record
@@ -137,7 +137,8 @@ func (s *Shard) enter(e *entry, startMs int64) {
 	s.setTimer(e)
 }
 
-// transition returns the metadata that a change of e starts from.
+// transition returns a copy of e's metadata with the current update time, which the caller edits into the next
+// state.
 func (s *Shard) transition(e *entry) metadata {
 	m := e.metadata
 	if !e.prepared() {

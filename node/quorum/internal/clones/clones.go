@@ -1,9 +1,10 @@
-// Package clones distinguishes a restarted node from a copy of a node that still runs.
+// Package clones distinguishes a restarted node from a clone: a second process with the identity of a node
+// that still runs.
 //
-// Requests of a dead process may arrive at any time, so their order proves nothing. A node therefore puts an
-// increasing number, a ticket, in each response, and each request echoes the last ticket received. Two
-// processes ran at the same time if each echoes a ticket that was issued after the other was first seen. The
-// one that started later is the clone.
+// Delayed requests of a dead process may arrive at any time, so interleaved requests do not prove that two
+// processes are alive. The receiver therefore puts an increasing number, a ticket, in each response, and each
+// request echoes the last ticket that its sender received. Two processes ran at the same time if each echoes a
+// ticket that was issued after the other's first request. The one that started later is the clone.
 package clones
 
 import (
@@ -47,7 +48,7 @@ type sighting struct {
 	last  clock.Instant
 }
 
-// Registry remembers the processes that have sent requests as each replica.
+// Registry remembers, for each replica, the processes that have sent requests with that replica's identity.
 type Registry struct {
 	// Silence is how long a process counts as running after its last request.
 	Silence time.Duration

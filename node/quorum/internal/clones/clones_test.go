@@ -7,7 +7,8 @@ import (
 	"seedlog/node/raft"
 )
 
-// exchange sends a request of a running process, which keeps the ticket.
+// exchange simulates one round trip: the Registry checks a process's request, and the process stores the new
+// ticket.
 func exchange(r *Registry, p *Process, now clock.Instant) (v Verdict) {
 	v, p.Ticket = r.Check(raft.ReplicaKey{ID: 3}, *p, now)
 	return v

@@ -1,8 +1,8 @@
-// Package lineage describes which metadata a node knows to be committed, so that two nodes can tell whether
-// their logs continue each other. Epochs and offsets are not enough for that: voters that start empty or from
-// old copies use the same ones again.
+// Package lineage describes which metadata a node knows to be committed, so that two nodes can tell whether their
+// metadata logs have diverged. Comparing epochs and offsets is not enough: voters that restart with empty disks or
+// from old backups reuse the same epochs and offsets for different records.
 //
-// The encoding is the same in files and in requests, big-endian:
+// A [History] has the same big-endian encoding in files and in requests:
 //
 //	version 0 int8 | generation int32 | (epoch int32 | from int64 | to int64 | stamp uint32)... | CRC-32 uint32
 package lineage
@@ -14,7 +14,7 @@ import (
 	"slices"
 )
 
-// MaxSpans bounds a History. It keeps its first span and the newest ones.
+// MaxSpans is the most spans in a History. A longer history is cut down to its first span and the newest ones.
 const MaxSpans = 1024
 
 const headerBytes, spanBytes, crcBytes = 5, 24, 4
@@ -30,8 +30,9 @@ var ErrDamaged = errors.New("damaged metadata history")
 type Span struct {
 	Epoch    int32
 	From, To int64
-	// Stamp is the CRC of the epoch's first batch, which covers its leader and its time. It is 0 if that batch
-	// is unknown. Otherwise From is where the epoch begins.
+	// Stamp tells apart unrelated epochs with the same number. It is the CRC of the epoch's first batch, which
+	// includes the leader's ID and a timestamp, or 0 if that batch is unknown. If Stamp is not 0, From is the
+	// epoch's first offset.
 	Stamp uint32
 }
 
@@ -63,8 +64,8 @@ func (h History) Last() Span {
 	return h.Spans[len(h.Spans)-1]
 }
 
-// Summary returns the first and the last span. Of two nodes, the one with the longer history finds any
-// contradiction in the other's summary.
+// Summary returns h with only its first and last span. It is enough for two nodes to exchange summaries: if
+// their histories contradict each other, the node with the longer one sees that in the other's summary.
 func (h History) Summary() History {
 	if len(h.Spans) > 2 {
 		h.Spans = []Span{h.Spans[0], h.Last()}

@@ -30,9 +30,11 @@ const (
 	QuorumStateFile = "quorum-state"
 	// CatchingUpFile is an empty file that preserves raft.Config.CatchingUp across restarts.
 	CatchingUpFile = "catching-up"
-	// SupersededFile holds the number of a later generation of the quorum that has rejected this node.
+	// SupersededFile exists if the quorum was recovered without this node and has rejected it. It holds that
+	// quorum's generation, which counts its recoveries.
 	SupersededFile = "superseded"
-	// DeletedFile lists deleted topics whose records a leader's snapshot replaced, one base64 ID per line.
+	// DeletedFile lists deleted topics, one base64 ID per line. It is written when a leader's snapshot replaces
+	// the log, because a snapshot does not record deletions.
 	DeletedFile = "deleted-topics"
 	// PartSuffix ends the name of a snapshot that is being downloaded.
 	PartSuffix = ".part"

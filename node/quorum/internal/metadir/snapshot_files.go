@@ -69,8 +69,9 @@ func ListSnapshots(t *task.T, d disk.Disk, path string) ([]raft.SnapshotID, erro
 	return out, nil
 }
 
-// isPartialSnapshot reports whether a file is a snapshot that was being written or fetched. Its name
-// has a number before ".checkpoint" in Kafka, and after it here.
+// isPartialSnapshot reports whether a file is a snapshot that was being written or fetched. Its name is that
+// of a snapshot plus ".tmp" or ".part". It may also contain a number that makes it unique, which Kafka puts
+// before ".checkpoint" and Seedlog after.
 func isPartialSnapshot(in disk.Info) bool {
 	const stem = 31 // offset, hyphen, epoch
 	if in.Dir || len(in.Name) < stem {

@@ -1,7 +1,7 @@
 package offline
 
-// A node must not start a new metadata log beside partitions that belong to the old one: it would set them
-// aside as strays. These checks only read.
+// The read-only checks in this file keep a node from starting with an empty metadata log while its disks still
+// hold partitions. The empty log would not list them, so the node would set them aside as strays.
 
 import (
 	"errors"
@@ -15,7 +15,8 @@ import (
 	"seedlog/storage/checkpoint"
 )
 
-// CheckMoved refuses a metadata directory without a log if one of the other directories has it.
+// CheckMoved returns an error if the metadata log is not in the configured metadata directory but in another
+// log directory.
 func CheckMoved(t *task.T, d disk.Disk, metadataLogDir string, logDirs []string) error {
 	for _, dir := range logDirs {
 		if dir == metadataLogDir {

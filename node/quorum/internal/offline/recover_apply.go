@@ -42,9 +42,9 @@ type Applied struct {
 	Unassigned []string
 }
 
-// ApplyRecovery copies a stopped node's metadata log to a backup, and then adds the plan's snapshot. That
-// is one rename, so a crash leaves the node in either generation. At its start the node replaces its log with
-// the snapshot, as with one from a leader.
+// ApplyRecovery backs up a stopped node's metadata log, and then adds the plan's snapshot to the log's folder.
+// The snapshot appears with one rename, so after a crash the plan is applied either fully or not at all. At
+// its next start the node replaces its log with the snapshot, as it would with a leader's snapshot.
 func ApplyRecovery(t *task.T, d disk.Disk, n StoppedNode, p *RecoveryPlan, o ApplyOptions) (*Applied, error) {
 	image, err := p.image()
 	if err != nil {
@@ -122,8 +122,9 @@ func (p *RecoveryPlan) checkReplaces(in *Scan, image *meta.Image) error {
 	return nil
 }
 
-// checkKeptLog refuses a new voter that has lost its log since the export. It may have started with the plan
-// before, and would then begin the same quorum a second time.
+// checkKeptLog returns an error if the node is one of p.Voters, had a metadata log when it was exported, and
+// has none now. It may already have applied the plan and run before it lost the log. Applying the plan again
+// would then start the same quorum a second time.
 func (p *RecoveryPlan) checkKeptLog(id Identity, at LogPosition) error {
 	s := p.survivor(id.NodeID)
 	if !slices.Contains(p.Voters, id.NodeID) || s == nil || s.DirectoryID != meta.UUIDString(id.DirectoryID) || s.Position.EndOffset == 0 || at.EndOffset > 0 {
@@ -132,7 +133,8 @@ func (p *RecoveryPlan) checkKeptLog(id Identity, at LogPosition) error {
 	return fmt.Errorf("node %d has lost its metadata log since the export: if the recovered quorum runs, replace the node's disk, or else export and plan again", id.NodeID)
 }
 
-// checkStillLost returns ErrUnplanned if nodes have returned since the plan was made. They may have a quorum again.
+// checkStillLost returns ErrUnplanned unless listening is empty. listening holds those of the plan's
+// FormerAddresses that accept connections: if the lost nodes are back, the old quorum may work again.
 func checkStillLost(listening []string) error {
 	if len(listening) == 0 {
 		return nil

@@ -22,7 +22,9 @@ func (n *StoppedNode) exportHistory(t *task.T, d disk.Disk, e *NodeExport) error
 	return err
 }
 
-// checkOneHistory refuses exports of diverged quorums. The newest log could be that of voters that started empty.
+// checkOneHistory returns an error if two of the exported nodes have committed contradicting metadata. Picking
+// the newest log is unsafe then: it could come from voters that restarted with empty disks and formed a second
+// quorum.
 func checkOneHistory(exports []*NodeExport) error {
 	histories := make([]lineage.History, len(exports))
 	for i, e := range exports {
@@ -39,9 +41,10 @@ func checkOneHistory(exports []*NodeExport) error {
 	return nil
 }
 
-// giveUpHistory removes the files that would keep the node from voting in a new generation. It keeps the
-// history of an earlier generation, in case the plan is undone. A history of the same or a later generation
-// describes a lost log, and is removed.
+// giveUpHistory removes the files that would keep the node from voting in the recovered quorum, whose
+// generation is given. These are metadir.CatchingUpFile, and any metadir.HistoryFile of that or a later
+// generation, which can only describe a lost log. A history file of an earlier generation stays, in case the
+// operator undoes the recovery.
 func (n *StoppedNode) giveUpHistory(t *task.T, d disk.Disk, generation int32) error {
 	for _, dir := range metadir.HistoryDirs(d, n.MetadataLogDir, n.LogDirs) {
 		if known, err := dir.Read(t); err == nil && known.Generation >= generation {

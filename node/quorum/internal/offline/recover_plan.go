@@ -204,7 +204,8 @@ func (p *RecoveryPlan) defaultVoters(old []record.Voter) []int32 {
 	return sortedSet(voters)
 }
 
-// findLosses lists the partitions that lose records for certain or probably.
+// findLosses fills p.Unavailable with the partitions that have no surviving replica, and p.OutOfSync with
+// those whose surviving replicas are all outside the ISR and ELR.
 func (p *RecoveryPlan) findLosses(image *meta.Image) {
 	for topic := range image.Topics() {
 		for i, state := range topic.Partitions {

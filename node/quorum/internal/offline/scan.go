@@ -15,7 +15,8 @@ import (
 )
 
 // Scan is the result of replaying a stopped node's newest snapshot and the log after it, committed or not. The
-// replay continues past unknown records, to find the feature level that explains them.
+// replay continues past records that this build cannot decode, so that it can still find and report the
+// unsupported feature level that they belong to.
 type Scan struct {
 	Image        *meta.Image
 	KRaftVersion int16
@@ -144,8 +145,9 @@ func (in *Scan) apply(h *record.Header, batch []byte, at raft.SnapshotID) error 
 	return it.Err()
 }
 
-// selfContained reports whether a record matters for the obstacles and can be applied although
-// earlier ones were skipped.
+// selfContained reports whether b is still replayed after an undecodable record was skipped. These record
+// types do not depend on skipped ones, and quorum.Inspect needs them to explain why the node cannot serve the
+// metadata.
 func selfContained(b meta.Body) bool {
 	switch b.(type) {
 	case *meta.FeatureLevelRecord, *meta.AccessControlEntryRecord, *meta.RemoveAccessControlEntryRecord,
