@@ -1,7 +1,8 @@
 package checker
 
-// Check identifies a check of random runs. Each check calls [Tally.Count] for the operations that it examines.
-// A long campaign fails if any check examined none.
+// Check identifies one of the checks that are applied to randomized simulation runs. Each check calls
+// [Tally.Count] for the operations that it examines. A long campaign (many seeds, run by cmd/campaign) fails
+// if any check examined none.
 type Check uint8
 
 // The checks. Each has a row in the table below.
@@ -10,7 +11,7 @@ const (
 	Swaps
 	Directories
 
-	// Promises and transitions, checked when they are made.
+	// Checks of acknowledgements and state transitions, applied at the moment when they happen.
 	ProduceAcks
 	Reads
 	LogStarts
@@ -76,7 +77,7 @@ const (
 	DamagedBytes
 	ForeignFiles
 
-	// Times that the documentation promises.
+	// Checks of the timeouts and intervals that the documentation promises.
 	ResponseTimes
 	GroupTimes
 	TransactionTimes
@@ -84,7 +85,7 @@ const (
 	ClusterTimes
 	EarlyTimeouts
 
-	// Adversaries.
+	// Checks of how the broker handles deliberately provoked edge cases.
 	StaleRequests
 	HangingTransactions
 	OfflineRepairs
@@ -254,7 +255,7 @@ func Checks() (all []Check) {
 
 func (c Check) String() string { return checks[c].name }
 
-// Runs returns the runs in which the check is expected to judge something now and then.
+// Runs returns the kinds of runs in which c is expected to examine an operation at least occasionally.
 func (c Check) Runs() Runs { return checks[c].runs }
 
 // Unit describes what the check counts.

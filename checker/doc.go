@@ -1,7 +1,10 @@
-// Package checker names the invariants of docs/invariants.md and collects their violations. [Check] lists
-// the checks and [Exemption] all that they excuse. A [Ledger] says what a permitted loss took.
+// Package checker names the invariants of docs/invariants.md (I1, I2, ...) and collects their violations.
+// [Check] lists the checks, and [Exemption] the reasons for which a check may accept an apparent violation.
 //
-// Its sub-packages judge what a simulated or real run has observed:
+// A permitted loss is a loss of records that is not a bug, such as that of unsynced records in a power loss,
+// or one caused by an unclean election. A [Ledger] tracks which committed records each such loss removed.
+//
+// The sub-packages check what a simulated or real run has observed:
 //
 //	contract     what applications saw, without exemptions
 //	history      sends and polls, against the final logs
@@ -15,9 +18,9 @@
 //	remote       the objects of tiered partitions
 //	logfile      no checks: the parser of record batches that the others use
 //
-// They are pure and import nothing of the broker, not even its parser, so that
-// a bug there cannot hide a violation. The checks that need the simulator's messages or clocks
-// are under scenarios/internal; docs/simulation.md lists them.
+// They do no I/O and import nothing of the broker, not even its parser, so that a bug there cannot hide a
+// violation. The checks that need the simulator's messages or clocks are under scenarios/internal;
+// docs/simulation.md lists them.
 package checker
 
 import "fmt"
@@ -34,7 +37,7 @@ type Violation struct {
 
 func (v Violation) Error() string { return Label(v.Invariant) + " " + v.Where + ": " + v.Text }
 
-// Verdict collects violations, and counts what was judged and excused.
+// Verdict collects violations. Its [Tally] counts the operations that were checked or exempted.
 type Verdict struct {
 	Violations []Violation
 	Tally

@@ -79,7 +79,7 @@ const (
 	numExemptions
 )
 
-// Extent is what one use of an exemption covers.
+// Extent says how much one use of an exemption excuses, such as one key or one time window.
 type Extent string
 
 // The extents.
@@ -92,7 +92,7 @@ const (
 var exemptions = [numExemptions]struct {
 	name   string
 	extent Extent
-	// mutant names a patch in testdata/mutants that violates an invariant of check despite the exemption.
+	// mutant and check are the results of [Exemption.Mutant].
 	check  Check
 	mutant string
 	reason string
@@ -203,6 +203,7 @@ func (e Exemption) Extent() Extent { return exemptions[e].extent }
 // Reason describes why the excused behavior is correct.
 func (e Exemption) Reason() string { return exemptions[e].reason }
 
-// Mutant names a bug that the exemption must not hide, and the check whose invariant it violates.
-// Another check of that invariant may report it first.
+// Mutant names a patch in testdata/mutants that shows that e is not too broad: the bug that it injects must be
+// caught despite e. The bug violates an invariant of check c, but another check of the same invariant may
+// report it first.
 func (e Exemption) Mutant() (name string, c Check) { return exemptions[e].mutant, exemptions[e].check }

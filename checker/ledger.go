@@ -5,7 +5,8 @@ import (
 	"slices"
 )
 
-// Loss is a permitted loss that took committed records from one log. Its times are event numbers.
+// Loss describes the committed records that one log lost for a permitted reason, such as a power loss or an
+// unclean election. Its times are event numbers, which order the events of a run.
 type Loss struct {
 	// Offset is where the log ended afterwards.
 	Offset int64
@@ -21,13 +22,13 @@ type Loss struct {
 // Losses are the losses of one log, or of several.
 type Losses []Loss
 
-// Overlap reports whether something that lasted from one event to another may have written or read
-// lost records.
+// Overlap reports whether an operation that lasted over the events [from, to] may have written or read records
+// that one of the losses removed.
 func (ls Losses) Overlap(from, to int64) bool {
 	return slices.ContainsFunc(ls, func(l Loss) bool { return from <= l.Last && to >= l.First })
 }
 
-// Between reports whether what was known at one event may have been lost at a later one.
+// Between reports whether a record that was committed by event from may have been lost by event to.
 func (ls Losses) Between(from, to int64) bool {
 	return slices.ContainsFunc(ls, func(l Loss) bool { return from <= l.Last && to >= l.At })
 }

@@ -19,8 +19,8 @@ type use struct {
 // Count notes n operations that a check applies to, whether or not an exemption then excuses them.
 func (t *Tally) Count(c Check, n int) { t.operations[c] += int64(n) }
 
-// Excuse notes that an exemption kept a check from judging one counted operation. It returns true,
-// so that it can end a condition:
+// Excuse records that check c skipped one operation because of exemption e. The operation must also be counted
+// with [Tally.Count]. Excuse always returns true, so that it can end a condition:
 //
 //	if !stored && !(lost(offset) && v.Excuse(checker.Sends, checker.LostRecords)) {
 func (t *Tally) Excuse(c Check, e Exemption) bool {
@@ -77,7 +77,8 @@ func useName(c Check, e Exemption) string { return c.String() + "/" + e.String()
 // Used returns how many operations of a check an exemption excused.
 func (n *Counts) Used(c Check, e Exemption) int64 { return n.Uses[useName(c, e)] }
 
-// Share splits the operations of a check into judged and excused ones.
+// Share counts the operations that a check verified (Judged) and those that an [Exemption] let it skip
+// (Excused).
 type Share struct {
 	Judged  int64 `json:"judged"`
 	Excused int64 `json:"excused"`

@@ -1,8 +1,8 @@
-// Package clock is the contract for time.
+// Package clock defines the interface through which the broker reads the time.
 //
 // A broker needs two kinds of time. Monotonic instants never go back, and are used for deadlines and
-// durations. The wall clock may jump either way, and is used for record timestamps. Pure code takes both as
-// arguments; code that waits reads its host's [Clock].
+// durations. The wall clock may jump either way, and is used for record timestamps. Code without I/O takes
+// both as arguments; code that waits reads them from a real or simulated [Clock].
 package clock
 
 import "time"

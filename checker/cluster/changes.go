@@ -9,11 +9,13 @@ import (
 	"seedlog/checker/logfile"
 )
 
-// Changed checks I35 for a voter change that the leader has just appended at offset. Voters change one at a
-// time, and only once the leader knows the current set. A majority of the previous voters must therefore have
-// synced both the first batch of the leader's epoch and the batch that lists them. Committed batches are never
-// removed, so a delayed check is still valid. A voter whose disk is gone cannot be checked, and counts as
-// having them.
+// Changed checks I35 for a voter change that leader has just appended to the metadata log at offset. A leader
+// may change the voters only once it knows that the previous voter set is committed. A majority of the
+// previous voters must therefore have synced two batches: the first of the leader's epoch, and the one that
+// holds the previous voter set.
+//
+// Committed batches are never removed, so the check is still valid if it runs late. A voter whose disk is gone
+// cannot be checked, and counts as having both batches.
 func (q *Quorum) Changed(leader int32, offset int64) {
 	l := &q.logs[leader-1]
 	at := countBelow(l.batches, offset)
@@ -52,9 +54,9 @@ func (q *Quorum) Changed(leader int32, offset int64) {
 	}
 }
 
-// Raised checks I35 for the conversion of a static quorum, which the leader has just appended at offset. The
-// batch must list the configured voters with their actual directories. The kraft.version record must precede
-// them in the same batch, so that no truncation separates the two.
+// Raised checks I35 for the batch, just appended by leader at offset, that makes a static quorum dynamic by
+// raising kraft.version to 1. The batch must begin with the kraft.version record, and then list the configured
+// voters with their actual directory ids. Both must be in one batch so that no truncation separates them.
 func (q *Quorum) Raised(leader int32, offset int64) {
 	l := &q.logs[leader-1]
 	at := countBelow(l.batches, offset)

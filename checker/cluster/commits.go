@@ -2,9 +2,10 @@ package cluster
 
 import "seedlog/checker"
 
-// Commits records a high watermark when a replica sets it. epoch is the latest leader epoch of the replica's
-// log. The value counts as reported, because a client could read it. After a permitted loss only the current
-// leader counts, since other replicas may not know of the loss.
+// Commits records that node's replica of the named partition has set its high watermark. epoch is the latest
+// leader epoch in that replica's log. A client could now read up to highWatermark, so it is treated like a
+// value passed to [Replicas.Told]. Once the partition may have lost records (see [Replicas.Losses]), only the
+// current leader's value is used, because other replicas may not know of the loss.
 func (r *Replicas) Commits(node int32, name string, id ID, epoch int32, highWatermark int64) {
 	p, m := r.parts[name], r.State.Find(id, index(name))
 	if p == nil || m == nil || p.id != id {

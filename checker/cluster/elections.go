@@ -36,8 +36,8 @@ func (s *State) checkElection(was, p *Partition, at int64) {
 	}
 }
 
-// dirLost reports whether a broker lacks the directory of its replica. Sole replicas do not count:
-// their brokers name a new directory before they are elected.
+// dirLost reports whether broker id has lost the log directory that its replica of p is assigned to. It
+// returns false if p has only one replica, whose broker assigns it a new directory before it is elected.
 func (s *State) dirLost(p *Partition, id int32) bool {
 	b := s.Broker(id)
 	return b != nil && len(p.Replicas) > 1 && p.lost(b)

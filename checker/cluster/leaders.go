@@ -21,8 +21,8 @@ type Loss struct {
 	Empty bool
 	// At is the event number that was passed to [Replicas.Began].
 	At uint64
-	// Superseded means that the loss affects only what leaders before Epoch reported: one of them
-	// began to lead after an unclean election had already replaced it. The committed log is
+	// Superseded means that a broker began to lead, in an epoch before Epoch, after an unclean election had
+	// already replaced it. Only records that such stale leaders reported to clients are lost. The committed log is
 	// unchanged, and At is zero.
 	Superseded bool
 }
@@ -101,10 +101,12 @@ func (r *Replicas) Losses() (losses []Loss) {
 	return losses
 }
 
-// supersededLosses judges leaders that began after their epoch had ended, once a later leader is
-// known. Such a leader still acknowledges records if it is alone in its ISR. Only an unclean
-// election can have replaced it then, and that election discards its log from the offset at which
-// the two logs diverge.
+// supersededLosses returns the losses of stale leaders: brokers that began to lead in an epoch that had
+// already ended. Each is handled once the start of a later leader has been checked.
+//
+// A stale leader can acknowledge records only if it is alone in its ISR, in which case only an unclean
+// election can have replaced it. It loses its records from the offset at which its log diverges from the
+// newest leader's.
 func (r *Replicas) supersededLosses(p *replicated, m *Partition) (losses []Loss) {
 	p.superseded = slices.DeleteFunc(p.superseded, func(lineage []epochStart) bool {
 		epoch := lineage[len(lineage)-1].epoch
@@ -165,8 +167,9 @@ func (r *Replicas) checkStart(p *replicated, m *Partition, b leaderStart) (loss 
 	return Loss{Name: p.name, Offset: offset, Epoch: b.epoch, Unclean: unclean, Wiped: wiped, Empty: empty, At: b.at}, true
 }
 
-// ownFrom returns the offset from which a new leader's log has only its own records. That is below its
-// log end if it has just led in a superseded epoch. Those records may be in the object store by now.
+// ownFrom returns the offset from which the new leader b appended its records itself instead of fetching them.
+// This is b.offset, or less if the same node also began to lead in an epoch between p.checkedEpoch and
+// b.epoch. The records of that earlier epoch may be in the object store by now.
 func (p *replicated) ownFrom(b leaderStart) int64 {
 	from := b.offset
 	for epoch, t := range p.began { //order: the least
@@ -187,8 +190,9 @@ func (p *replicated) lostRecords() (n int) {
 	return n
 }
 
-// checkReplaced checks I4 for a leader whose disk was replaced and that has fetched nothing since. No
-// other replica may hold records that were committed by then, whatever the topic's settings.
+// checkReplaced checks I4 for a new leader b whose log is empty because its disk was replaced. Its election is
+// a violation if another replica still has records that were committed before the replacement, even if the
+// topic allows unclean elections.
 func (r *Replicas) checkReplaced(p *replicated, m *Partition, b leaderStart, unclean bool) {
 	if b.offset > 0 || p.log(b.node).misses == 0 {
 		return
@@ -255,7 +259,8 @@ func (r *Replicas) Anew(node int32, name string, at int64) {
 	}
 }
 
-// LedAnew returns, by leader epoch, the offset at which the leader's log had restarted. It omits offset 0.
+// LedAnew maps each leader epoch of the named partition to the offset at which its leader's log had last
+// restarted empty (see [Replicas.Anew]). It omits epochs whose leader's log had not restarted above offset 0.
 func (r *Replicas) LedAnew(name string) map[int32]int64 {
 	led := make(map[int32]int64)
 	if p := r.parts[name]; p != nil {
@@ -281,7 +286,8 @@ func (r *Replicas) LedBefore(name string, id ID, node int32, at uint64) int32 {
 	return newest
 }
 
-// Reelected reports whether a node has begun a leader epoch after the given one, at or below an offset.
+// Reelected reports whether node has begun to lead the named partition in an epoch above after, with an epoch
+// start offset at or below offset.
 func (r *Replicas) Reelected(name string, node, after int32, offset int64) bool {
 	if p := r.parts[name]; p != nil {
 		for epoch, t := range p.began { //order: any of them

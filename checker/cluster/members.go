@@ -66,9 +66,10 @@ func (s *State) checkPartition(p *Partition, at int64) {
 	}
 }
 
-// droppedWithoutReason reports whether a broker left the ISR and ELR without a valid reason. Valid reasons are
-// a large enough ISR or, in the same batch, its restart, a new directory, a reassignment or an unclean
-// election.
+// droppedWithoutReason reports whether broker id is now in neither the ISR nor the ELR of p, although it
+// should have stayed eligible. Dropping it is valid if ELR is off or the ISR has min.insync.replicas members.
+// It is also valid if the same metadata batch registers the broker again, gives its replica a new directory,
+// reassigns the replica or elects a leader uncleanly.
 func (s *State) droppedWithoutReason(p *Partition, id int32) bool {
 	switch {
 	case s.loading, !s.ELR(), s.elrEnds, len(p.ISR) >= s.MinISR(p), p.outsiderEpoch == p.LeaderEpoch && p.LeaderEpoch > p.wasEpoch:
@@ -99,8 +100,9 @@ func (p *Partition) assigned(id int32) bool {
 	return at >= 0 && at < len(p.dirs) && (p.dirs[at] != ID{15: p.dirs[at][15]} || p.dirs[at][15] >= 100)
 }
 
-// staysLast reports whether an electable broker became the only member of an empty ISR, without a leader.
-// Without ELR, it would have stayed there as the last member.
+// staysLast reports whether the current batch moved the electable broker id into p's empty ISR without
+// electing a leader. This is the state that p would have without ELR, where the last member never leaves the
+// ISR.
 func (p *Partition) staysLast(id int32) bool {
 	return len(p.wasISR) == 0 && len(p.ISR) == 1 && p.Leader < 0 && slices.Contains(p.wasEligible, id)
 }

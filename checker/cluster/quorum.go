@@ -31,7 +31,8 @@ type Quorum struct {
 	image     *image             // the result of replaying the committed log
 	at        map[int64]replayed // the replayed state at the end offset of each committed batch
 	snapshots []snapshot         // snapshots beyond the committed end, not compared yet
-	// stuck is set if a majority has committed more, but their logs start above the known committed end.
+	// stuck is set if the committed log cannot be extended: a majority has synced beyond its end, but snapshots
+	// have replaced the next records in their logs.
 	stuck bool
 }
 
@@ -54,10 +55,12 @@ func NewQuorum(n int, voters []Voter, v *checker.Verdict) *Quorum {
 // Committed is where the committed log ends.
 func (q *Quorum) Committed() int64 { return max(q.from, ends(q.committed)) }
 
-// Behind reports whether the next committed records exist only in snapshots, so that the caller must use
-// [Quorum.Jump]. It returns the node with the oldest such snapshot; all snapshots are committed. It ignores a
-// log that stops at the committed end, such as that of a stopped voter. If a majority has committed more, it
-// also ignores a log with a tail from an older epoch.
+// Behind reports whether the records after [Quorum.Committed] exist only in snapshots, so that the caller must
+// use [Quorum.Jump]. It returns the node with the oldest such snapshot; all snapshots are committed.
+//
+// It normally returns false while some voter's log continues past the committed end. The exception is when a
+// majority without that voter has committed more, because the voter's log may then have an uncommitted tail
+// from an older epoch.
 func (q *Quorum) Behind() (id int32, behind bool) {
 	first, end := int64(noOffset), q.Committed()
 	for _, v := range q.voters {
@@ -117,8 +120,9 @@ func (q *Quorum) synced(id int32) syncedEnd {
 	return syncedEnd{Voter{id, q.logs[id-1].directory}, end, epoch}
 }
 
-// AdvanceAcknowledged commits up to end if a majority of the voters has synced that far, on its present disk or
-// on one that it has lost since: an acknowledgement may arrive after that. All later leaders must have the records.
+// AdvanceAcknowledged extends the committed log to end, from leader's log, if a majority of the voters has
+// synced that far. A voter counts even if it has since lost that disk, because its acknowledgement may reach
+// the leader after the loss. All later leaders must have the records.
 func (q *Quorum) AdvanceAcknowledged(leader int32, end int64) {
 	all, newest := slices.Clone(q.replaced), q.newestEpoch()
 	for i := range q.logs {
@@ -188,8 +192,9 @@ func (q *Quorum) Advance() {
 	q.advance(q.currentVoters(newest), newest, noOffset)
 }
 
-// AdvanceBelowChange is like Advance, but uses the committed voter set and stops at end or at the next voter
-// change. A leader may commit those records and append the change between two scans.
+// AdvanceBelowChange is like [Quorum.Advance], for the records that precede an uncommitted voter change in
+// leader's log. It counts a majority of the old voter set, and stops at end or at the change. It is needed
+// because a leader may commit those records and append the change between two scans of the disks.
 func (q *Quorum) AdvanceBelowChange(leader int32, end int64) {
 	batches := q.logs[leader-1].batches
 	for _, b := range batches[countBelow(batches, q.Committed()):] {

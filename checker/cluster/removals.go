@@ -5,7 +5,8 @@ import "seedlog/checker"
 // removalsTag is Seedlog's tagged field of NoOpRecord and PartitionRecord.
 const removalsTag = 10050
 
-// removalsChange records a deletion or an expiry in a partition.
+// removalsChange is the metadata record that is written when a partition's records are deleted, or its
+// tombstones and markers are allowed to expire.
 type removalsChange struct {
 	index        int32
 	topic        ID
@@ -27,7 +28,9 @@ func (r *reader) expiredBelow() int64 {
 	return r.int64()
 }
 
-// removals checks I23 for the controller: tombstones and markers may expire only once every replica has them.
+// removals applies r, and checks I23: the offset below which tombstones and transaction markers may expire
+// never decreases. It may rise only while all replicas are in the ISR, so that no replica misses a tombstone
+// or marker.
 func (s *State) removals(r removalsChange, at int64) {
 	p := s.Find(r.topic, r.index)
 	if p == nil {

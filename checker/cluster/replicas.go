@@ -41,7 +41,7 @@ type replicated struct {
 	lineage      []epochStart   // the epochs of the newest leader's log, its own included
 	// superseded holds the lineage of each leader that began after its epoch had ended.
 	superseded [][]epochStart
-	// cuts counts the losses.
+	// cuts counts how often a new leader of the partition lacked committed records.
 	cuts int
 	// forced counts the operators' requests for an unclean election that are still unused. Each excuses one
 	// election.
@@ -253,7 +253,7 @@ func (r *Replicas) Check(pending func(topic ID, index int32) bool, usable func(n
 	r.CheckReplicas(pending, func(node int32, _ string) bool { return usable(node) })
 }
 
-// CheckReplicas is like Check, where only some of a node's replicas may be unusable.
+// CheckReplicas is like [Replicas.Check], but calls usable for each replica instead of for each node.
 func (r *Replicas) CheckReplicas(pending func(topic ID, index int32) bool, usable func(node int32, partition string) bool) {
 	for _, p := range r.list {
 		m := r.State.Find(p.id, index(p.name))
@@ -361,7 +361,8 @@ func (p *replicated) checkReplica(v *checker.Verdict, node int32, invariant stri
 		if e.Last >= end(p.committed) {
 			return
 		}
-		// After an unclean election, the log start may lie inside a batch whose deleted part overlaps another history.
+		// Look up the committed batch at the log start if that is inside e. After an unclean election, the deleted
+		// offsets of e may belong to a different batch in the committed log.
 		j := position(p.committed, max(e.Base, l.floor))
 		if c := p.committed[j]; c != e && c.Base <= e.Last {
 			v.Failf(checker.ReplicasMatch, p.name, "node %d has batch %d-%d of epoch %d where the committed log has %d-%d of epoch %d", node, e.Base, e.Last, e.Epoch, c.Base, c.Last, c.Epoch)
@@ -459,9 +460,10 @@ func (l *replica) firstOffset() int64 {
 // above returns the batches that end at or above an offset.
 func (l *replica) above(offset int64) []Entry { return l.entries[position(l.entries, offset):] }
 
-// Synced checks I4 for a topic that syncs before it acknowledges. Every ISR member must have synced the
-// offsets below the given one, unless it lost records in a crash and has not rejoined. A partition with a
-// pending change or an unchecked new leader is excused.
+// Synced checks I4 for a partition whose topic syncs records before it acknowledges them. durable reports
+// whether a node has synced all offsets less than below, and must be true for every ISR member. Synced skips
+// members that lost records in a crash and have not rejoined. It skips the whole partition while it has an
+// uncommitted metadata change, or a new leader that [Replicas.Losses] has not checked.
 func (r *Replicas) Synced(m *Partition, below int64, pending func(topic ID, index int32) bool, durable func(node int32) bool) {
 	p := r.parts[m.Name()]
 	if p == nil || p.id != m.ID || below > p.reported {

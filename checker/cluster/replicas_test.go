@@ -22,7 +22,8 @@ func entries(n int64, epoch int32) (out []Entry) {
 func none(ID, int32) bool    { return false }
 func anyone(node int32) bool { return true }
 
-// replicated3 is t-0 on three nodes, ten batches each, all committed, under min ISR 2.
+// replicated3 sets up partition t-0 with min.insync.replicas=2 and three replicas, each with ten committed
+// batches.
 func replicated3(v *checker.Verdict, elr int16) *Replicas {
 	s := NewState(v)
 	s.apply(world(elr), 0)
@@ -453,7 +454,8 @@ func TestALeaderWithARestartedLogIsReported(t *testing.T) {
 	wantViolation(t, &v, "")
 }
 
-// The last ISR member lost records. Another leader in between does not make it count as having rejoined.
+// The last ISR member loses records in a crash. The election of another leader before it leads again must not
+// make the checker think that it has caught up and rejoined the ISR.
 func TestTheLastMemberOfAnISRNeverLeftIt(t *testing.T) {
 	var v checker.Verdict
 	r := replicated3(&v, 0)

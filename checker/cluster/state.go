@@ -142,8 +142,9 @@ func (s *State) loaded(end int64) {
 	s.loading, s.beforeSnapshot = false, nil
 }
 
-// skipEpochs assumes that the elections which a snapshot hides may have been unclean. Any loss is found when
-// the last of those leaders starts.
+// skipEpochs handles the leader epochs of p, up to now, that were skipped by loading a snapshot. Their
+// elections are unknown, so it marks them as possibly unclean. Any lost records are found when the start of
+// the last of those leaders is checked.
 func (s *State) skipEpochs(p *Partition, now int32, leads bool) {
 	above := int32(-1)
 	if was := s.beforeSnapshot[partKey{p.ID, p.Index}]; was != nil {

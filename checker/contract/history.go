@@ -1,7 +1,9 @@
-// Package contract checks the contract of docs/durability.md against what applications saw.
+// Package contract checks the durability guarantees of docs/durability.md against the results that
+// applications got from their client library.
 //
-// It reads no disk, knows no fault and has no exemptions. Whoever records a history must keep the
-// faults within the contract's limits. Simulated and real clients use the same [Op].
+// Unlike the other checkers, it reads no disk, is not told of injected faults, and excuses no violation. A run
+// that records a history must therefore inject only faults under which the guarantees hold. Simulated and real
+// clients both record their calls as [Op] values.
 package contract
 
 import (
@@ -9,31 +11,32 @@ import (
 	"time"
 )
 
-// Kind is the kind of an operation. Each constant lists the fields of [Op] that it uses, besides
-// Client, Call and Return.
+// Kind is the kind of an operation. In the comment of each constant, capitalized names are the fields of [Op]
+// that it uses. All kinds use Client, Call and Return.
 type Kind string
 
 const (
-	// Send produces one record: Partition, Record, Txn, OK. Record.Offset is the acknowledged offset,
+	// Send produces one Record to a Partition, and also uses Txn and OK. Record.Offset is the acknowledged offset,
 	// or -1 if the client reported none. A client's sends must be listed in the order of their calls.
 	Send Kind = "send"
-	// Poll returns the Records of a Partition, and moves the consumer's position From one offset To
-	// another: ReadCommitted, Current. An automatic offset reset shows as such a move.
+	// Poll returns the Records of a Partition, and moves the consumer's position From one offset To another. An
+	// automatic offset reset shows as such a move. Poll also uses ReadCommitted and Current.
 	Poll Kind = "poll"
-	// FinalRead reads a whole Partition with read_committed after all writes have ended: Records.
-	// A partition may have several, such as one from each replica.
+	// FinalRead returns all Records of a Partition, read with read_committed after all writes have ended. A
+	// partition may have several final reads, such as one from each replica.
 	FinalRead Kind = "final-read"
-	// Delete deletes the records of a Partition below Offset: OK.
+	// Delete deletes the records of a Partition below Offset. It also uses OK.
 	Delete Kind = "delete"
-	// Commit commits an Offset of a Group and a Partition: Txn, OK.
+	// Commit commits an Offset of a Group and a Partition. It also uses Txn and OK.
 	Commit Kind = "commit"
-	// Committed returns the committed Offset of a Group and a Partition, or -1: Current.
+	// Committed returns the committed Offset of a Group and a Partition, or -1. It also uses Current.
 	Committed Kind = "committed"
-	// InitTxn starts a producer with a TransactionalID: OK.
+	// InitTxn starts a producer with a TransactionalID. It also uses OK.
 	InitTxn Kind = "init-txn"
-	// CommitTxn commits the transaction Txn: TransactionalID, OK. A transaction without one is aborted.
+	// CommitTxn commits the transaction Txn, and also uses TransactionalID and OK. A transaction without a
+	// CommitTxn counts as aborted.
 	CommitTxn Kind = "commit-txn"
-	// AbortTxn aborts the transaction Txn: OK.
+	// AbortTxn aborts the transaction Txn. It also uses OK.
 	AbortTxn Kind = "abort-txn"
 	// Fatal is an Error after which the client cannot go on. If the error says that a producer was
 	// fenced, the operation has its TransactionalID and Timeout, and Call is the start of its last transaction.

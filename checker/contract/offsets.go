@@ -32,7 +32,8 @@ func (j *judge) checkOffsetSources(ops []*Op) {
 	}
 }
 
-// checkOffsetsStay checks that no fetched offset of one partition had already been replaced.
+// checkOffsetsStay checks, for the ops of one partition, that no offset fetch returned a value that a newer
+// commit had overwritten before the fetch began.
 func (j *judge) checkOffsetsStay(ops []*Op) {
 	for _, fetch := range ops {
 		if fetch.Kind != Committed || !fetch.Current {

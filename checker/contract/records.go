@@ -179,7 +179,8 @@ func (l *log) mayBeCompacted(send *Op, at time.Duration) bool {
 		if o == send || o.Call > at || o.Txn != "" && l.txns[o.Txn] == nil {
 			return false
 		}
-		// The newest value of a key is in the final read, so only a tombstone can go unseen.
+		// A tombstone may have replaced the record even if no client learned the tombstone's offset, since tombstones
+		// expire. Any other newest value of a key appears in the final read, so its offset is known.
 		offset, placed := l.offsetOf[o]
 		later := placed && offset > l.offsetOf[send]
 		return later && l.committed(o) || o.Record.Tombstone && (later || !placed && !o.precedes(send))

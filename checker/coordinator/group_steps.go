@@ -72,7 +72,9 @@ func checkClassic(g *kmsg.GroupMetadataValue) error {
 	return nil
 }
 
-// checkClassicStep requires a new generation for every change but that of a static member's id.
+// checkClassicStep checks two successive records of a classic group. The generation must rise by one or stay
+// the same. If it stays, so must the protocol and the members, although a static member may get a new member
+// id.
 func checkClassicStep(before, after *kmsg.GroupMetadataValue) error {
 	switch {
 	case before == nil || after.Generation == before.Generation+1:
@@ -124,7 +126,8 @@ func checkEpochs(before, after Group) error {
 	return nil
 }
 
-// stillRevokes reports whether a member's revocation goes on. In a streams group each revocation has its own epoch.
+// stillRevokes reports whether a member that changed from was to m has yet to finish revoking. In a streams
+// group each revocation has its own epoch, so only tasks that was already had to revoke count.
 func stillRevokes(g Group, was, m Member) bool {
 	if g.IsStreams() && len(was.Revoking)+len(was.Replicas) > 0 {
 		return slices.ContainsFunc(was.Revoking, func(task Assigned) bool { return slices.Contains(m.Revoking, task) })
@@ -142,7 +145,8 @@ func replaces(before, after Group, m Member) bool {
 	return false
 }
 
-// checkOwners requires that a member gains only partitions of its target that nobody else holds.
+// checkOwners checks that each partition that a member gains is in its target assignment, and is held by no
+// other member.
 func checkOwners(before, after Group) error {
 	if !before.Consumer {
 		return nil // the assignments come from the leader of a classic group

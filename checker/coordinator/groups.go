@@ -158,7 +158,8 @@ func (g Group) clone() Group {
 	return g
 }
 
-// endTransaction applies a marker. Of two records for a partition, the later one counts.
+// endTransaction commits or discards the pending offsets of producer, and returns the affected groups. A
+// pending offset does not replace a committed one whose record is later in the log.
 func (s Groups) endTransaction(producer int64, commit bool) (touched []string) {
 	for _, id := range slices.Sorted(maps.Keys(s)) {
 		for k, o := range s[id].Pending { //order: each key is independent

@@ -53,7 +53,8 @@ func (s *Share) String() string {
 	return fmt.Sprintf("state epoch %d, leader epoch %d, start offset %d, ranges %v", s.StateEpoch, s.LeaderEpoch, s.StartOffset, s.Ranges)
 }
 
-// At returns the delivery of an offset: that with the highest count, and then the highest state.
+// At returns the delivery state and count of offset. If several Ranges contain it, the one with the highest
+// count wins, and then the one with the highest state.
 func (s *Share) At(offset int64) (d Delivery) {
 	for _, r := range s.Ranges {
 		if r.First <= offset && offset <= r.Last && (r.Count > d.Count || r.Count == d.Count && r.State > d.State) {
@@ -152,8 +153,9 @@ func (s *Share) afterUpdate(u *Share) *Share {
 	return u
 }
 
-// resetBy reports whether next may be the snapshot of an initialization. In the same state epoch, that
-// must not undo what a leader wrote.
+// resetBy reports whether the step from s to next can be a valid initialization of the share-partition, which
+// writes a new ShareSnapshot without ranges. It must not undo a leader's progress within a state epoch, so if
+// s.Advanced is set, it must raise the state epoch or the start offset.
 func (s *Share) resetBy(next *Share) bool {
 	if s == nil {
 		return true
@@ -172,7 +174,7 @@ func CheckShareStep(before, after *Share) error {
 	case before == nil:
 	case after.LeaderEpoch < before.LeaderEpoch || after.StateEpoch < before.StateEpoch:
 		err = errors.New("an epoch decreases")
-	case after.Stamp[0] == before.Stamp[0] && after.Stamp[1] < before.Stamp[1]: // a permitted loss can lower the offset
+	case after.Stamp[0] == before.Stamp[0] && after.Stamp[1] < before.Stamp[1]: // Stamp[0], the metadata offset, may decrease after data loss
 		err = fmt.Errorf("the stamp %v replaces %v", after.Stamp, before.Stamp)
 	case !before.resetBy(after) && !after.Covers(before):
 		err = errors.New("the start offset, a delivery state or a delivery count decreases")

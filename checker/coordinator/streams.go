@@ -39,7 +39,8 @@ func TaskOf(subtopology string, partition int32) Assigned {
 // IsStreams reports whether the group is a streams group.
 func (g Group) IsStreams() bool { return g.Readers != nil }
 
-// HeldSince reports whether a member of a streams group has had the task that reads a partition since an epoch.
+// HeldSince reports whether member, of a streams group, has the active task that reads p, and received it in
+// epoch or earlier.
 func (g Group) HeldSince(member string, p Partition, epoch int32) bool {
 	subtopology, read := g.Readers[p.Topic]
 	since, held := g.Members[member].Since[TaskOf(subtopology, p.Index)]
@@ -139,8 +140,9 @@ func readInternalTopics(r *kbin.Reader) (names []string) {
 	return names
 }
 
-// checkThreads requires that a member gains no task that another thread of its process holds, and that it
-// leaves its epoch when it frees an active task. Otherwise it could still commit for that task.
+// checkThreads checks a change to a streams group, whose members are threads. A member must not gain a task
+// that another member of the same process holds. A member that releases an active task must get a new member
+// epoch, or it could still commit offsets for that task.
 func checkThreads(before, after Group) error {
 	ids := slices.Sorted(maps.Keys(after.Members))
 	for _, id := range ids {

@@ -16,15 +16,16 @@ type Lease struct {
 	From, Until int64
 }
 
-// EpochRead compares the epoch that a member received with what an up-to-date coordinator showed afterwards:
-// the member's epoch or, if the member was gone, the group's.
+// EpochRead pairs the epoch that a member received (Told) with the one that an up-to-date coordinator reported
+// afterwards (Later). Later is the member's epoch or, if the member was gone, the group's.
 type EpochRead struct {
 	Member      string
 	Told, Later int32
 }
 
-// AssignmentRead compares the partitions that a member had not given up with those that an
-// up-to-date coordinator described as its own. Any other partition can go to a second owner.
+// AssignmentRead pairs the partitions that a member had not given up (Owned) with those that an up-to-date
+// coordinator listed for that member (Described). An owned partition that is not described could be given to a
+// second owner.
 type AssignmentRead struct {
 	Member           string
 	Owned, Described []string

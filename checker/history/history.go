@@ -1,9 +1,9 @@
-// Package history checks the responses that clients received against the final logs.
+// Package history checks the responses that clients received against the partitions' logs at the end of a run.
 //
-// A history lists every send and poll, with the event numbers of its invocation and return, and the permitted
-// losses. The final log of each partition, read by package logfile, resolves every unknown outcome to success
-// at an offset or to failure. The checks therefore need no search. Package linear can cross-check them by
-// searching for a linearization.
+// A [History] lists every send and poll, with the event numbers of its invocation and return. It also lists
+// the losses of records that are not bugs (see [Cut]). For a send that got no response, the final log shows
+// whether and where it was stored, so the checks need not search through possible orders of operations.
+// Package linear can cross-check them with such a search.
 //
 // Anomalies are named as in Jepsen's Kafka workload.
 package history
@@ -149,7 +149,8 @@ type Cut struct {
 	Wiped bool
 	// Empty means that the new leader had no records and no producer state.
 	Empty bool
-	// Before, if set, is what the loss took. Operations that had ended by then are judged by it.
+	// Before, if set, holds the lost records as they were just before the fault. Operations that had returned by
+	// then are checked against it instead of the final log.
 	Before *Witness
 }
 
@@ -193,7 +194,7 @@ type EpochStart struct {
 type History struct {
 	Partitions []Partition
 	Logs       []Log // by partition
-	// Deleted partitions have no log to be judged by.
+	// Deleted marks the partitions that were deleted, and so have no final log to check against.
 	Deleted []bool
 	// Replicated marks the partitions with several replicas. A record that only the leader acknowledged may be
 	// lost with that leader, unless consumers could already read it.

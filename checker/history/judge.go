@@ -49,9 +49,9 @@ func (j *judge) where(p int) string {
 	return fmt.Sprintf("%s-%d", j.h.Partitions[p].Topic, j.h.Partitions[p].Index)
 }
 
-// excuses reports whether the cut may have removed an offset that a response reported. The request was sent at
-// since, to the leader of epoch or a later one (-1 if unknown). The leader from before an unclean election may
-// report lost offsets even after the cut, but the new leader may not.
+// excuses reports whether c may have removed the record that a response reported at offset off. The request
+// was sent at event since, to the leader of epoch or a later one (-1 if unknown). Normally the request must
+// precede the cut. After an unclean election, however, the old leader may go on reporting lost offsets.
 func (c *Cut) excuses(off int64, since Stamp, epoch int32) bool {
 	return off >= c.Offset && (c.At > since || c.Unclean && epoch < c.Epoch)
 }
@@ -61,8 +61,9 @@ func (j *judge) lost(p int, off int64, since Stamp, epoch int32) bool {
 	return slices.ContainsFunc(j.cuts[p], func(c Cut) bool { return c.excuses(off, since, epoch) })
 }
 
-// witness returns the log as it was before the first loss that took an offset, provided that the
-// operation had returned by then. Otherwise it returns nil.
+// witness returns partition p's log as it was just before the first loss that may have removed offset off. The
+// other arguments describe the operation that reported off. It returns nil if no such copy of the log was
+// taken after the operation had returned.
 func (j *judge) witness(p int, off int64, since, returned Stamp, epoch int32) *Witness {
 	i := slices.IndexFunc(j.cuts[p], func(c Cut) bool { return c.excuses(off, since, epoch) })
 	if i < 0 {
@@ -80,8 +81,8 @@ func (l *Log) holds(off int64, digest uint64) bool {
 	return ok && r.Digest == digest
 }
 
-// lostSend requires that a lost record stayed at its offset until the loss. It excuses the record if
-// that cannot be known.
+// lostSend checks a send whose record a permitted loss removed: the record must have been at its acknowledged
+// offset just before the loss. If the log of that moment is unknown, it records an exemption instead.
 func (j *judge) lostSend(s *Send) {
 	if w := j.witness(s.Partition, s.Offset, s.Invoke, s.Return, s.LeaderEpoch); w == nil {
 		j.v.Excuse(checker.Sends, checker.LostRecords)
@@ -132,7 +133,8 @@ func (j *judge) expired(p int, first, second int64) bool {
 	return j.h.ProducersExpire && (j.h.Expired == nil || j.h.Expired(p, first, second))
 }
 
-// forgot excuses a second copy of a record if the leader that stored it had forgotten the first.
+// forgot reports whether a record may be stored at both offsets first and second, because its producer may
+// have expired in between. If so, it records the exemption.
 func (j *judge) forgot(p int, first, second int64) bool {
 	return j.expired(p, first, second) && j.v.Excuse(checker.Sends, checker.ExpiredProducer)
 }

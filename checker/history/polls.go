@@ -141,7 +141,8 @@ func (j *judge) checkWatermarks() {
 	}
 }
 
-// mayRegress excuses a poll that shows less than an earlier one, for a loss or a change of leader.
+// mayRegress reports whether a poll may show a lower high watermark or log start offset than an earlier poll.
+// It may if records were lost in between (lost) or the leader changed (lags). It records the exemption used.
 func (j *judge) mayRegress(lost, lags bool) bool {
 	return lost && j.v.Excuse(checker.Watermarks, checker.LostRecords) || lags && j.v.Excuse(checker.Watermarks, checker.NewLeaderLag)
 }

@@ -156,7 +156,7 @@ func CheckOffsets(ops []OffsetOp) checker.Verdict {
 		if !o.Unknown && o.fallback == nil {
 			v.Count(checker.OffsetOrder, 1)
 		}
-		if o.excused || o.fallback != nil { // a loss weakens the next read
+		if o.excused || o.fallback != nil { // a loss counts as one excused read: the next may return several values
 			v.Excuse(checker.OffsetOrder, checker.LossWindow)
 		}
 	}
@@ -168,7 +168,8 @@ func offsetsProblem(ops []OffsetOp) problem {
 		Partition: func(h []porcupine.Operation) [][]porcupine.Operation {
 			return split(h, func(o porcupine.Operation) string { return o.Input.(OffsetOp).key() })
 		},
-		// The state is the offset, or the fallback of a loss until it is read or written.
+		// The model's state is the committed offset, an int64. From a loss until the next fetch or commit, it is a
+		// *[]int64 with the values that the offset may have fallen back to.
 		Init: func() any { return int64(-1) },
 		Step: func(state, in, _ any) (bool, any) {
 			op := in.(OffsetOp)
@@ -196,8 +197,8 @@ func offsetsProblem(ops []OffsetOp) problem {
 	}
 	var h []porcupine.Operation
 	for _, o := range ops {
-		// A commit with an unknown outcome that nobody read fits at the end of any order. Each one
-		// would double the search.
+		// Leave out commits with an unknown outcome whose value nobody fetched. They can always be linearized last,
+		// and each would double the search time.
 		unread := o.Commit && o.fallback == nil && !read[value{o.key(), o.Offset}]
 		if o.Unknown && (!o.Commit || unread) || o.excused {
 			continue

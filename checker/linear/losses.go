@@ -7,9 +7,10 @@ import (
 	"seedlog/checker"
 )
 
-// WithLosses prepares a history of committed offsets for [CheckOffsets] after permitted losses in the
-// groups' logs. At a loss, an offset may fall back to a value that it had since the first lost record
-// was committed. All other offsets, and all operations before and after, are judged as usual.
+// WithLosses prepares a history of committed offsets for [CheckOffsets] when __consumer_offsets has lost
+// records (see [checker.Loss]). At each loss, a group's offset may fall back to any value that it had since
+// the first lost record was committed. Unaffected offsets, and operations before and after the loss, are
+// checked as usual.
 func WithLosses(ops []OffsetOp, lossesOf func(group string) checker.Losses) (out []OffsetOp) {
 	for _, register := range split(ops, OffsetOp.key) {
 		for _, loss := range lossesOf(register[0].Group) {

@@ -35,7 +35,8 @@ func (h *History) Check() (v checker.Verdict) {
 	return v
 }
 
-// holds reports whether the lock that a grant gave on an offset has provably lasted until a later grant.
+// holds reports whether the acquisition lock that g gave on offset was certainly still held when the grant
+// later was made: its member had not given it up, and it cannot have timed out.
 func (j *judge) holds(g *Grant, offset int64, later *Grant) bool {
 	lock := j.LockDuration / 10 * 9 // clocks drift
 	until := g.Requested + lock
@@ -121,9 +122,9 @@ func (j *judge) grantOf(a *Ack) *Grant {
 	return nil
 }
 
-// mayHaveLost reports whether a permitted loss of share state may have undone acknowledgement a before the
-// later grant. The loss may have removed the write that a relies on, or the newer leader epoch that would have
-// fenced the leader that confirmed a.
+// mayHaveLost reports whether one of j.StateLosses may have undone acknowledgement a before the grant later.
+// The loss may have removed the share state that recorded a. Or it may have removed a newer leader epoch, so
+// that a stale leader was not fenced and could confirm a.
 func (j *judge) mayHaveLost(a *Ack, later *Grant) bool {
 	if j.StateLosses.Overlap(j.firstGranted(a.Offset), a.Confirmed) {
 		return true
@@ -155,7 +156,8 @@ func (j *judge) mayBeRewritten(offset int64) bool {
 	return slices.ContainsFunc(j.Losses, func(l checker.Loss) bool { return l.Offset <= max(offset, j.Markers[offset].Offset) })
 }
 
-// mayBeBack reports whether one leader had compacted a record away before a permitted loss took its successor.
+// mayBeBack reports whether the record at offset may have reappeared: one replica compacted it away, and the
+// partition then lost the newer record with the same key.
 func (j *judge) mayBeBack(offset int64) bool {
 	return len(j.Losses) > 0 && j.Compacted != nil && j.Compacted(offset)
 }

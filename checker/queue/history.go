@@ -1,7 +1,10 @@
-// Package queue checks what the members of one share group were given against what they acknowledged.
+// Package queue checks the records that were delivered to the members of one share group (KIP-932) against the
+// members' acknowledgements.
 //
-// Leaders report each acquisition as it happens, also those whose response is lost. Everything else is what clients have
-// seen, and the logs at the end. A lock counts only while its holder can prove that it still had it.
+// Partition leaders report each acquisition of records (a [Grant]) as it happens, so it is known even if its
+// response is lost. The rest of a [History] comes from the clients and from the logs at the end of the run.
+// The checks treat an acquisition lock as held only while the history proves that it was neither released nor
+// expired.
 package queue
 
 import (

@@ -1,9 +1,13 @@
-// Package remote judges the objects of tiered partitions, with its own reader of docs/formats/remote-log.md.
+// Package remote checks what tiered storage writes to the object store. It parses the objects
+// (docs/formats/remote-log.md) without using the broker's code.
 //
-// A [Bucket] is told of each write and deletion when it takes effect. It compares each manifest with the
-// one before it and with the objects that it lists (I37). It keeps every segment that was ever committed,
-// so that evictions can be compared with them (I36). Whether those records are the partition's committed
-// ones is for the caller to check, which knows the replicas.
+// The caller reports each write and deletion to a [Bucket] when it takes effect. The Bucket compares each new
+// [Manifest], a partition's list of remote segments, with the previous manifest and with the listed objects
+// (I37). It also keeps every segment that a manifest ever listed, so that [Log.CheckEvicted] can check that a
+// batch was uploaded before a replica deletes its local copy (I36).
+//
+// This package does not see the replicas, so the caller must check that uploaded records match the partition's
+// committed log.
 package remote
 
 import (
@@ -18,7 +22,7 @@ import (
 	"seedlog/checker/logfile"
 )
 
-// Segment is a committed remote segment.
+// Segment is a remote segment that a manifest has listed, with its parsed contents.
 type Segment struct {
 	Entry
 	Batches []logfile.Batch
@@ -27,11 +31,11 @@ type Segment struct {
 	Producers []byte
 }
 
-// Log is the history of one location.
+// Log holds what was uploaded for one partition, at one [Location].
 type Log struct {
-	// Manifest is the last one that was written.
+	// Manifest is the newest manifest.
 	*Manifest
-	// Segments are all that were ever listed, in order.
+	// Segments holds every segment that any manifest has listed, in order.
 	Segments []*Segment
 }
 
@@ -50,8 +54,8 @@ func (l *Log) BatchAt(offset int64) *logfile.Batch {
 
 // Bucket mirrors the contents of an object store and checks each change.
 type Bucket struct {
-	// Live reports whether the committed metadata has a location's topic in that generation. The objects of
-	// any other may be deleted at any time.
+	// Live reports whether a location's topic exists in the committed metadata, and still has the location's
+	// generation. Objects of a location that is not live may be deleted at any time.
 	Live func(Location) bool
 
 	objects map[string][]byte
@@ -170,7 +174,8 @@ func (l *Log) epochsAgree() error {
 	return nil
 }
 
-// readSegment compares the two objects of a segment with each other and with their entry.
+// readSegment parses a segment's data and index objects, and checks them against each other and the manifest
+// entry e.
 func readSegment(e Entry, batches, indexObject []byte) (*Segment, error) {
 	if int64(len(batches)) != e.Bytes || int64(len(indexObject)) != e.IndexBytes {
 		return nil, fmt.Errorf("its data and index objects have %d and %d bytes, but the manifest lists %d and %d", len(batches), len(indexObject), e.Bytes, e.IndexBytes)

@@ -13,7 +13,8 @@ import (
 // Root is the prefix of all partitions' keys.
 const Root = "topics/"
 
-// Location identifies the remote log of a partition in one generation.
+// Location identifies the remote log of a partition. Its generation counts how often tiering was disabled for
+// the topic, so enabling it again starts a new remote log.
 type Location struct {
 	Topic      [16]byte
 	Generation int64
@@ -133,7 +134,7 @@ type chunk struct {
 // Aborted is an aborted transaction from its first record to its marker.
 type Aborted struct{ ProducerID, First, Marker int64 }
 
-// index is the second object of a remote segment.
+// index is the parsed index object that is stored beside a remote segment's data object.
 type index struct {
 	chunks    []chunk
 	aborted   []Aborted

@@ -7,9 +7,9 @@ import (
 	"seedlog/checker/logfile"
 )
 
-// Archive keeps the batches that compaction changed on any replica of one partition. With it a
-// compacted log is restored to what was appended, and all other checks apply to that. A batch
-// that went missing in any other way stays missing. A nil Archive is empty.
+// Archive keeps the originals of the batches that compaction changed or dropped on any replica of one
+// partition. [Archive.Restore] puts them back into a compacted log, so that the checks for uncompacted logs
+// can run on the result. A batch that went missing in any other way stays missing. A nil Archive is empty.
 type Archive struct {
 	byLast  map[int64][]*archived
 	removed map[int64]bool // offsets of records
@@ -47,7 +47,7 @@ type archived struct {
 // Removed reports whether compaction removed the record at an offset from any replica.
 func (a *Archive) Removed(offset int64) bool { return a != nil && a.removed[offset] }
 
-// RemovedWithin reports whether compaction removed all records in [from, to), and ended above them.
+// RemovedWithin reports whether compaction removed all records in [from, to), and [Archive.End] is above to.
 func (a *Archive) RemovedWithin(from, to int64) bool {
 	for from < to && a.Removed(from) {
 		from++
@@ -72,8 +72,9 @@ func (a *Archive) End() int64 {
 // their age.
 func (a *Archive) Expired() []int64 { return a.expired }
 
-// ExpiryMs is the lowest timestamp by which a replica may expire the producer of a restored batch. One
-// that replays a compacted batch finds only the timestamps of the remaining records.
+// ExpiryMs returns the lowest timestamp that a replica may use for batch b when it decides whether b's
+// producer has expired. This is b.MaxTs unless b was compacted. Then it is the oldest record's timestamp,
+// because a replica that replays the compacted batch sees only the remaining records.
 func (p *Partition) ExpiryMs(b *logfile.Batch) int64 {
 	ms := b.MaxTs
 	if p.archive.find(b) != nil {
@@ -84,8 +85,8 @@ func (p *Partition) ExpiryMs(b *logfile.Batch) int64 {
 	return ms
 }
 
-// mayLack reports whether a replica may have copied the log without a batch. A batch that still
-// has records keeps its producer and sequence.
+// mayLack reports whether compaction dropped or emptied b on some replica, so that a follower of that replica
+// may not know b's producer and sequence. A batch that keeps any record keeps those too.
 func (a *Archive) mayLack(b *logfile.Batch) bool {
 	e := a.find(b)
 	return e != nil && (e.dropped || e.emptied)
@@ -114,8 +115,9 @@ func (a *Archive) find(b *logfile.Batch) *archived {
 
 func placeholder(b *logfile.Batch) bool { return b.Count == 0 && b.ProducerID < 0 && b.Base == b.Last }
 
-// insideDropped reports whether b marks an offset in the middle of a dropped batch. A repair ends a
-// hole there if the next batch is the placeholder of an earlier repair.
+// insideDropped reports whether b is a repair's empty placeholder batch that lies within a batch that
+// compaction dropped, before that batch's last offset. A repair writes one there if the damaged range is
+// followed by the placeholder of an earlier repair.
 func (a *Archive) insideDropped(b *logfile.Batch) bool {
 	if !placeholder(b) {
 		return false
@@ -131,8 +133,9 @@ func (a *Archive) insideDropped(b *logfile.Batch) bool {
 	return false
 }
 
-// emptied reports whether b is a transactional batch without its records. A repair writes that for
-// an aborted batch which compaction had dropped and the other replica still has.
+// emptied reports whether b is the transactional batch was without its records. The repair of a damaged log
+// writes such a batch for an aborted one that compaction had dropped locally, but that the source replica
+// still has.
 func emptied(was, b *logfile.Batch) bool {
 	return b.Count == 0 && b.IsTransactional() && !was.IsControl() && b.Base == was.Base && b.Epoch == was.Epoch &&
 		b.ProducerID == was.ProducerID && b.ProducerEpoch == was.ProducerEpoch && b.BaseSequence == was.BaseSequence
@@ -165,9 +168,10 @@ func (a *Archive) records(b *logfile.Batch) []logfile.Record {
 	return list
 }
 
-// Restore returns batches as they were appended. next is the offset that should come first, and
-// epoch that of the batch before it, or -1. A restored batch has the position of the stored one
-// that replaced or follows it.
+// Restore undoes compaction: it returns batches with changed batches replaced by their originals, and dropped
+// ones put back. next is the offset at which the result should begin, and epoch is the leader epoch of the
+// batch before next, or -1. A restored batch gets the file position of the stored batch that replaced or
+// follows it.
 func (a *Archive) Restore(next int64, epoch int32, batches []logfile.Batch) []logfile.Batch {
 	if a == nil {
 		return batches
@@ -187,8 +191,9 @@ func (a *Archive) Restore(next int64, epoch int32, batches []logfile.Batch) []lo
 	return out
 }
 
-// gap returns the dropped batches from an offset up to b, or none unless they fill the gap. They
-// have the epoch of the batch before them, because the first batch of an epoch is never dropped.
+// gap returns the dropped batches that fill the offsets [from, b.Base), or nil if the archive cannot fill them
+// all. Where it has a choice, it prefers batches of epoch, the leader epoch before the gap, because compaction
+// never drops the first batch of an epoch.
 func (a *Archive) gap(from int64, epoch int32, b *logfile.Batch) (out []logfile.Batch) {
 	for end := b.Base; end > from; {
 		var best *archived

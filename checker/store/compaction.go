@@ -16,7 +16,7 @@ type Swap struct {
 	Policy Policy
 	// EarliestMs and LatestMs bound what the broker's clock showed during the compaction.
 	EarliestMs, LatestMs int64
-	// Durable is the offset below which a power loss takes nothing of the log.
+	// Durable is the offset below which the log survives a power loss.
 	Durable int64
 	// ProducersExpire means that the broker may have forgotten producers.
 	ProducersExpire bool
@@ -125,8 +125,8 @@ func (c *swapCheck) survey(p *Partition) {
 			}
 		}
 	})
-	// An unclean election may truncate the batch for which a producer's later batches were dropped.
-	// What remains of the producer then is not its last batch.
+	// Forget a producer's last stored batch if compaction has dropped a later one. This happens when an unclean
+	// election truncates the producer's newest batch, whose presence had allowed the drop.
 	p.Restored(c.a).Batches(func(b *logfile.Batch) {
 		if base, ok := c.last[b.ProducerID]; ok && !b.IsControl() && b.Base > base {
 			delete(c.last, b.ProducerID)
@@ -188,7 +188,8 @@ func (c *swapCheck) compare(was, now *logfile.Batch) {
 	}
 }
 
-// expired excuses the removal of a producer's last batch if the broker may have forgotten the producer.
+// expired reports whether producer id may have expired on the broker, in which case compaction may remove its
+// last batch. If so, it records the exemption.
 func (c *swapCheck) expired(id int64) bool {
 	return c.ProducersExpire && (c.Expired == nil || c.Expired(c.lastMs[id])) && (c.IdleSince == nil || c.IdleSince(c.last[id])) &&
 		c.v.Excuse(checker.Swaps, checker.ExpiredProducer)

@@ -6,7 +6,8 @@ import (
 	"seedlog/checker/logfile"
 )
 
-// Drop notes a batch that an operator has given up. A log may or may not have it afterwards.
+// Drop records that an operator has accepted the loss of b. Like a batch that compaction dropped, it may then
+// be missing from any replica.
 func (a *Archive) Drop(b logfile.Batch) { a.add(&b, nil) }
 
 // AddGap notes that the offsets [from, to) were compacted away before the run began. A restored log

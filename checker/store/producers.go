@@ -67,8 +67,9 @@ func parseSnapshot(offset int64, b []byte) (Snapshot, error) {
 	return s, nil
 }
 
-// forgot excuses the sequence of batch b if the leader that appended it may have forgotten last, the
-// producer's previous batch. lastMs is the producer's timestamp before b.
+// forgot reports whether the leader that appended b may have had no state for last, the producer's previous
+// batch, so that b may have any sequence number. If so, it records the exemption. lastMs is the producer's
+// timestamp before b.
 func (p *Partition) forgot(v *checker.Verdict, o *Options, last, b *logfile.Batch, lastMs int64) bool {
 	between := func(off int64) bool { return last.Base < off && off <= b.Base }
 	emptied := slices.ContainsFunc(o.Forgot, between)

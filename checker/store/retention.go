@@ -71,8 +71,9 @@ func (p *Partition) CheckRetained(x Policy, nowMs int64) (v checker.Verdict) {
 	return v
 }
 
-// CheckRetainedSince is like CheckRetained, for a log that was idle at nowMs, and may have lost segments since.
-// Retention deletes only prefixes, so a segment was due then only if all before it were.
+// CheckRetainedSince is like [Partition.CheckRetained], where idle is the log as it was at nowMs, and p is the
+// same log later, possibly without its first segments. Retention deletes segments only from the front, so the
+// check passes if any segment that is gone from p was not yet due at nowMs.
 func (p *Partition) CheckRetainedSince(idle *Partition, x Policy, nowMs int64) checker.Verdict {
 	left := p.Stored().Segments
 	for rest := idle.Stored().Segments; len(rest) > 0 && len(left) > 0 && rest[0].Base < left[0].Base; rest = rest[1:] {

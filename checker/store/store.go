@@ -1,15 +1,17 @@
-// Package store judges one partition directory by its bytes.
+// Package store checks the files of one partition directory. The numbers refer to docs/invariants.md:
 //
-// It compares: each segment with the rules for offsets (I11), the leader-epoch checkpoint
-// with the epochs of the batches (I12), each index entry with the batch that it names and
-// each sealed index with a rebuilt one (I13), producer sequences (I18) and producer
-// snapshots with a replay (I17), and a recovered log with what its recovery found (I16).
+//   - The offsets in each segment are in order (I11).
+//   - The leader-epoch checkpoint matches the epochs of the batches (I12).
+//   - Each index entry matches its batch, and the indexes of sealed segments match rebuilt ones (I13).
+//   - Producer sequences are contiguous (I18), and producer snapshots match a replay of the log (I17).
+//   - Recovery keeps exactly the valid batches that the crash left on disk (I16).
 //
-// When: at named moments of a run (a clean stop, after a recovery, the end), never while a
-// write may be in progress.
+// These checks must not run while a write may be in progress. They run after a clean stop, after a recovery
+// and at the end of a run.
 //
-// Each step of compaction (I23) and retention (I24) is checked as it happens. An [Archive] then
-// restores compacted logs for the other checks, and [CompareViews] compares what is really stored.
+// Each step of compaction (I23) and retention (I24) is checked as it happens. An [Archive] keeps what
+// compaction removed, so that the checks above can run on the log as it was appended. [CompareViews] compares
+// the replicas' logs as compaction left them.
 package store
 
 import (
@@ -54,9 +56,9 @@ type Partition struct {
 	Epochs       []Epoch
 	HasEpochs    bool
 
-	stored  *Partition // what is on the disk, if this one is restored
+	stored  *Partition // on a result of Restored: the compacted log that is on disk
 	archive *Archive
-	local   *Partition // what is on the disk, if this one begins with remote segments
+	local   *Partition // on a result of After: the log without its remote segments
 }
 
 // Epoch is a line of leader-epoch-checkpoint.

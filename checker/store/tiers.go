@@ -7,7 +7,8 @@ import (
 	"seedlog/checker"
 )
 
-// After returns the log with remote segments before its own. Checks of files still see only the local ones.
+// After returns p with the remote segments placed before its local ones. Checks of files still see only the
+// local segments.
 func (p *Partition) After(remote []Segment) *Partition {
 	if len(remote) == 0 {
 		return p
@@ -25,7 +26,8 @@ func (p *Partition) Local() *Partition {
 	return p
 }
 
-// CheckSnapshot checks I17 for a producer snapshot that is not in the directory, at the log's end.
+// CheckSnapshot checks I17 for a producer snapshot from outside p's directory: it must match a replay of p up
+// to its log end offset.
 func (p *Partition) CheckSnapshot(snapshot []byte, o Options) (v checker.Verdict) {
 	s, err := parseSnapshot(p.LogEndOffset(), snapshot)
 	if err != nil {
@@ -46,7 +48,8 @@ func (p *Partition) CheckEpochs(epochs []Epoch, logStart int64) (v checker.Verdi
 	return v
 }
 
-// Eviction is the file remote-log-checkpoint: the segments below an offset are left to the remote log of a generation.
+// Eviction is the content of the file remote-log-checkpoint. It says that the segments below offset Below need
+// no local copy, because the remote log with this Generation has them.
 type Eviction struct{ Generation, Below int64 }
 
 // EvictionFile is the name of the file that holds an [Eviction].

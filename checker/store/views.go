@@ -26,9 +26,10 @@ type view struct {
 	open   map[int64][]logfile.Record
 }
 
-// CompareViews checks I1 for readers: however far each replica was compacted, all have the same value for
-// each key and the same open transactions. The checks of restored logs cannot see that, because they
-// put back what any replica has removed. losses are those of the partition.
+// CompareViews checks I1 for a compacted partition: however far each replica was compacted, a reader must find
+// the same value for each key and the same open transactions. The other checks cannot see such a difference,
+// because they first put back what any replica has removed (see [Archive]). losses are the partition's
+// permitted losses, which may explain a difference.
 func CompareViews(replicas []Replica, losses checker.Losses) (v checker.Verdict) {
 	if len(replicas) < 2 {
 		return v
@@ -159,8 +160,8 @@ func findViewExcuses(replicas []Replica, below int64, losses checker.Losses) vie
 	return x
 }
 
-// lostAfter reports whether a loss may have taken the records that replaced those of a batch. The batch
-// itself may be above the loss, if a later unclean election brought it back.
+// lostAfter reports whether one of losses may have removed newer records with the same keys as b. This is
+// possible even if b is above the loss's offset, because a later unclean election may have brought b back.
 func lostAfter(losses checker.Losses, b *logfile.Batch) bool {
 	return slices.ContainsFunc(losses, func(l checker.Loss) bool { return l.Offset > b.Base || l.Epoch > b.Epoch })
 }

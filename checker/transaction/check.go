@@ -17,7 +17,7 @@ type judge struct {
 	excused   map[*Txn]bool       // see History.Excused
 }
 
-// Check judges the history by the logs that are not compacted and those of __transaction_state.
+// Check checks the history against the final logs of the uncompacted partitions and of __transaction_state.
 func (h *History) Check(data, state []Log) checker.Verdict {
 	j := h.newJudge(h.spoiled)
 	for _, log := range data {
@@ -47,7 +47,8 @@ func (h *History) newJudge(excused func(*Txn) bool) *judge {
 	return j
 }
 
-// count counts an operation, and excuses it unless it was judged.
+// count adds one operation to the tally of check c. If judged is false, it is tallied as skipped because of
+// lost records.
 func (j *judge) count(c checker.Check, judged bool) {
 	if j.Count(c, 1); !judged {
 		j.Excuse(c, checker.LossWindow)
@@ -96,7 +97,8 @@ func (j *judge) replay(log Log) {
 	j.visible[log.Name] = visible
 }
 
-// lost reports whether a value is that of an excused transaction.
+// lost reports whether data loss may have changed the outcome of the transaction that wrote value; see
+// [History.Excused].
 func (j *judge) lost(value string) bool { return j.excused[j.writers[value]] }
 
 // between returns the records of [from, next).
@@ -124,7 +126,8 @@ func (j *judge) checkAtomic(x *Txn) {
 	}
 }
 
-// checkPoll reports whether it has judged all records of the poll.
+// checkPoll checks that p returned exactly the committed records of its range. It returns false if it had to
+// skip some records because of a permitted loss.
 func (j *judge) checkPoll(p Poll) bool {
 	partly := false // whether part of the poll was excused
 	for _, r := range p.Records {
@@ -154,8 +157,8 @@ func (j *judge) checkPoll(p Poll) bool {
 	return !partly
 }
 
-// checkCycles searches the write-read edges. Kafka lets the writes of transactions interleave, so
-// write-write edges prove nothing.
+// checkCycles checks G1c: there is no cycle of transactions in which each read a record of the next. It
+// ignores the order of writes, because Kafka lets the writes of transactions interleave.
 func (j *judge) checkCycles() {
 	done := map[*Txn]bool{nil: true}
 	var visit func(path []*Txn, x *Txn)
@@ -177,9 +180,10 @@ func (j *judge) checkCycles() {
 	}
 }
 
-// checkOffsets follows each group's offset. Committed transactions of one id cannot overlap, so they
-// began in the order in which they committed. final has the offsets after all of them. It returns the
-// transactions that it has judged.
+// checkOffsets checks that each committed transaction began consuming at the offset that the previous one with
+// its transactional id had committed. Such transactions cannot overlap, so their start order is their commit
+// order. final has each id's offset after all of them. checkOffsets returns the transactions that it could
+// check.
 func (j *judge) checkOffsets(final map[string]int64) (judged []*Txn) {
 	// possible holds the offset of the last committed transaction, and those of excused ones since.
 	possible := map[string][]int64{}
@@ -262,8 +266,9 @@ func (j *judge) checkTables() {
 	}
 }
 
-// committedIn returns the committed records that were appended to a compacted log. ok is false if they
-// are not known, or if a replica may have compacted the log by records that a new leader then lacked.
+// committedIn returns the committed records that were ever appended to the named compacted log. ok is false if
+// they are not known, or if a new leader lost records: compaction may already have removed older values in
+// favor of the lost ones.
 func (j *judge) committedIn(name string) (records []Record, ok bool) {
 	i := slices.IndexFunc(j.TableLogs, func(log Log) bool { return log.Name == name })
 	if i < 0 || slices.ContainsFunc(j.logLosses(name), func(l checker.Loss) bool { return l.Epoch > 0 }) {

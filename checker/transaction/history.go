@@ -54,7 +54,8 @@ type Txn struct {
 	Outcome Outcome
 	Writes  []*Write
 	Reads   []Record
-	// Consumes is set if it found the committed offset From (-1: none) and sent the offset To.
+	// Consumes is set if the transaction fetched its group's committed offset From (-1: none), and sent To as the
+	// new offset.
 	Consumes bool
 	From, To int64
 

@@ -7,15 +7,17 @@ import (
 	"seedlog/checker"
 )
 
-// Excused reports whether a permitted loss may have changed the outcome of the transaction that wrote
-// a value. That is so if the loss took records of its coordinator or of a partition that it wrote
-// to, and they were committed before the next transaction of its id had written anything. It is also
-// so while a coordinator that lost records hands out producer epochs for the second time.
+// Excused reports whether a permitted loss ([checker.Loss]) may have changed the outcome of the transaction
+// that wrote value. There are two cases:
+//
+//   - Its coordinator, or a partition that it wrote to, lost records that were committed between its start
+//     and the first acknowledged write of the next transaction with the same transactional id.
+//   - Its coordinator lost records earlier, and so gave it a producer epoch that was already used.
 func (h *History) Excused(value string) bool { return h.spoiled(h.writers[value]) }
 
-// CheckBeforeLoss judges what has ended so far by the logs as they are right before a fault that may
-// lose records. A log that cannot be read is left out. The counts of [History.Check] take these
-// operations as judged, even if the loss then excuses them.
+// CheckBeforeLoss checks the transactions and polls that have ended so far. Call it right before a fault that
+// may lose records, with the uncompacted (data) and compacted (tables) logs that can be read. [History.Check]
+// later counts these operations as checked, even if the loss keeps it from checking them again.
 func (h *History) CheckBeforeLoss(data, tables []Log) []checker.Violation {
 	markers := lastMarkers(slices.Concat(data, tables))
 	j := h.newJudge(func(x *Txn) bool {
@@ -73,7 +75,8 @@ func (h *History) OffsetMayHang(id string) bool {
 	return slices.ContainsFunc(h.txns, func(x *Txn) bool { return x.ID == id && h.offsetSpoiled(x) })
 }
 
-// offsetSpoiled reports whether the offset that x sent may or may not be committed, whatever its outcome.
+// offsetSpoiled reports whether lost records make it unknown if the consumer offset that x sent is committed,
+// even when x's outcome is known.
 func (h *History) offsetSpoiled(x *Txn) bool {
 	_, offsets := h.coordinatorLosses(x.ID)
 	return x.Consumes && (h.spoiled(x) || h.overlaps(x, offsets))
@@ -106,8 +109,9 @@ func (h *History) overlaps(x *Txn, losses checker.Losses) bool {
 	return losses.Overlap(x.began, over)
 }
 
-// reusesEpoch reports whether x began after a loss with an epoch that does not fence what came
-// before: an earlier transaction or its marker had it, or another producer has it too.
+// reusesEpoch reports whether x began after its coordinator's loss with a producer epoch that may already have
+// been used: by a transaction or marker from before the loss, or by another producer. Such an epoch does not
+// fence them.
 func (h *History) reusesEpoch(x *Txn, loss checker.Loss) bool {
 	return x.began > loss.Last && slices.ContainsFunc(h.txns, func(o *Txn) bool {
 		return o.ID == x.ID && o.ProducerID == x.ProducerID &&
@@ -129,8 +133,8 @@ func (h *History) coordinatorLosses(id string) (state, offsets checker.Losses) {
 	return h.CoordinatorLosses(id)
 }
 
-// keptEnd returns the offset up to which the log that a poll read is still the final one. ok is false
-// if the poll cannot have seen a log that later lost records.
+// keptEnd returns the offset below which the records that p read survived all later losses, and so can be
+// compared with the final log. ok is false if p cannot have read a log that later lost records.
 func (h *History) keptEnd(p Poll) (end int64, ok bool) {
 	end = p.Next
 	for _, l := range h.logLosses(p.Log) {

@@ -1,12 +1,12 @@
-// Package live runs tasks in production: every task is a goroutine, time is the machine's.
+// Package live is the task.Runtime for production: every task is a goroutine, and time comes from the system
+// clock.
 //
-// Each task owns one channel of capacity one, which is its wake token, and one timer that
-// is made at its first park with a deadline and reused ever after, so that Park and Wake
-// allocate nothing. Adapters may call Wake from goroutines of their own.
+// Park and Wake do not allocate. Each task has a channel of capacity one that holds a pending wake-up, and a
+// timer that is created on first use and then reused. Goroutines that are not tasks may also call Wake.
 //
-// With [Options.Chaos] the runtime has a task.Policy that yields at random before every
-// Mutex and at every exploration point. It is for runs of the real node under the race
-// detector, which sees nothing in the simulator's coroutines.
+// With [Options.Chaos], tasks yield at random before they lock a task.Mutex and wherever task.Policy.Explore
+// is called. This is for running a real node under the race detector, which finds no races in the simulator
+// because only one task runs at a time there.
 package live
 
 import (

@@ -51,9 +51,9 @@ type Runtime interface {
 	Policy() Policy
 }
 
-// Policy watches locks and published values. The simulator uses it to fail a run that
-// locks a held Mutex or breaks the lock order, and to yield at places where production
-// could be pre-empted; clock/live has one that yields at random for race runs.
+// Policy has hooks that [Mutex] and [Published] call. The simulator's Policy fails a run that locks a held
+// Mutex or breaks the lock order, and switches tasks where a goroutine could be pre-empted in production.
+// Package clock/live has one that yields at random, for use with the race detector.
 type Policy interface {
 	// Locking is called to lock m. It reports whether to lock the underlying sync.Mutex, which the simulator does
 	// not need because it runs one task at a time.

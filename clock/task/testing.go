@@ -2,8 +2,9 @@ package task
 
 import "fmt"
 
-// Tester is implemented by a [Policy] that varies and checks the code that it runs, as the
-// simulator does. Without one, the functions of this file cost a call and a nil check.
+// Tester is an optional interface of a [Policy], through which the simulator varies the broker's behavior and
+// evaluates its assertions. Each method backs the function of the same name in this file. Without a Tester,
+// those functions cost only a call and a nil check.
 type Tester interface {
 	// Knob returns the run's value for a size or threshold, from least to usual.
 	Knob(name string, least, usual int64) int64
@@ -17,8 +18,9 @@ type Tester interface {
 	Report(fact any)
 }
 
-// Knob returns usual in production. In simulation some seeds get a smaller value, down to least,
-// which must be positive. A name has one value for a whole run, on all nodes.
+// Knob returns the value of the named size or threshold. In production that is usual. In simulation some seeds
+// get a smaller value, down to least, which must be positive. A name has one value for a whole run, on all
+// nodes.
 func Knob[N ~int | ~int32 | ~int64](rt Runtime, name string, least, usual N) N {
 	if x, ok := rt.Policy().(Tester); ok {
 		return N(x.Knob(name, int64(least), int64(usual)))
@@ -26,8 +28,9 @@ func Knob[N ~int | ~int32 | ~int64](rt Runtime, name string, least, usual N) N {
 	return usual
 }
 
-// Buggify returns false in production. In simulation some seeds enable the name, and then it is
-// sometimes true until faults are healed. The caller then does something rare but permitted.
+// Buggify reports whether the caller should take a rare but correct code path, identified by name, so that the
+// path gets tested. It is always false in production. In simulation some seeds enable name, and it is then
+// true at random until the run stops injecting faults.
 func Buggify(rt Runtime, name string) bool {
 	x, ok := rt.Policy().(Tester)
 	return ok && x.Buggify(name)

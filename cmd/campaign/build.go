@@ -22,8 +22,8 @@ import (
 // mutantDir is the directory of the patches, relative to the repository's root.
 const mutantDir = "testdata/mutants"
 
-// build holds the executables that workers run. They are compiled only if the running executable lacks a
-// mutant or the branch counters.
+// build holds the executables that worker processes run. Workers use the running executable if possible. New
+// ones are compiled only if it lacks a requested mutant (a bug injected by a patch) or the coverage counters.
 type build struct {
 	self string
 	// shared is the executable for the unmodified code and for the mutants in switched.

@@ -19,7 +19,7 @@ import (
 )
 
 const (
-	// saveEvery bounds the work that a kill loses.
+	// saveEvery is how often the shard's state is saved. It bounds the work that is lost if the process is killed.
 	saveEvery = 2 * time.Second
 	// logEvery is the interval of progress lines when standard error is not a terminal.
 	logEvery = 30 * time.Second
@@ -91,7 +91,8 @@ func (c *campaign) checkWorkers() error {
 	if err != nil {
 		return err
 	}
-	// A mutant has one executable with counters and one without.
+	// The same source gives different executables with and without coverage counters, so compare only hashes of
+	// the same kind.
 	kind := fmt.Sprintf("counters=%v/", c.build.counters)
 	if strings.HasPrefix(s.Workers, kind) && s.Workers != kind+id {
 		return fmt.Errorf("the source tree has changed since %s in %s began; use a new directory", s.Plan.Name(), c.dir)
@@ -115,7 +116,8 @@ func (c *campaign) work(ctx context.Context) (err error) {
 	return err
 }
 
-// job is the plan's nth run, or a run that the corpus proposed. Only planned runs are repeated after a kill.
+// job is a run for a worker: run n of the shard's plan if planned is set, or else one that the coverage-guided
+// search proposed. If the campaign is killed and resumed, only unfinished planned runs are repeated.
 type job struct {
 	run     scenarios.Replay
 	planned bool
@@ -144,7 +146,8 @@ func (c *campaign) nextJob() (job, bool) {
 	return job{run, true, n}, true
 }
 
-// nextGroup returns a group that needs shrinking and its first run, or nil.
+// nextGroup returns the next group of failures that needs shrinking, and its first failing run. The group is
+// nil if there is none.
 func (c *campaign) nextGroup() (*results.Group, scenarios.Replay) {
 	c.mu.Lock()
 	defer c.mu.Unlock()

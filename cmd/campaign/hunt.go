@@ -19,7 +19,7 @@ import (
 // random choices.
 const scriptSeeds = 12
 
-// hunter searches for failures under mutants.
+// hunter tests the simulator: for each mutant, a patch that injects a bug, it searches for a run that fails.
 type hunter struct {
 	ctx     context.Context
 	mutants []*mutant.Mutant
@@ -27,14 +27,15 @@ type hunter struct {
 	workers int
 	// budget and shrinkBudget are processor time for each mutant. Judging a failure is not counted.
 	budget, shrinkBudget time.Duration
-	// randomOnly measures the search alone: it uses no scripts, and accepts any invariant.
+	// randomOnly skips scripted scenarios, and lets a violation of any invariant catch the mutant. This measures
+	// what the random search finds without hints from the patch.
 	randomOnly bool
 	guided     bool
 	state      string
-	// scenarios, if any, replace the mix and those that a patch names.
+	// scenarios, if set, are run instead of the default mix and the scenarios that a patch's header names.
 	scenarios []string
-	// codes are the hashes of this executable and of the source tree. Saved results carry the first, which
-	// identifies the workers' code.
+	// codes holds the hashes of this executable and of the source tree, ordered so that codes[0] identifies the
+	// code that the workers run. Saved results are labeled with codes[0].
 	codes [2]string
 }
 
@@ -112,12 +113,12 @@ func (g *hunter) hunt(h *hunt) error {
 	})
 }
 
-// score records a failure as the catch or as a finding.
+// score records a failing run in h.Caught if the mutant caused the failure, and otherwise in h.Findings.
 func (g *hunter) score(h *hunt, judge *score.Judge, run scenarios.Replay, o *outcome) (err error) {
 	f := finding{run, o.Found, o.Signature, o.Line, notNamed}
-	// Violations do not count if the run ended in a panic or a deadlock. Two invariants count for every mutant: a
-	// model reports all failures as MatchesModel, and a storage postcondition ends the run before the expected
-	// check.
+	// Look for a violation that the patch expects, unless the run ended in a panic or a deadlock (o.Kind). Two
+	// more invariants are accepted for every mutant: MatchesModel, under which model-based scenarios report all
+	// failures, and StoragePostconditions, which ends the run before the expected check is reached.
 	expect := append([]string{checker.MatchesModel, checker.StoragePostconditions}, h.m.Expect...)
 	i := slices.IndexFunc(o.All, func(name string) bool { return o.Kind == "" && slices.Contains(expect, name) })
 	if i >= 0 {

@@ -51,7 +51,8 @@ func checkOutput(path string) error {
 	return err
 }
 
-// otherPath names the file of a candidate that failed in another way, next to the shrunk run's.
+// otherPath returns the name of the replay file for the ith run that failed differently from the original
+// during shrinking. path is the shrunk run's file.
 func otherPath(path string, i int) string {
 	return fmt.Sprintf("%s.other-%d.json", strings.TrimSuffix(path, ".json"), i+1)
 }
@@ -158,7 +159,7 @@ func (o *outcome) sameFailure(other *outcome) bool {
 	return o.Found == other.Found
 }
 
-// isBroad reports whether the verdict covers unrelated causes.
+// isBroad reports whether unrelated bugs can cause o's kind of failure, as with a panic.
 func (o *outcome) isBroad() bool {
 	return o.Kind != "" || o.Found == "liveness" || o.Found == "scenario"
 }

@@ -40,7 +40,8 @@ type outcome struct {
 	Probes map[string]int64
 	Counts checker.Counts
 
-	// PatchIdle is set if the run's mutant can be switched and none of its functions was called.
+	// PatchIdle is set if the run called none of the functions that its mutant patches. This is known only for
+	// mutants that are selected at run time (package mutantswitch).
 	PatchIdle bool
 	// Hits is set if request.Guards was set, and Sites if request.Sites was.
 	Hits  guard.Hits

@@ -17,7 +17,8 @@ const (
 	eventsHeader = "| Event | Level | Fields | Meaning |\n|---|---|---|---|\n"
 )
 
-// The page's table has its names, levels and fields from the code. The meanings are written by hand.
+// In the manual's table of log events, the names, levels and fields are generated from the code. The meanings
+// are written by hand.
 func TestEventsPageIsCurrent(t *testing.T) {
 	page, err := os.ReadFile(eventsPage)
 	if err != nil {

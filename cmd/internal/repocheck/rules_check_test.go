@@ -349,7 +349,8 @@ func (w *walker) unchanged(v *types.Var) {
 	}
 }
 
-// changed reports e if it is v or a part of it.
+// changed reports a problem if e, an expression that is modified or has its address taken, is v or an element,
+// field or slice of v.
 func (w *walker) changed(v *types.Var, e ast.Expr) {
 	at := e
 	for {

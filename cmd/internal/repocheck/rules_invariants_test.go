@@ -13,8 +13,8 @@ import (
 
 var invariantNumber = regexp.MustCompile(`^"[CIRS][0-9]{1,2}"$`)
 
-// invariantLiterals reports invariants that are written as strings. The broker does not import its
-// checker, so it may use the string of a known one.
+// invariantLiterals reports string literals such as "I4" that should be constants of checker/names.go.
+// Packages below node and storage cannot import checker, so they may use literals that name a known invariant.
 func invariantLiterals(pkg *packages.Package, path string) (out []problem) {
 	broker := in(words("node/... storage/..."), path)
 	if path == "checker" || !broker && !in(words("checker/... scenarios/... cmd/campaign cmd/internal/..."), path) {

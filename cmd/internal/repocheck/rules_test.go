@@ -172,7 +172,8 @@ func matches(pattern, path string) bool {
 	return pattern == path
 }
 
-// class returns a package's class in docs/architecture.md: I, P, T, A, S or "".
+// class returns a package's class in docs/architecture.md: I (interfaces), P (pure), T (tasks), A (adapters),
+// S (simulation) or "".
 func class(path string) string {
 	switch {
 	case in(pure, path):

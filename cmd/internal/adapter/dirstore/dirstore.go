@@ -55,7 +55,8 @@ func (s *Store) Get(t *task.T, key string, off int64, p []byte, until clock.Inst
 	if n, err = f.ReadAt(p, off); err != nil && err != io.EOF {
 		return 0, info, osError(err)
 	}
-	// The writer may not have synced the name yet, and the reader may act on the object being durable.
+	// Sync the directory, because the caller may assume that an object it has read is durable, and the Put that
+	// renamed the file may not have synced the directory yet.
 	if off == 0 {
 		if err := syncDir(filepath.Dir(f.Name())); err != nil && !absent(err) {
 			return 0, info, osError(err)

@@ -45,8 +45,9 @@ var offByDefault = strings.Fields(`
 	jdk.security.allowNonCaAnchor jdk.tls.trustNameService
 	jdk.tls.client.enableStatusRequestExtension jdk.tls.server.enableStatusRequestExtension`)
 
-// Check refuses the options that Seedlog cannot apply to a node or client with these properties
-// and protocols, and the properties that the options forbid.
+// Check validates the JVM options for a node or client with the Kafka settings props and the given security
+// protocols. It returns an error if Seedlog cannot apply an option that affects those protocols, or if an
+// option forbids a value in props.
 func (o *Options) Check(props map[string]string, protocols ...config.Protocol) error {
 	usesTLS, usesSASL := slices.ContainsFunc(protocols, config.Protocol.UsesTLS), slices.ContainsFunc(protocols, config.Protocol.UsesSASL)
 	usesHTTPS := false

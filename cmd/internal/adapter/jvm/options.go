@@ -18,7 +18,8 @@ import (
 // passes them. A later value of a property wins.
 var variables = []struct {
 	name string
-	// quoting is set if the JVM splits the value. The shell splits the others at every space.
+	// quoting is set if the JVM itself splits the variable into words, honoring quotes. The other variables are
+	// split by the shell, at every space.
 	quoting bool
 }{
 	{"JAVA_TOOL_OPTIONS", true},
@@ -114,8 +115,9 @@ func optionsFile(word string) string {
 	return ""
 }
 
-// expandFiles replaces each file of options with its words. The JVM's two kinds of file differ in
-// escapes and in comments after an option, so those are refused.
+// expandFiles replaces each word that names a file of JVM options with the words in that file. It rejects
+// backslashes and trailing comments, because @argument files and -XX:VMOptionsFile files treat them
+// differently.
 func expandFiles(words []string) (expanded []string, err error) {
 	for i, word := range words {
 		name := optionsFile(word)
@@ -144,9 +146,9 @@ func expandFiles(words []string) (expanded []string, err error) {
 	return expanded, nil
 }
 
-// splitAtSpaces splits as the shell splits an unquoted variable: quotes are ordinary characters.
-// The JVM would not start if they enclosed options, as a container's env file may leave them.
-// Those quotes are removed, so that the options inside are not overlooked.
+// splitAtSpaces splits text at white space, even inside quotes, as the shell splits an unquoted variable. It
+// then strips quotes that enclose whole options, as in "-Da=b -Dc=d", which a container's env file may leave
+// in the value. The JVM would not start with them, and keeping them here would silently hide the options.
 func splitAtSpaces(text string) ([]string, error) {
 	words := strings.FieldsFunc(text, func(r rune) bool { return r == ' ' || r == '\t' || r == '\n' })
 	closing := ""

@@ -11,8 +11,9 @@ import (
 
 const trustStore = "javax.net.ssl.trustStore"
 
-// ForTLS returns a copy of ssl.* settings with the JVM's restrictions of algorithms, and with its
-// default trust store unless they have their own. Check reports an unreadable file of restrictions.
+// ForTLS returns a copy of the ssl.* settings with the JVM's algorithm restrictions added. It also adds the
+// JVM's default trust store if settings has none. It ignores errors in reading the java.security override
+// file; [Options.Check] reports those.
 func (o *Options) ForTLS(settings map[string]string) map[string]string {
 	out := map[string]string{}
 	maps.Copy(out, settings)

@@ -29,7 +29,8 @@ var loggerByPackage = map[string]string{
 	"tiering": "tiering", "bucket": "tiering", "backup": "tiering",
 }
 
-// storageLogger has only events of package event.
+// storageLogger is not in loggerByPackage: its events are declared in package event, so loggerOf selects them
+// by type.
 const storageLogger = "storage"
 
 func loggerOf(e event.Event) string {

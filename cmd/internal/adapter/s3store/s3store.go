@@ -93,7 +93,8 @@ func (s *Store) Get(t *task.T, key string, off int64, p []byte, until clock.Inst
 	return n, info, err
 }
 
-// errChanged means that an object grew between the refusal of a range and the request for its size.
+// errChanged means that the server rejected a read as beyond the object's end, but the follow-up request for
+// the object's size showed that it has grown since.
 var errChanged = errors.New("the object changed during the request")
 
 func (s *Store) get(ctx context.Context, c *minio.Core, key string, off int64, p []byte) (int, minio.ObjectInfo, error) {

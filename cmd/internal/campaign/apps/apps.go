@@ -99,7 +99,8 @@ func (a *app) send(c *client, records int) {
 	for range records {
 		p, record := pick(a.rand, targets), contract.Record{}
 		if p.Topic == compactedTopic {
-			// Keys go out of use, so that later writes do not hide a lost value or tombstone.
+			// Derive keys from the time, so that each is used for only a few seconds. Otherwise later writes to a key
+			// would hide a lost value or tombstone.
 			record.Key, record.Tombstone = fmt.Sprint(int(a.run.now().Seconds())+a.rand.IntN(4)), a.rand.IntN(4) == 0
 		}
 		c.send(p, record, time.Now().Add(a.skew))
@@ -117,7 +118,8 @@ func (a *app) consume() bool {
 	return len(offsets) > 0 && a.client.commit(offsets)
 }
 
-// process writes records and its input's offsets in a transaction. Sometimes a successor starts meanwhile.
+// process polls, and then writes records and the polled offsets in one transaction. Sometimes it opens a new
+// client with the same transactional ID in mid-transaction, which fences the old one.
 func (a *app) process() bool {
 	c := a.client
 	offsets := c.poll(a.progress)

@@ -129,8 +129,9 @@ func (c *client) flush() bool {
 	return all
 }
 
-// poll returns the offsets to commit. After an assignment a member may repeat records, but it must not
-// begin beyond what its group has read.
+// poll polls once, records the reads in the history, and returns the offsets to commit. A newly assigned
+// partition may repeat records, but must not skip any. Its first read is therefore recorded as starting no
+// later than the group's progress, so that a skip shows as a gap.
 func (c *client) poll(group *progress) map[partition]int64 {
 	called, next, reads := c.run.now(), map[partition]int64{}, map[partition]*contract.Op{}
 	for _, e := range c.call(request{Method: poll}).Events {

@@ -13,8 +13,9 @@ import (
 )
 
 const (
-	// roundMax limits one round of faults. Each new coordinator restarts the session of a member that left
-	// during a rebalance, so faults without a break would soon stop the groups for the rest of the run.
+	// roundMax is the longest time for which faults are injected without a break. A rebalance waits for the
+	// session of a departed member to expire, and each coordinator change restarts that timeout. Continuous faults
+	// would therefore soon stall the groups for the rest of the run.
 	roundMax = 30 * time.Second
 	// phaseTimeout limits each phase that has no faults. It allows for a session and a transaction to time out.
 	phaseTimeout = 3 * time.Minute
@@ -111,7 +112,8 @@ func (r *run) awaitApps(when string) {
 	}
 }
 
-// readPartitions appends a record to each partition and reads up to it, which a hanging transaction prevents.
+// readPartitions appends a last record to each partition, and reads up to it with read_committed. A hanging
+// transaction would block that read, and so fail the run.
 func (r *run) readPartitions() {
 	producer := r.open("last-producer", request{Method: openProducer})
 	defer producer.close()
@@ -138,7 +140,8 @@ func (r *run) readPartitions() {
 	}
 }
 
-// fetchOffsets fetches each offset that was committed. Then it commits for the groups that no application resumed.
+// fetchOffsets fetches the final offset of each group and partition that had a commit. For groups that no
+// application uses any more, it also commits an offset, to show that they still accept commits.
 func (r *run) fetchOffsets() {
 	var admin *client
 	r.limit("opening an admin client", func() { admin = r.open("last-admin", request{Method: openAdmin}) })

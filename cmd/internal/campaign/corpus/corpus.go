@@ -1,6 +1,8 @@
-// Package corpus guides a search by coverage. It counts the runs that reach each outcome of each condition in
-// the broker, and keeps one run for each outcome. It proposes branches of the runs that reached rare outcomes.
-// A branch repeats a run up to some time, and then makes other random choices.
+// Package corpus uses code coverage to choose which simulation runs to try next.
+//
+// An outcome is one result, true or false, of one condition in the broker's code. A [Corpus] counts the runs
+// that reach each outcome, and keeps one of them. From the runs that reached rare outcomes it derives new
+// runs, called branches. A branch repeats its parent run up to some time, and then makes other random choices.
 package corpus
 
 import (
@@ -77,13 +79,13 @@ func (c *Corpus) Add(run scenarios.Replay, hits guard.Hits, passed bool) {
 	}
 }
 
-// Next returns a run to make instead of a fresh seed, or false. It considers only the kept runs that
-// wanted accepts. Searches with different salts branch differently.
+// Next proposes a run, or returns false if the caller should use a fresh seed. The proposal is based on a kept
+// run for which wanted returns true. salt seeds the choice, so that parallel searches propose different runs.
 func (c *Corpus) Next(salt uint64, wanted func(scenarios.Replay) bool) (scenarios.Replay, bool) {
 	if c.Turns++; c.Turns%branchOdds != 0 {
 		return scenarios.Replay{}, false
 	}
-	// The other inherited runs stay for a campaign that has their scenario.
+	// Inherited runs that wanted rejects stay in the corpus, for a later campaign that includes their scenario.
 	if i := slices.IndexFunc(c.Inherited, wanted); i >= 0 {
 		run := c.Inherited[i]
 		c.Inherited = slices.Delete(c.Inherited, i, i+1)

@@ -8,7 +8,8 @@ import (
 	"seedlog/sim/guard"
 )
 
-// WriteGuards lists the guards that no run tripped and those that no run passed, then the totals.
+// WriteGuards lists the guards (conditions such as error or epoch checks) that were never true ("tripped") or
+// never false ("passed") in any run, and then the totals.
 func (c *Corpus) WriteGuards(w io.Writer) {
 	for i, s := range c.Sites {
 		var finding string

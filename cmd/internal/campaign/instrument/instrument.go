@@ -120,7 +120,7 @@ func (f *file) ifStatement(n *ast.IfStmt) {
 	}
 }
 
-// condition counts each operand of || by itself, since each is another reason to take the branch.
+// condition adds a separate counter to each operand of ||, since each is another reason to take the branch.
 func (f *file) condition(cond ast.Expr, body []ast.Stmt) {
 	if or, ok := ast.Unparen(cond).(*ast.BinaryExpr); ok && or.Op == token.LOR {
 		f.condition(or.X, body)

@@ -66,7 +66,8 @@ var parts = []Part{
 	{scenarios.Swarm, 4, 360},
 }
 
-// Expand returns the parts of the mix for [Name]. Any other scenario has all the time to itself.
+// Expand returns all parts of the mix if name is [Name], and otherwise one part that gives the named scenario
+// all the time.
 func Expand(name string) []Part {
 	if name == Name {
 		return parts
@@ -83,7 +84,8 @@ func Resolve(name string, seed uint64) string {
 	for _, p := range parts {
 		total += p.Share / p.CostMs
 	}
-	// Multiples of the golden ratio spread evenly, also over a short range of seeds or one shard's.
+	// Map the seed to [0, total) by Fibonacci hashing, which spreads evenly even over a short range of seeds, or
+	// over every nth seed as in a shard.
 	at := float64(seed*0x9e3779b97f4a7c15) / (1 << 64) * total
 	for _, p := range parts[1:] {
 		if at -= p.Share / p.CostMs; at < 0 {

@@ -1,4 +1,5 @@
-// Package mutant reads the patches of testdata/mutants and turns them into overlays.
+// Package mutant reads the patches of testdata/mutants, each of which injects a bug that the simulator must
+// catch. It turns them into overlays for go build, so the source tree stays unchanged.
 package mutant
 
 import (

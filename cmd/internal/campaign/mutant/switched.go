@@ -65,7 +65,8 @@ type variant struct {
 	declares []string
 }
 
-// variants returns nil if the mutant cannot be switched.
+// variants returns the code that m adds to each file that it patches, or nil if m cannot be selected at run
+// time (see [Switched]).
 func (m *Mutant) variants(root string) (list []*variant, err error) {
 	files, err := m.Apply(root)
 	if err != nil {

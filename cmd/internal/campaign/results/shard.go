@@ -1,4 +1,5 @@
-// Package results stores the progress and findings of a campaign's shards, and merges them.
+// Package results stores and merges the progress and failures of a campaign, which runs the simulator over
+// many seeds. The seeds are divided into shards that run and resume independently.
 package results
 
 import (
@@ -38,7 +39,7 @@ func (p Plan) Run(n uint64) (scenarios.Replay, bool) {
 	return scenarios.Replay{Scenario: mix.Resolve(p.Scenarios[n%kinds], seed), Seed: seed, Ops: p.Ops, Mutant: p.Mutant}, offset <= p.Last-p.First
 }
 
-// Expanded lists the plan's scenarios, with the parts of the mix in place of its name.
+// Expanded returns p.Scenarios, with [mix.Name] replaced by the scenarios that it stands for.
 func (p Plan) Expanded() (names []string) {
 	for _, name := range p.Scenarios {
 		for _, part := range mix.Expand(name) {

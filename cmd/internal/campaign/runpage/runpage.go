@@ -62,8 +62,8 @@ func span(entries []timeline.Entry) (from, to time.Duration) {
 	return entries[0].At, entries[len(entries)-1].At
 }
 
-// partitions lists the affected partition, or else the busiest, and then the others by name. A run
-// without partitions has one empty name.
+// partitions returns the names of the run's partitions. The first is the one that the violation concerns, or
+// else the busiest; the others are sorted. For a run without partitions it returns one empty name.
 func (p Page) partitions() []string {
 	changes := make(map[string]int)
 	for _, n := range p.Nodes {

@@ -40,7 +40,8 @@ func (p Page) closeUp(partition string, entries []timeline.Entry) *closeUp {
 	case p.Violation == "":
 		return nil
 	case cited >= 0 && p.Healed > 0:
-		// A check at the end of the run notices the damage long after it was done.
+		// The violation was found after the faults had ended, possibly long after its cause. Zoom in on the operation
+		// that it cites instead.
 		end, what = entries[cited].At, "the affected operation"
 	}
 	length := cmp.Or(p.Zoom.Length, DefaultZoom)

@@ -1,8 +1,9 @@
-// Package score decides whether a failure under a mutant follows from the mutant's patch.
+// Package score decides whether a simulation run failed because of its mutant, a patch that injects a bug.
 //
-// It is not enough that the same run passes without the patch. Any patch shifts the timing, and so
-// can steer a run into an unrelated bug. Such a bug also shows in similar runs without the patch,
-// and it rarely shows twice, so both are checked.
+// It is not enough that the same run passes without the patch. Any patch shifts the timing, and so can steer a
+// run into an unrelated bug. A [Judge] therefore also requires that the unpatched code does not fail in that
+// way under other task schedules. If the failure is not one that the patch expects, it must also recur in a
+// second patched run, which an unrelated bug rarely does.
 package score
 
 import (
@@ -70,8 +71,9 @@ func (j *Judge) Decide(run scenarios.Replay, result Result, failure string) (Ver
 	if result.PatchIdle {
 		return NotRun, nil
 	}
-	// Without the patch, any failure of this name disqualifies the catch. To confirm it, a failure must also have
-	// the same cause.
+	// similar is applied to unpatched runs: any failure of the same name shows that the patch is not the cause.
+	// same is applied to patched runs that are to confirm the failure, and compares signatures if the name is
+	// Broad.
 	similar := func(other Result) bool { return slices.Contains(other.Failures, failure) }
 	same, cause := similar, failure
 	if result.Broad {

@@ -8,9 +8,10 @@ import (
 	"seedlog/scenarios"
 )
 
-// Removal follows probabilistic delta debugging (Wang et al., 2021). Each unit has a probability of being
-// needed for the failure. A candidate removes the units with the largest expected gain. If it passes, their
-// probabilities rise. Unlike in the paper they never reach 1, because a run can pass by chance.
+// This file implements probabilistic delta debugging (Wang et al., 2021). Each removable unit of a run, such
+// as a fault or a client, has an estimated probability of being needed for the failure. The search tries a
+// candidate run without the units whose removal has the largest expected gain. If that run no longer fails,
+// their probabilities rise. Unlike in the paper they never reach 1, because a run can pass by chance.
 
 // unitID identifies a part of a run, or the actions of a repeating fault in one time window.
 type unitID struct {

@@ -1,8 +1,9 @@
-// Package shrink reduces a failing run to few faults, clients and operations.
+// Package shrink reduces a failing simulation run to few faults, clients and operations.
 //
-// A removal leaves the random choices of the other parts alone, but it can still change the timing
-// of what follows. A candidate may therefore pass although it has every cause. The search treats a
-// pass as evidence, not as proof, and tries the same faults again under other schedules.
+// It tries candidates: copies of the run without some of its parts ([scenarios.Part]). Removing a part does
+// not change the random choices of the others, but can change their timing. A candidate may therefore pass
+// although it has every part that the failure needs. So the search treats a pass only as evidence that a
+// removed part is needed, and tries the same candidate again under other task schedules.
 package shrink
 
 import (
@@ -22,7 +23,8 @@ type Run struct {
 	Parts  []scenarios.Usage
 	// Activity has the window of each action of each fault.
 	Activity map[string][]int
-	// Length is how long the safety phase lasted. Aborted is set if the violation ended it.
+	// Length is the duration of the safety phase, in which faults are injected. Aborted is set if the violation
+	// ended that phase.
 	Length  time.Duration
 	Aborted bool
 }
@@ -154,7 +156,8 @@ func (r Run) reduction() *scenarios.Reduction {
 	return c
 }
 
-// shorten bisects the length of the safety phase. That changes nothing before the new end.
+// shorten bisects for the shortest phase of faults with which the run still fails. Ending the phase earlier
+// changes nothing that happens before its new end.
 func (s *search) shorten() {
 	if s.current.Aborted {
 		return
@@ -178,11 +181,11 @@ func (s *search) reduceWork() {
 	}
 }
 
-// maxSpeedup ends compression: at this value nearly every disk call fails.
+// maxSpeedup limits how much compress speeds up faults. At this value nearly every disk call fails.
 const maxSpeedup = 1000
 
-// compress tries faults that come sooner with clients that do less. It removes the operations that
-// only pass the time until a fault.
+// compress tries a candidate whose faults come factor times sooner, and whose clients take 1/factor of their
+// steps. This removes operations that only pass the time until a fault.
 func (s *search) compress(factor int) {
 	if s.current.Size().Ops < 2*factor {
 		return

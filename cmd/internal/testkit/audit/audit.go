@@ -1,10 +1,11 @@
-// Package audit detects mistakes of applications from their traffic. It records clients' requests and
-// responses, and compares them with the leaders' logs when a report is requested.
+// Package audit detects mistakes of Kafka applications, such as those that lose, duplicate or skip records. It
+// records clients' requests and responses, and compares them with the leaders' logs when a report is
+// requested.
 //
 // It reports nothing if a correct application could have caused the same traffic.
 //
-// Its memory is bounded: stateMaxBytes for offsets and names, and two generations of record hashes. The total
-// stays below 64 MiB.
+// It uses less than 64 MiB: at most stateMaxBytes for offsets and names, plus a fixed-size cache of record
+// hashes (recentRecords).
 package audit
 
 import (
@@ -121,7 +122,7 @@ func entry[K comparable, V any](a *Audit, m map[K]*V, key K, stringBytes int) *V
 	return v
 }
 
-// addSpan adds to a set that may be nil, within the memory limit.
+// addSpan adds s to set. It does nothing if set is nil or the memory limit has been reached.
 func (a *Audit) addSpan(set *spans, s span) {
 	if set != nil && a.reserveMemory(0) {
 		before := len(*set)

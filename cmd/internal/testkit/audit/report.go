@@ -140,7 +140,8 @@ func (r *report) skip(key replica.Key, why any) {
 
 const scanBytes = 1 << 20
 
-// scan visits the application records that the leader has on its disk at some offsets.
+// scan calls visit for each application record of partition key in the range [offsets.from, offsets.to). It
+// reads only what is on the leader's local disk.
 func (r *report) scan(t *task.T, key replica.Key, offsets span, visit func(*record.Header, *record.Record)) {
 	log := r.leaderLog(key)
 	if log == nil {

@@ -119,11 +119,11 @@ func (r *Runner) moveCoordinators(ctx context.Context, s step) error {
 	return nil
 }
 
-// loseResponses drops the next response of each API that stores or returns an application's data. A lost
-// JoinGroup response is left out, because it only stalls the group for a session.
+// loseResponses drops one response of each API that stores or returns an application's data. JoinGroup is not
+// included, because losing its response only stalls the group for a session timeout.
 //
-// Several responses pass between two drops. Otherwise a client that backs off for longer than the pause
-// between two steps would never get one.
+// At least sparedMin responses of an API are delivered between two drops. Otherwise a client that backs off
+// for longer than the pause between two faults would never get a response.
 func (r *Runner) loseResponses(s step) error {
 	for _, api := range []kmsg.Key{
 		kmsg.Produce, kmsg.Fetch, kmsg.OffsetCommit, kmsg.AddPartitionsToTxn, kmsg.TxnOffsetCommit, kmsg.EndTxn, kmsg.ShareAcknowledge,

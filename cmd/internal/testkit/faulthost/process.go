@@ -18,7 +18,7 @@ import (
 	"seedlog/node/event"
 )
 
-// Process is one run of a node.
+// Process stands in for a node's operating system process, from one start until it stops or is killed.
 type Process struct {
 	rt     task.Runtime
 	paused atomic.Pointer[chan struct{}] // closed by Resume

@@ -15,7 +15,8 @@ type Disk struct {
 	sim *simdisk.Disk
 }
 
-// capacityBytes is small because a node fills a thousandth of its disk with ballast at its first start.
+// capacityBytes is the disk's size. It is small to save memory: at its first start, a node reserves a
+// thousandth of its disk by writing a ballast file.
 const capacityBytes = 2 << 30
 
 // NewDisk returns an empty disk.
@@ -113,8 +114,8 @@ func (l *dirLock) Close(t *task.T) error {
 	return locked(l.mu, func() error { return l.sim.Close(t) })
 }
 
-// file tracks its ranges itself, because Truncate waits for their readers and must not hold the disk's lock
-// meanwhile.
+// file wraps a simulated file with the disk's lock. It tracks the byte ranges that readers still use in its
+// own pins, because Truncate must wait for those readers without holding that lock.
 type file struct {
 	mu   *sync.Mutex
 	sim  disk.Pinned

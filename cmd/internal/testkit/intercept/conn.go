@@ -88,7 +88,8 @@ func (c *Conn) begin(r *Request) {
 	}
 }
 
-// Write implements net.Conn. It does not wait for a delay, so that the broker notices a client that gives up.
+// Write implements net.Conn. If a rule delays a response, Write queues it and returns at once, so that the
+// broker can notice a client that disconnects meanwhile.
 func (c *Conn) Write(t *task.T, parts []net.Part, until clock.Instant) error {
 	err := c.gather(t, parts)
 	for size := frameSize(c.out); err == nil && size > 0 && size <= len(c.out); size = frameSize(c.out) {

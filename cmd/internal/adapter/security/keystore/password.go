@@ -6,9 +6,9 @@ import (
 	"unicode/utf16"
 )
 
-// spellings returns the texts that a password may have been when its store was written. Kafka reads
-// properties as ISO 8859-1, so each byte of a UTF-8 password is one character to it. The empty
-// password is encoded with or without its terminator; Java writes the latter as one NUL.
+// spellings returns the variants of password to try on a store. Kafka reads properties files as ISO 8859-1, so
+// one variant has a character for each byte of the UTF-8 password. An empty password may have been encoded
+// with or without a NUL terminator; as in Java, "\x00" stands for the form without.
 func spellings(password string) []string {
 	if password == "" {
 		return []string{"", "\x00"}

@@ -73,7 +73,8 @@ func (c *Config) forbids(suite uint16) bool { return !slices.Contains(c.tls.Ciph
 // undocumented, so verifyClient checks the outcome.
 func (c *Config) hideForbiddenSuites(hello *tls.ClientHelloInfo) (*tls.Config, error) {
 	const nullSuite = 0 // is never negotiated
-	// After a HelloRetryRequest, crypto/tls compares the second ClientHello with this one.
+	// Restore the offered suites before the server replies. After a HelloRetryRequest, crypto/tls requires the
+	// second ClientHello to match this one.
 	if conn, ok := hello.Conn.(interface{ BeforeNextWrite(func()) }); ok {
 		offered := slices.Clone(hello.CipherSuites)
 		conn.BeforeNextWrite(func() { copy(hello.CipherSuites, offered) })

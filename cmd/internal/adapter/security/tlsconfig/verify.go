@@ -73,7 +73,8 @@ func checkClientUse(cert *x509.Certificate) error {
 	return nil
 }
 
-// checkValidity's error does not depend on the time of the call, so that a repeated one is recognized.
+// checkValidity checks a certificate's validity period. Its error omits the current time, so that a repeated
+// error can be recognized by its text.
 func checkValidity(cert *x509.Certificate) error {
 	if now := time.Now(); now.Before(cert.NotBefore) || now.After(cert.NotAfter) {
 		return validityError(cert)
