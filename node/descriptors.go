@@ -55,7 +55,8 @@ func (b descriptorBudget) spareConnections() int {
 	return min(cmp.Or(b.sparePerListener, spareConnectionsMax), spareConnectionsMax)
 }
 
-// connections lowers a listener's connection limit, where 0 means none, to its share.
+// connections returns a listener's connection limit: configured, capped at the descriptors budgeted for a
+// listener of this kind. 0 means no limit.
 func (b descriptorBudget) connections(configured int, kind listenerKind) int {
 	share := b.perBrokerListener
 	if kind == controllerListener {

@@ -34,7 +34,8 @@ func (b *brokerLifecycle) enforceDirFailureTimeout(t *task.T) {
 	}
 }
 
-// failedSinceStart reports whether a registered log directory is offline. A lost one was never registered.
+// failedSinceStart reports whether d holds partitions and went offline after startup. A directory that was
+// already offline at startup (d.lost) does not count, because it was never registered with the controller.
 func (d *openDir) failedSinceStart() bool { return d.data && !d.lost && d.Err() != nil }
 
 func (b *brokerLifecycle) acknowledged(d *openDir) bool {

@@ -16,7 +16,8 @@ import (
 )
 
 const (
-	// ballastBytes is the space that a directory holds in case another process fills the disk.
+	// ballastBytes is the disk space that each directory preallocates, to release it if another process fills the
+	// disk.
 	ballastBytes = 16 << 20
 	// reserveBytes is the free space that producers cannot use.
 	reserveBytes = 64 << 20
@@ -155,7 +156,7 @@ func (l *logDirs) start(g *task.Group) {
 	}
 }
 
-// close closes the directories without marking them, so the next startup recovers their logs.
+// close closes the directories without a clean shutdown marker, so the next startup recovers their logs.
 func (l *logDirs) close(t *task.T) error {
 	return l.closeEach(func(d *openDir) error { return d.Close(t) })
 }

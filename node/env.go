@@ -10,7 +10,8 @@ import (
 	"seedlog/node/meta"
 )
 
-// env is the context of every part of a node. It refers to none of them, and is safe for concurrent use.
+// env holds what all components of a node share: the Host, the settings, the metadata and the run state. It
+// refers to no component, and is safe for concurrent use.
 type env struct {
 	Host
 	cfg   *config.Config // the static settings

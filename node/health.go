@@ -10,17 +10,17 @@ import (
 	"seedlog/storage"
 )
 
-// StuckCondition is work of a node that keeps failing.
+// StuckCondition describes an operation that keeps failing on a node.
 type StuckCondition = health.Condition
 
-// Stuck returns the work that keeps failing, by kind and subject. It does not wait, and may be called while
-// the node starts.
+// Stuck returns the operations that keep failing, sorted by Kind and Subject. It does not wait, and may be
+// called while the node starts.
 func (n *Node) Stuck() []StuckCondition { return n.health.tracker.Conditions() }
 
-// SetAsideItem is a stray folder or a backup.
+// SetAsideItem is data that the node keeps only for an operator: a stray log folder or a backup.
 type SetAsideItem = health.SetAsideItem
 
-// healthMonitor collects a node's health report, which lists its stuck conditions and set-aside data.
+// healthMonitor collects a node's health report, which covers each [StuckCondition] and [SetAsideItem].
 type healthMonitor struct {
 	nodeID   int32
 	tracker  *stuck.Tracker // all of the node's events pass through it
@@ -38,7 +38,7 @@ func newHealthMonitor(rt task.Runtime, nodeID int32, events event.Sink) *healthM
 func (m *healthMonitor) start(g *task.Group, e *env, dirs []*storage.Dir, probes []stuck.Probe) {
 	m.setAside = setaside.New(setaside.Env{RT: e.RT, Disk: e.Disk, Node: m.nodeID, Events: e.Events, Dirs: dirs})
 	g.Go("set-aside data", func(t *task.T) {
-		e.state.ready.Wait(t, clock.Never) // startup sets strays aside, and a scan would slow it down
+		e.state.ready.Wait(t, clock.Never) // a scan would slow down startup, which also sets stray logs aside
 		m.setAside.Run(t)
 	})
 	g.Go("stuck conditions", func(t *task.T) { m.tracker.Run(t, probes...) })
@@ -50,7 +50,8 @@ func (m *healthMonitor) report() health.Report {
 	return r
 }
 
-// controllerRequestFailed describes a request that the node repeats until the controller accepts it.
+// controllerRequestFailed is the event for a failed request that the node repeats until the controller accepts
+// it.
 type controllerRequestFailed struct {
 	request string
 	err     error

@@ -51,8 +51,9 @@ func (b *brokerLifecycle) heartbeat(t *task.T) (pause time.Duration, err error) 
 	return pause, nil
 }
 
-// awaitUnfenced waits until the local metadata shows this broker as unfenced and has reached offset, which
-// covers the resulting elections. Clients must not connect earlier. It returns false on a timeout or shutdown.
+// awaitUnfenced waits until the local metadata shows this broker as unfenced and has reached offset, so that
+// it includes the leader elections that the unfencing caused. Clients must not connect earlier. It returns
+// false on a timeout or shutdown.
 func (b *brokerLifecycle) awaitUnfenced(t *task.T, offset int64) bool {
 	until := t.Now().Add(b.requestTimeout())
 	for {
@@ -91,7 +92,8 @@ func (b *brokerLifecycle) heartbeatRequest() *kmsg.BrokerHeartbeatRequest {
 }
 
 // reportCordons adds the cordoned directories to a heartbeat (KIP-1066), unless there are none and the
-// registration shows none. A broker that is not ready may not have read its settings yet.
+// registration shows none. It adds nothing until the broker is ready, because the broker may not have read its
+// dynamic settings yet.
 func (b *brokerLifecycle) reportCordons(req *kmsg.BrokerHeartbeatRequest) {
 	image, settings := b.env.image.Load(), b.env.settings.Load()
 	own := image.Broker(req.BrokerID)

@@ -47,8 +47,8 @@ func TestWideFetchesThatWaitShareTheirMemory(t *testing.T) {
 	}
 }
 
-// Requests with many partitions release their memory whether they succeed or are rejected. With a leak, the
-// sixth would wait forever.
+// Requests with many partitions release their memory whether they succeed or are rejected. The test sends them
+// six times, by when a leak would have used up the memory budget and blocked a request forever.
 func TestWideRequestsGiveBackWhatTheyHeld(t *testing.T) {
 	r := start(t, t.TempDir(), nil, nil)
 	defer r.stop()

@@ -37,7 +37,8 @@ func (c *Config) resolveCleaner() error {
 
 const million = 1_000_000
 
-// fixedPoint converts a checked Double setting to a count of 1/scale, within [0, math.MaxInt64].
+// fixedPoint parses text, a validated setting of type Double, and returns its value times scale, rounded and
+// clamped to [0, math.MaxInt64].
 func fixedPoint(text string, scale float64) int64 {
 	f, _ := strconv.ParseFloat(text, 64)
 	switch f = math.Round(f * scale); {

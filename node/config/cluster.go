@@ -228,8 +228,9 @@ func (c *Config) checkBrokerListeners() error {
 	return c.checkAdvertised()
 }
 
-// checkAdvertised rejects an advertised address of 0.0.0.0. A single node may bind that address and advertise
-// nothing, because its clients are local. So may a controller, because the voter set has its address.
+// checkAdvertised rejects an advertised address of 0.0.0.0. Without advertised.listeners the bind addresses
+// are advertised, so they are checked too, with two exceptions: a single node (see Alone), whose clients are
+// local, and controller listeners, whose addresses other nodes find in the voter set.
 func (c *Config) checkAdvertised() error {
 	told := c.Advertised
 	if !c.Alone() {

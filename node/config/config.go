@@ -107,8 +107,8 @@ func (l Listener) Everywhere() bool { return l.Host == "" || l.Host == "0.0.0.0"
 
 func (l Listener) String() string { return l.Name + "://" + l.Addr() }
 
-// Parse resolves properties. It also returns the sorted unknown names, which deserve a warning. The error
-// names the first invalid value.
+// Parse builds a Config from a broker's properties. It also returns the sorted names of unknown properties,
+// which the caller should warn about. The error names the first invalid value.
 func Parse(props map[string]string) (c *Config, unknown []string, err error) {
 	static := make(map[string]string, len(props))
 	for _, k := range sortedKeys(props) {

@@ -27,8 +27,9 @@ func (c *Config) CheckCordoned(value string) error {
 	return nil
 }
 
-// resolveCordons checks only the file's value. A dynamic one may outlive the directory that it names.
-// A default for all brokers, which earlier versions accepted, has no effect.
+// resolveCordons reads cordoned.log.dirs from this broker's dynamic settings, or else from the static ones. It
+// validates only the static value, because a dynamic one may name a directory that has since left log.dirs. It
+// ignores a dynamic default for all brokers, which earlier releases accepted.
 func (c *Config) resolveCordons() error {
 	value, set := c.perBroker[CordonedLogDirs]
 	if !set {

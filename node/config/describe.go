@@ -57,7 +57,8 @@ func (c *Config) DescribeTopic(overrides map[string]string) []Entry {
 	return out
 }
 
-// DescribeBroker lists every broker setting in the order of the table.
+// DescribeBroker lists the broker settings in the order of brokerDefs, and then those with a listener's
+// prefix.
 func (c *Config) DescribeBroker() []Entry {
 	out := make([]Entry, 0, len(brokerDefs))
 	for _, d := range slices.Concat(brokerDefs, c.listenerDefs()) {
@@ -76,8 +77,9 @@ func (c *Config) DescribeBroker() []Entry {
 	return out
 }
 
-// sensitive reports whether DescribeConfigs hides a broker setting. Kafka hides passwords and every
-// setting whose type it does not know: the authorizer's, and most that have a mechanism's prefix.
+// sensitive reports whether DescribeConfigs hides the value of a broker setting. Kafka hides passwords and
+// every setting whose type it does not know. The latter are the authorizer's settings, and most settings of
+// the form listener.name.LISTENER.MECHANISM.NAME.
 func (d *Def) sensitive() bool {
 	name := d.Name
 	if rest, ok := strings.CutPrefix(name, "listener.name."); ok {
@@ -120,8 +122,9 @@ func (c *Config) DescribeDynamic(overrides map[string]string, source Source) []E
 	return out
 }
 
-// layers lists the values of a setting's synonyms in order of precedence, each in its own unit. As in Kafka,
-// it skips all values before the first value of names[0]. The list is empty if names[0] has no value.
+// layers lists all values of the broker settings in names, without converting units. The order is by source
+// (this broker's dynamic value, the dynamic default, the static value, the default), and within a source that
+// of names. As in Kafka, the list starts at the first value of names[0], and is empty if there is none.
 func (c *Config) layers(names []synonym) []Synonym {
 	var out []Synonym
 	add := func(name, value string, source Source) {

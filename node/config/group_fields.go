@@ -17,7 +17,8 @@ type groupField struct {
 	to   any
 }
 
-// groupFields are the settings that a group of one type can override. They begin with timeFields.
+// groupFields are the settings that a group of one type can override. The first entries must be those that
+// timeFields returns, because they are accessed by index.
 type groupFields []groupField
 
 func timeFields(typ string, assignment, heartbeat, session *int32) groupFields {
@@ -46,7 +47,8 @@ func defaultGroups() *Config {
 	return &c
 }
 
-// set stores a valid value, and clamps a number to the bounds. inside reports whether it was within them.
+// set parses an already validated value into f.to, clamping a number to [lower, upper]. inside is false if the
+// number had to be clamped.
 func (f groupField) set(value string, lower, upper int64) (inside bool) {
 	value = strings.TrimSpace(value)
 	n, err := strconv.ParseInt(value, 10, 64)

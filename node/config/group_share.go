@@ -101,7 +101,7 @@ func parseISODuration(text string) (ms int64, ok bool) {
 			ns, err := strconv.ParseUint((fraction + "000000000")[:max(len(fraction), 9)], 10, 30)
 			ms, ok = ms+int64(ns/1e6), ok && err == nil && len(fraction) <= 9
 		}
-		n, err := strconv.ParseUint(digits, 10, 36) // no sum of such numbers overflows
+		n, err := strconv.ParseUint(digits, 10, 36) // 36 bits, so that the total in milliseconds cannot overflow
 		ms, ok, *from = ms+int64(n)*unitMs, ok && err == nil, rest
 	}
 	take(&days, "D", 86_400_000)

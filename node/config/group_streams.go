@@ -15,7 +15,8 @@ type StreamsGroups struct {
 	StandbyReplicas         int32
 	// RackAwareTags is a comma-separated list of the client tags that every member should have.
 	RackAwareTags string
-	// These concern warm-up tasks, which the sticky assignor does not create. The last two are sent to members.
+	// The next three settings concern warm-up tasks, which the sticky assignor does not create.
+	// TaskOffsetIntervalMs and AcceptableRecoveryLag are still sent to members.
 	WarmupReplicas        int32
 	TaskOffsetIntervalMs  int32
 	AcceptableRecoveryLag int64

@@ -9,7 +9,8 @@ import (
 	"time"
 )
 
-// ownDefaults are the defaults that differ from Kafka's, or that Kafka does not have.
+// ownDefaults lists the settings whose default in Seedlog differs from Kafka's, or for which Kafka has no
+// default.
 var ownDefaults = map[string]string{
 	"process.roles":             "broker,controller",
 	"node.id":                   "1",

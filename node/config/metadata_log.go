@@ -8,7 +8,7 @@ type MetadataLog struct {
 	SegmentBytes       int64
 	SegmentMs          int64
 
-	// RetentionSet is false unless one of the two limits was given.
+	// RetentionSet is true if RetentionBytes or RetentionMs was configured explicitly.
 	RetentionSet                bool
 	RetentionBytes, RetentionMs int64
 

@@ -1,6 +1,6 @@
 package config
 
-// Monitoring is the settings of the HTTP endpoint, which the program around the node serves.
+// Monitoring holds the settings of the HTTP monitoring endpoint. The program that runs the node serves it.
 type Monitoring struct {
 	HTTPAddress      string // empty if there is no endpoint
 	MetricsMaxSeries int

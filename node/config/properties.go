@@ -18,7 +18,7 @@ type Property struct {
 	Name, Value string
 	// Line is where the entry begins, from 1.
 	Line int
-	// UTF8 is set if the entry has UTF-8 outside ASCII, which Java reads as other characters.
+	// UTF8 is set if the entry has non-ASCII UTF-8 text. Java would misread it as ISO-8859-1.
 	UTF8 bool
 }
 

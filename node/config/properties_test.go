@@ -88,7 +88,8 @@ func TestQuorumAddressesMayNameAListener(t *testing.T) {
 	}
 }
 
-// Any text survives the escapes that Properties.store writes, in a file and in a variable.
+// Any text that is escaped as by Java's Properties.store parses back unchanged, both in a properties file and
+// as a single value, such as that of an environment variable.
 func FuzzPropertyValue(f *testing.F) {
 	f.Add("a \\\n  b\\u00fc\xfc")
 	f.Add(" #ü😀\r\n")

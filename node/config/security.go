@@ -120,7 +120,8 @@ func securityDefaults() Security {
 	return s
 }
 
-// overlay copies the security settings that have a lower-case prefix.
+// overlay copies into s the security settings of props whose names start with prefix, and strips the prefix.
+// Names match in any case; prefix must be in lower case.
 func (s Security) overlay(props map[string]string, prefix string) {
 	for _, key := range sortedKeys(props) {
 		if name, ok := strings.CutPrefix(strings.ToLower(key), prefix); ok && perListener(name) {

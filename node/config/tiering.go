@@ -59,7 +59,7 @@ func (c *Config) resolveTiering() error {
 	return nil
 }
 
-// TopicTiering is a topic's settings of tiered storage. A negative limit or lag is none.
+// TopicTiering is a topic's settings of tiered storage. A negative retention or copy lag disables that limit.
 type TopicTiering struct {
 	Enabled, CopyDisabled bool
 	Generation            int64

@@ -16,10 +16,10 @@ import (
 const (
 	// firstBytes is how much of a frame is read before the Budget is charged. Every large frame is longer.
 	firstBytes = smallMax - 4
-	// growth is the factor from one buffer of a frame to the next.
+	// growth is the factor by which a frame's buffer grows when it is full.
 	growth = 4
-	// readAheadBytes of the next frame are read with the end of a large one if its buffer has
-	// room. That saves a read, and shows that the client pipelines.
+	// readAheadBytes is how many bytes of the next frame are read along with the end of a large frame, if the
+	// buffer has room. That saves a read, and shows that the client pipelines requests.
 	readAheadBytes = 8
 	// graceBytes is the frame size above which a frame has its own deadline.
 	graceBytes = 64 << 10
@@ -27,13 +27,14 @@ const (
 	gracePiece = 1 << 20
 	// graceRate is the minimum transfer rate of large frames and of responses, in bytes per second.
 	graceRate = 32 << 10
-	// A frame keeps pace if it fills 1/paceParts of its buffer in each stallTime.
+	// A frame keeps pace if it fills 1/paceParts of its buffer in each stallTime. A slower frame may be evicted to
+	// make room for others; see arrival.lags.
 	paceParts = 8
 	// A frame of any size is not stalled while it receives aliveBytes in each stallTime. That is half the rate
 	// needed to meet a gracePiece's deadline, so a slow client is not mistaken for a silent one.
 	aliveBytes = 16 << 10
-	// pollTime is how often the task that reads a frame wakes. It is shorter than the gap at which a stall.Clock
-	// stops counting.
+	// pollTime is how often the task that reads a frame wakes while no bytes arrive. It must wake often enough
+	// that arrival.clock does not mistake the wait for a stall of this node, and stop.
 	pollTime = stallTime / 5
 )
 
@@ -69,7 +70,7 @@ type arrival struct {
 	index  int // the index in Budget.arriving
 }
 
-// progress records when a frame last advanced by a step.
+// progress detects a slow frame: one that has received fewer than step bytes within stallTime.
 type progress struct {
 	step, next int
 	at         clock.Instant // measured on arrival.clock
@@ -82,7 +83,8 @@ func (p *progress) restart(step, read int, at clock.Instant) {
 	p.publish()
 }
 
-// note reports whether the frame has advanced by a step.
+// note records that read bytes of the frame have arrived so far. It reports whether that completes another
+// p.step bytes.
 func (p *progress) note(read int, at clock.Instant) bool {
 	if read >= p.next {
 		p.restart(p.step, read, at)
@@ -105,9 +107,9 @@ func (p *progress) publish() {
 
 func (p *progress) stalled(now clock.Instant) bool { return clock.Instant(p.stalledAt.Load()) <= now }
 
-// lags reports whether the frame is slow enough to be closed in favor of a waiting frame of the given size.
-// The waiting frame must be at most half as large, or slow clients with similar requests would evict each
-// other forever.
+// lags reports whether a's frame is slow enough that its connection may be closed in favor of a frame that
+// waits for memory. waiting is that frame's size. It must be at most half of a.size, or slow clients with
+// similar requests would evict each other forever.
 func (a *arrival) lags(now clock.Instant, waiting int) bool {
 	return waiting <= a.size/2 && a.keepsPace.stalled(now)
 }
@@ -130,12 +132,14 @@ func (a *arrival) note(now clock.Instant) {
 	}
 }
 
-// mayWrite is called before writing held responses. The reading task cannot measure progress during the write,
-// so the frame counts as stalled after stallTime. alive.publish undoes this.
+// mayWrite makes the frame count as stalled from now+stallTime on, until a.alive.publish is called. The
+// reading task calls it before it may write held responses (see hold.go), because the client can block that
+// write, and the task cannot measure progress meanwhile.
 func (a *arrival) mayWrite(now clock.Instant) { a.alive.stalledAt.Store(int64(now.Add(stallTime))) }
 
-// nextCharge returns the charge for the buffer that follows the current, full one. Sizes are derived from the
-// final buffer's size, so that all copying adds up to at most a third of it.
+// nextCharge returns the size and kind of the buffer that replaces the frame's current, full one. Each size is
+// the final buffer's divided by a power of growth, so the bytes copied add up to at most a third of the final
+// buffer.
 func (a *arrival) nextCharge() charge {
 	next := charge{a.owner, earned, bufferSize(a.size)}
 	for n := 1 << sizeClass(a.size) / growth; n > max(a.read, smallMax); n /= growth {
@@ -186,7 +190,8 @@ func (c *Conn) grace(bytes int) time.Duration {
 	return time.Duration(c.s.cfg.FrameGraceMs)*time.Millisecond + transferTime(bytes)
 }
 
-// enlarge moves the frame from a full buffer to the next one. On an error it returns full.
+// enlarge copies the partly read frame from the buffer full into a larger one, which it returns. On an error
+// it returns full.
 func (c *Conn) enlarge(t *task.T, full []byte, budget *Budget) ([]byte, error) {
 	a := &c.in.arrival
 	charged := a.charge.bytes > 0
@@ -231,8 +236,8 @@ func (c *Conn) awaitBuffer(t *task.T, budget *Budget) ([]byte, error) {
 	return next, nil
 }
 
-// readPiece reads more of the frame into buf, or nothing for pollTime. A frame over graceBytes has a
-// deadline, and so has each gracePiece of it.
+// readPiece reads more of the frame into buf. It may return after pollTime without having read anything. It
+// fails if a frame over graceBytes misses its overall deadline or that of its current gracePiece.
 func (c *Conn) readPiece(t *task.T, buf []byte) error {
 	a := &c.in.arrival
 	p := buf[a.read:]
@@ -255,7 +260,9 @@ func (c *Conn) readPiece(t *task.T, buf []byte) error {
 	return err
 }
 
-// poll reads until the piece's deadline. It returns 0 after pollTime, unless the frame is known to be stalled.
+// poll reads once into p, waiting at most until arrival.pieceDeadline. If nothing arrives within pollTime it
+// returns 0, nil, so that the caller can detect a stall. Once the frame is known to be stalled, it keeps
+// waiting instead.
 func (c *Conn) poll(t *task.T, p []byte) (int, error) {
 	in, a := &c.in, &c.in.arrival
 	if c.held.responses > 0 {

@@ -121,8 +121,8 @@ func (c *Conn) handshakeTLS(t *task.T, security *Security) error {
 	return nil
 }
 
-// endsSession reports whether the next request starts a re-authentication (KIP-368) or comes too
-// late for one.
+// endsSession reports whether a request with this API key ends the current SASL session: either it starts a
+// re-authentication (KIP-368), or the session has expired.
 func (c *Conn) endsSession(t *task.T, key int16) bool {
 	return c.session.expires != clock.Never && (key == keySASLHandshake || t.Now() > c.session.expires)
 }

@@ -13,29 +13,32 @@ import (
 const (
 	// stallTime is how long a frame may make too little progress while another waits for memory.
 	stallTime = 2 * time.Second
-	// sweepDelay is how long a frame waits for memory before it closes the connections of stalled frames. It then
-	// checks for stalled frames at the same interval.
+	// sweepDelay is how long a frame waits for memory before its task sweeps, which means closing the connections
+	// of stalled frames. It is also the interval between sweeps.
 	sweepDelay = 500 * time.Millisecond
-	// A frame of at most 1/ordinaryParts of the limit gets its whole buffer at once if there is no room for a
-	// growing buffer.
+	// A frame is of ordinary size if its whole buffer is at most 1/ordinaryParts of the Budget's limit. It may get
+	// that buffer at once instead of growing it in steps; see admit.
 	ordinaryParts = 64
 	// refusalsMax bounds the cost of scanning a long queue: a scan stops after this many frames that do not fit.
 	// Later frames move up in the queue, or retry by themselves after sweepDelay.
 	refusalsMax = 16
-	// purgeSweeps is the number of sweeps that a purge lasts. It is enough for the frames that replace stalled
-	// ones to stall too.
+	// purgeSweeps is for how many sweeps the Budget expects more stalled frames after it has found some; see
+	// Budget.purging. It is long enough for the frames that get the freed memory to stall too.
 	purgeSweeps = int(2 * stallTime / (sweepDelay / 2))
 )
 
-// Budget is the memory that the large frames of many connections share.
+// Budget limits the total memory of the large request frames of many connections.
 //
-// A frame's buffer grows as its bytes arrive, and [shares] bounds what each owner holds. A frame that
-// finds no room waits, the smallest first. Partly read frames cannot deadlock, because the oldest one
-// gets the overflow: a buffer for one whole frame outside the limit. While a frame waits, the
-// connections of stalled frames are closed. The queue may then be full of more such frames, so the
-// overflow goes to the newest frame instead.
+// A frame's buffer grows as its bytes arrive, and [shares] bounds what each owner ([OwnerOf]) holds. Frames
+// that find no room wait in a queue, the smallest first. So that partly read frames cannot deadlock, the
+// longest-waiting one gets the overflow buffer, which fits one whole frame and does not count against the
+// limit.
 //
-// Unread responses and SASL messages have their own limits in it: see [holders].
+// While a frame waits, the connections of stalled frames, whose bytes have stopped arriving, are closed. The
+// older frames in the queue may then be stalled too, so for a while the overflow buffer goes to the newest
+// frame instead.
+//
+// A Budget also has separate limits for unread responses and for SASL messages: see [holders].
 type Budget struct {
 	mu       task.Mutex
 	shares   shares
@@ -46,6 +49,7 @@ type Budget struct {
 	byAge    claim      // the sentinel of a ring of the same claims, oldest first
 	sweepAt  clock.Instant
 	// purging is set to purgeSweeps when a sweep finds stalled frames, and counts down with each later sweep.
+	// While it is positive, the overflow buffer goes to the newest waiting frame.
 	purging int
 	waitedN int64
 
@@ -125,7 +129,7 @@ func (b *Budget) grow(t *task.T, a *arrival) []byte {
 	return b.allocateAndUnlock(a)
 }
 
-// allocateAndUnlock returns a buffer for the frame's new charge.
+// allocateAndUnlock unlocks mu, and returns a buffer for the memory that a.charge has just reserved.
 func (b *Budget) allocateAndUnlock(a *arrival) []byte {
 	n := int(a.charge.bytes)
 	buf := b.free.take(n)
@@ -145,8 +149,8 @@ func (b *Budget) admit(a *arrival) bool {
 	if a.read < firstBytes {
 		return false
 	}
-	// A frame of ordinary size may get its whole buffer at once. Otherwise waiting frames could block it: they may
-	// hold all the room for growing buffers, and cannot be closed as stalled.
+	// A frame of ordinary size may get its whole buffer at once. If it had to grow in steps, frames that wait for
+	// memory could block it: they may hold all the room for growing buffers, and do not count as stalled.
 	ordinary := whole.bytes <= b.shares.limit/ordinaryParts
 	if ordinary && len(b.queue) > 0 && b.purging == 0 && b.exchange(a, whole) {
 		return true // while frames are queued, each step of growth would cost a wait and a copy
@@ -278,9 +282,10 @@ func (buf buffer) release() {
 	b.grantAndUnlock()
 }
 
-// stalledConns returns the connections to close for frames that have waited for sweepDelay: those of all
-// stalled frames, and that of the largest lagging frame. It spares owners that hold less than every waiting
-// owner, since they are not the cause. mu must be held.
+// stalledConns returns the connections to close once some frame has waited sweepDelay for memory: those of all
+// stalled frames, and that of the largest slow frame (see arrival.lags). It spares owners that hold less
+// memory than every waiting owner, since they do not cause the shortage, unless the frame has the overflow
+// buffer. mu must be held.
 func (b *Budget) stalledConns(now clock.Instant) (conns []*Conn) {
 	leastHeld, smallest := b.shares.limit, math.MaxInt
 	for _, c := range b.queue {

@@ -30,7 +30,7 @@ type Conn struct {
 	principal     string
 	owner         string
 	authenticated bool
-	hasSlot       bool // the connection has a slot, and the server knows its owner
+	hasSlot       bool // the connection has a slot (see slots.go), and the server knows its owner
 	origin        Origin
 	session       session
 	muted         time.Duration // see Mute
@@ -40,7 +40,7 @@ type Conn struct {
 
 	mu       task.Mutex
 	queue    []*Reply // replies that are open or waiting to be written, oldest first
-	queued   int64    // cost of all replies that are not retired
+	queued   int64    // the sum of Reply.cost over the replies that retire has not freed
 	spare    []*Reply
 	requests int64
 	active   clock.Instant // when the last frame arrived or the last write finished
@@ -114,8 +114,8 @@ func (c *Conn) serve(t *task.T, size int, key, version int16) error {
 	if key == keyProduce {
 		limit, bytes = c.s.cfg.PipelineMax-1, max(c.s.cfg.PipelineBytes-int64(size), 0)
 	}
-	// A small Fetch need not wait until the held responses are written. Their requests have finished, so the
-	// client cannot observe the difference.
+	// A small Fetch may start while earlier responses are still held back to share a write (see hold.go). Their
+	// requests have finished, so the client cannot observe the difference.
 	if key != keyFetch || c.held.responses == 0 || 4+size > smallMax {
 		if err := c.await(t, limit, bytes); err != nil {
 			return err
@@ -239,8 +239,8 @@ func (c *Conn) served(r *Reply) (late bool) {
 	return late
 }
 
-// await waits until the requests in flight are within the given count and bytes. A count of 0 also waits for
-// the last write to finish.
+// await waits until at most limit requests are in flight and c.queued is at most bytes. With a limit of 0 it
+// also waits for the last write to finish.
 func (c *Conn) await(t *task.T, limit int, bytes int64) error {
 	for {
 		c.mu.Lock()

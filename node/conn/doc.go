@@ -25,15 +25,16 @@
 // # Writing
 //
 // The reading task writes, without allocating, a reply that is complete when Serve returns. It also writes the
-// replies that it waits for. Responses to Produce and Fetch requests that arrived together share a write.
-// While the reading task reads on past a waiting Produce, a writing task, started on first use, writes
-// instead. Only one task writes at a time, and it writes all ready responses together. A task that completes a
-// reply only marks it and wakes the connection's tasks.
+// replies that it waits for. Responses to Produce and Fetch requests that arrived together share a write. If a
+// Produce is still waiting when the reading task moves on to the next request, a separate writing task writes
+// its response. That task is started on first use. Only one task writes at a time, and it writes all ready
+// responses together. A task that completes a reply only marks it and wakes the connection's tasks.
 //
 // # Slow clients
 //
-// No client can block others by being slow or silent. A frame is charged as it arrives, within the share of
-// its owner ([OwnerOf]). A connection is closed if others need a resource that it holds: the memory of a
-// stalled frame or an unread response, or an unused slot. Otherwise timeouts close it. Requests of other nodes
-// ([Origin]) have their own memory and need no slot.
+// No client can block others by being slow or silent. A frame takes memory from the Budget as its bytes
+// arrive, and each principal or host ([OwnerOf]) may hold only a share of it. A connection is closed if others
+// need a resource that it holds: the memory of a stalled frame or an unread response, or one of the
+// max.connections slots while it is idle. Otherwise timeouts close it. Requests of other nodes ([Origin]) have
+// their own memory and need no slot.
 package conn

@@ -14,7 +14,8 @@ type freeList struct {
 // sizeClass returns the size class for n bytes: the base-2 logarithm of n, rounded up.
 func sizeClass(n int) int { return bits.Len(uint(n - 1)) }
 
-// bufferSize is the capacity of a buffer for n bytes: a power of two if it can be reused.
+// bufferSize is the capacity of a buffer for n bytes: n rounded up to a power of two, or exactly n above
+// retainMax, where buffers are not reused.
 func bufferSize(n int) int64 {
 	if n > retainMax {
 		return int64(n)

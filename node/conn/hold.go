@@ -11,7 +11,7 @@ import (
 	"seedlog/net"
 )
 
-// holdBytes bounds the requests and responses that one write may be delayed for.
+// holdBytes bounds the total size of a connection's held responses and of their requests.
 const holdBytes = 128 << 10
 
 // held counts the responses that are ready but not yet written. It belongs to the reading task.
@@ -25,7 +25,8 @@ type held struct {
 // task that runs Serve may call it.
 func (c *Conn) Prompt() { c.held.prompt = true }
 
-// hold reports whether r, which Serve has just completed, may wait for the next request.
+// hold decides whether to delay the reply r, which Serve has just completed, so that it shares a write with
+// the next response. If so, it counts r in c.held and returns true.
 func (c *Conn) hold(r *Reply, key int16, requestBytes int) bool {
 	if c.in.r == c.in.w || c.held.prompt || c.muted > 0 || key != keyProduce && key != keyFetch {
 		return false
@@ -64,8 +65,8 @@ func (c *Conn) Flush(t *task.T) {
 	}
 }
 
-// readArrived reads what has already arrived while responses are held. If nothing has, it writes
-// them and returns 0.
+// readArrived reads into p without waiting, for use while responses are held. If no bytes have arrived, it
+// writes the held responses and returns 0.
 func (c *Conn) readArrived(t *task.T, p []byte) (int, error) {
 	if c.held.responses == 0 {
 		return 0, nil

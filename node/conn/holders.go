@@ -13,9 +13,9 @@ const (
 	handshakesMax = 64 << 20
 )
 
-// holders limits memory that a client can hold for as long as it likes, so that waiting for it would be
-// unsafe. When the limit is exceeded, it closes the connection with the oldest holding of the owner that holds
-// the most.
+// holders limits memory that a client can pin for as long as it likes, such as a response that it does not
+// read. Other clients cannot wait for such memory. So when the limit is exceeded, holders picks the owner
+// ([OwnerOf]) with the most bytes, and closes the connection of that owner's oldest entry in list.
 type holders struct {
 	what  string
 	mu    task.Mutex
@@ -55,8 +55,8 @@ func (h *holders) add(added holding) {
 	}
 }
 
-// victim returns the index of the holding to evict: the oldest one of the owner with the most bytes, counting
-// added.
+// victim returns the index in h.list of the holding to evict: the oldest one of the owner with the most bytes.
+// added is not in the list yet, but counts towards its owner's bytes.
 func (h *holders) victim(added holding) int {
 	byOwner := map[string]int{added.owner: added.bytes}
 	for _, held := range h.list {

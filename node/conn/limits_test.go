@@ -88,8 +88,8 @@ func TestFramesThatTrickleInAreCutOff(t *testing.T) {
 	}
 }
 
-// A client that announces a large frame and then goes silent is closed at the first piece's deadline, not the
-// whole frame's.
+// A client that announces a large frame and then goes silent is disconnected at the deadline for the first
+// gracePiece bytes, not at the later deadline for the whole frame.
 func TestAnAnnouncedFrameThatNeverArrivesTimesOut(t *testing.T) {
 	onSim(t, 3, calm, func(e *env) { e.cfg.IdleMaxMs, e.cfg.FrameGraceMs = 60_000, 5_000 }, func(e *env, t *task.T) error {
 		c, err := e.dial(t)

@@ -35,7 +35,7 @@ func refuse(format string, args ...any) error { return &refusal{fmt.Sprintf(form
 // Budget.
 type frame struct {
 	big   buffer
-	gen   int // the generation of the small buffer, or 0 for a large frame
+	gen   int // input.gen when the frame was read, or 0 for a large frame
 	bytes []byte
 }
 

@@ -98,9 +98,9 @@ func (r *Reply) ReleaseBody() {
 	r.req.Conn.releaseFrame(&r.frame)
 }
 
-// DetachBody takes the request's frame out of the Budget, and leaves Body valid. It is for a request
-// that may wait long, and whose memory the Service bounds. Only the task that runs Serve may call it,
-// before Serve returns.
+// DetachBody stops counting the request's frame against the Budget, and leaves Request.Body valid. It is for a
+// request that may wait long; the Service must then limit that memory itself. Only the task that runs Serve
+// may call it, before Serve returns.
 func (r *Reply) DetachBody() {
 	big := r.frame.big
 	r.frame.big, big.bytes = buffer{}, nil

@@ -89,7 +89,8 @@ func (x *exchange) handshake(t *task.T) error {
 	return x.respond(t, resp)
 }
 
-// openSession accepts an identity and returns the session's lifetime; 0 is unlimited.
+// openSession starts or renews the connection's session for the authenticated identity id. It returns the
+// session's lifetime; 0 is unlimited.
 func (x *exchange) openSession(t *task.T, id *sasl.Identity) (lifetimeMs int64, err error) {
 	c, principal := x.c, "User:"+id.User
 	renewed := c.session.mechanism != ""
@@ -118,7 +119,8 @@ func (x *exchange) openSession(t *task.T, id *sasl.Identity) (lifetimeMs int64, 
 	return lifetimeMs, nil
 }
 
-// reject ends a failed exchange. Bare messages cannot carry an error.
+// reject ends a failed exchange. It sends the client an error response, except after SaslHandshake v0
+// (x.bare), whose messages cannot carry an error.
 func (x *exchange) reject(t *task.T, cause error) error {
 	err := x.c.failAuthentication(t, x.mechanism.Name, cause)
 	if x.bare {

@@ -35,14 +35,17 @@ func (u usage) plus(c charge, sign int64) usage {
 	return u
 }
 
-// shares divides a memory limit among owners.
+// shares divides a memory limit among owners (see OwnerOf).
 //
-// An owner may hold up to three times the memory that remains free. A sole owner thus gets three quarters of
-// the limit, and no owner can take all that is left. A new buffer must fit into the owner's share twice, which
-// bounds one connection and leaves room for the owner's smaller frames.
+// An owner that has held bytes may take a buffer of n bytes from the free bytes if
 //
-// Growing buffers and advanced buffers each follow the same rule within half of the limit, so that neither
-// kind keeps frames from completing.
+//	held + 2*n <= 3 * (free - n)
+//
+// So a sole owner gets at most three quarters of the limit, and no owner can take all that is left. Counting n
+// twice bounds what one connection can take, and leaves room for the owner's smaller frames.
+//
+// A buffer of the kind growing or advanced must satisfy the formula a second time, counting only buffers of
+// its kind against half of the limit. Neither kind can then take the memory that frames need to complete.
 type shares struct {
 	limit  int64
 	used   usage
@@ -81,7 +84,7 @@ func (s *shares) exchange(old, next charge) bool {
 	return true
 }
 
-// settle turns the charge of a frame that has stopped arriving into an earned one.
+// settle changes the kind of c to earned, once its frame is no longer being read, and returns the new charge.
 func (s *shares) settle(c charge) charge {
 	next := charge{c.owner, earned, c.bytes}
 	s.used, s.owners[c.owner] = s.used.plus(c, -1).plus(next, 1), s.owners[c.owner].plus(c, -1).plus(next, 1)

@@ -68,8 +68,8 @@ func (s *server) awaitRoom(t *task.T) bool {
 	}
 }
 
-// spareTime returns how long a connection may stay without a slot when the listener needs its place. A
-// connection that may still be in its handshake gets longer.
+// spareTime returns how long a connection without a slot is safe from being closed to make room for a new one.
+// It is longer before the first request, because the client may still be in its handshake.
 func (s *slotState) spareTime() time.Duration {
 	if s.owner == "" {
 		return silentTime
@@ -106,13 +106,14 @@ func (c *Conn) acquireSlot(t *task.T) error {
 	}
 }
 
-// giveSlot moves a connection from a spare place to a slot; mu is held.
+// giveSlot gives c a slot and removes it from s.spare; mu is held.
 func (s *server) giveSlot(c *Conn) {
 	c.slot.granted = true
 	s.spare = slices.DeleteFunc(s.spare, func(o *Conn) bool { return o == c })
 }
 
-// vacate frees the place of a closed connection, and returns the task that gets its slot; mu is held.
+// vacate marks c as closed. If a slot is then free, it gives it to the oldest waiting connection, and returns
+// that connection's task for the caller to wake. mu is held.
 func (s *server) vacate(c *Conn) *task.T {
 	c.slot.closed = true
 	s.spare = slices.DeleteFunc(s.spare, func(o *Conn) bool { return o == c })

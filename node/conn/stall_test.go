@@ -16,7 +16,8 @@ func acknowledge(e *env) {
 	e.svc.serve = func(_ *task.T, _ *Request, reply *Reply) { reply.SendBody([]byte("ok")) }
 }
 
-// sendPart sends the first bytes of a Produce with a body of size bytes, and then drip bytes a second.
+// sendPart sends the start of a Produce whose body has size bytes. It then keeps sending slowly, at a rate of
+// drip bytes per second.
 func (e *env) sendPart(t *task.T, size, first, drip int) (*client, error) {
 	c, err := e.dial(t)
 	if err != nil {
@@ -142,8 +143,8 @@ func TestOnlyTheLargestLaggingFrameGivesWay(t *testing.T) {
 	}
 }
 
-// A scan of the queue stops before it reaches the last frame, because too many earlier frames exceed their
-// owner's share.
+// So many waiting frames exceed their owner's share of the Budget that a scan of the queue gives up (see
+// refusalsMax) before it reaches the last frame. That frame must still be served.
 func TestAFrameBehindALongQueueGetsFreeMemory(t *testing.T) {
 	onSim(t, 2, calm, nil, func(_ *env, t *task.T) error {
 		b := NewBudget(t.Runtime(), 4<<20)

@@ -21,8 +21,8 @@ type Limiter interface {
 	RefuseAfter(listener, host string, now clock.Instant) time.Duration
 }
 
-// Mute stops the connection from reading for a time after the current request, while responses
-// still leave (KIP-219). Only the task that runs Serve may call it.
+// Mute stops the connection from reading for a time after the current request, to throttle the client
+// (KIP-219). Responses are still written. Only the task that runs Serve may call it.
 func (c *Conn) Mute(d time.Duration) { c.muted = d }
 
 // pause waits while the connection is muted. The client may be gone, so the idle timeout still

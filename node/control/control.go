@@ -5,9 +5,9 @@
 //	   \--------------------------- waits for the commit <------------------/
 //
 // The controller task handles commands one at a time, each against the state that the earlier ones produced.
-// It does not wait for the disk, so the commands that it handles during one sync share the next. Each caller
-// of Propose waits for its own commit, and gets no response before it. All decisions are made in package
-// controller.
+// It does not wait for the disk, so the commands that it handles while the log is being synced are all covered
+// by the next sync. Each caller of Propose waits for its own commit, and gets no response before it. All
+// decisions are made in package controller.
 package control
 
 import (
@@ -69,7 +69,7 @@ type Host struct {
 
 	// Only the controller task uses these fields.
 	state *controller.State
-	clock stall.Clock // the state's clock, which stops broker sessions while this task is stalled
+	clock stall.Clock // the time given to state; it stops while this task is stalled, so sessions do not expire
 	term  quorum.Term
 	next  int64 // the offset of the next record
 }
@@ -285,8 +285,8 @@ func (h *Host) lead(t *task.T, term quorum.Term) error {
 			}
 		}
 		h.applyRefusals(now)
-		// Expire sessions after the queued commands, and as of the time when they were taken. A heartbeat that arrived
-		// while this task was stalled then still counts.
+		// Expire broker sessions only after handling the queued commands, and as of the time when the commands were
+		// dequeued. A heartbeat that arrived while this task was stalled then still counts.
 		before := h.state.Image()
 		records, expires := h.state.Expire(now)
 		if err := h.append(t, records); err != nil {
@@ -311,7 +311,8 @@ type TimedDecision struct{ From, To *meta.Image }
 
 func (h *Host) now(t *task.T) clock.Instant { return h.clock.Progress(t.Now()) }
 
-// leads reports whether the term is still current. Commands that append nothing would not notice its end.
+// leads reports whether this node still leads the quorum in h.term. An append would detect a lost leadership,
+// but some commands append nothing.
 func (h *Host) leads() bool {
 	leader, epoch := h.q.Leader()
 	return leader == h.cfg.NodeID && epoch == h.term.Epoch
@@ -357,8 +358,9 @@ func (h *Host) decide(t *task.T, c *command) error {
 	return err
 }
 
-// decideAndAppend decides a request and appends its records. It decides again if a voter change has taken
-// their offsets. raised reports that a new kraft.version is already in the log, even if err is set.
+// decideAndAppend decides req and appends the resulting records. Records may depend on their offset, so it
+// decides again if the quorum has meanwhile written a voter change at h.next. raised reports that a new
+// kraft.version is already in the log, even if err is set.
 func (h *Host) decideAndAppend(t *task.T, req kmsg.Request, in controller.Input) (resp kmsg.Response, raised bool, err error) {
 	for {
 		in.NextOffset, in.Now = h.next, h.now(t)
@@ -392,7 +394,7 @@ func (h *Host) raise(t *task.T, req *kmsg.UpdateFeaturesRequest, level int16) (k
 	return controller.Refused(req, code, why), nil
 }
 
-// append is like tryAppend, but retries at the new offset. The records must not depend on their offset.
+// append calls tryAppend until that no longer reports moved. The records must not depend on their offset.
 func (h *Host) append(t *task.T, records []meta.Record) error {
 	for {
 		if moved, err := h.tryAppend(t, records); !moved {
@@ -401,8 +403,9 @@ func (h *Host) append(t *task.T, records []meta.Record) error {
 	}
 }
 
-// tryAppend queues records for the log and replays them into the state, without waiting for their commit. If a
-// voter change has taken their offset, it only updates h.next and reports moved.
+// tryAppend queues records for the log at offset h.next and replays them into the state, without waiting for
+// their commit. If the quorum has meanwhile written a voter change at that offset, it only updates h.next and
+// returns moved = true.
 func (h *Host) tryAppend(t *task.T, records []meta.Record) (moved bool, err error) {
 	if len(records) == 0 {
 		return false, nil

@@ -25,7 +25,7 @@ import (
 	"seedlog/storage"
 )
 
-// machine is a simulated machine whose disk outlives its incarnations.
+// machine is a simulated machine whose disk survives restarts of the node.
 type machine struct {
 	tb   testing.TB
 	s    *sched.Scheduler

@@ -61,8 +61,8 @@ const (
 	Overtaken
 )
 
-// LedgerLines is how many request sequences (Attempt.Line) a Ledger remembers. It evicts the least recently
-// advanced one.
+// LedgerLines is how many request sequences (Attempt.Line) a Ledger remembers. A full Ledger evicts the
+// sequence that has gone longest without a new request.
 const LedgerLines = 1024
 
 // Ledger ensures that each request runs at most once, in whatever order its attempts arrive. An attempt may
@@ -76,7 +76,8 @@ type ledgerLine[R any] struct {
 	run    R
 }
 
-// Enter classifies an attempt. For First it stores run, and for Repeated it returns the run that it stored.
+// Enter classifies the attempt a. run is the caller's holder for the request's result. For First, Enter stores
+// run. For Repeated, it returns the holder that the first attempt stored.
 func (l *Ledger[R]) Enter(a Attempt, run R) (R, Standing) {
 	i := slices.IndexFunc(l.lines, func(e ledgerLine[R]) bool { return e.newest.Line == a.Line })
 	if i < 0 {

@@ -142,8 +142,8 @@ type forward struct {
 	until      clock.Instant
 	local      func() (kmsg.Response, error)
 	repeatable bool
-	// sequence identifies the request to the controller of epoch. It is nil for a repeatable request, and while no
-	// controller can have applied the request.
+	// sequence supplies the Attempt by which the controller of the given epoch recognizes a retry. It is nil for a
+	// repeatable request, and as long as no controller can have applied the request.
 	sequence *sequence
 	epoch    int32
 	sent     bool // an attempt with the sequence's current number may have been applied

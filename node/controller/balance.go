@@ -14,7 +14,7 @@ const electionsAtOnce = 1000
 type timers struct {
 	balanceAt clock.Instant // the next check for preferred leader elections
 	uncleanAt clock.Instant // the next check for unclean elections
-	bypassAt  clock.Instant // the next check for partitions that partial failures block
+	bypassAt  clock.Instant // the next check for partitions blocked by a stalled disk or a broken link
 }
 
 func (s *State) startTimers(now clock.Instant) {
@@ -53,9 +53,9 @@ func (s *State) elections(now clock.Instant) (records []meta.Record, next clock.
 	return records, min(x.balanceAt, x.uncleanAt, x.bypassAt)
 }
 
-// electLeaderless holds unclean elections for the leaderless partitions that allow them. Broker changes
-// trigger their own elections. This pass covers a controller whose static settings allow more than its
-// predecessor's.
+// electLeaderless holds unclean elections for the leaderless partitions that allow them. Normally a change of
+// a broker's state triggers such elections. This periodic pass is needed when a new controller's static
+// settings enable unclean elections and its predecessor's did not.
 func (s *State) electLeaderless() (records []meta.Record) {
 	for t := range s.image.Topics() {
 		for id, p := range t.Partitions {

@@ -26,15 +26,17 @@ type session struct {
 	// shutdownOffset is the offset that every active broker must reach before this one may stop. It is -1 outside
 	// controlled shutdown.
 	shutdownOffset int64
-	// registered is the offset of the broker's latest registration record, if this controller wrote it. It is
-	// above the broker epoch after an amended registration.
+	// registered is the offset of the broker's latest registration record, if this controller wrote it. It equals
+	// the broker epoch, unless the same incarnation has registered again, which keeps the epoch.
 	registered int64
-	// Until trustedUntil, a refused connection does not end the session.
+	// Until trustedUntil, State.BrokerRefused does not end the session.
 	trustedUntil clock.Instant
-	// logs holds the broker's reports on leaderless partitions. noReports is set if its version sends none.
+	// logs holds what the broker has reported about its logs of leaderless partitions; see recovery.go. noReports
+	// is set if the broker runs a release that sends no such reports.
 	logs      map[logKey]reportedLog
 	noReports bool
-	// impairment is the partial failures in its last heartbeat, which came at heartbeatAt.
+	// impairment is the partial failures, such as a stalled disk, that the broker reported in its last heartbeat.
+	// That heartbeat came at heartbeatAt.
 	impairment                       partition.Impairment
 	heartbeatAt, impairmentChangedAt clock.Instant
 	// resumedAt is when the broker resumed heartbeats after a gap in which others reported it as unreachable.

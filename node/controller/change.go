@@ -6,15 +6,15 @@ import (
 	"seedlog/node/meta"
 )
 
-// change computes a PartitionChangeRecord. The caller sets the target fields, and record then takes these
-// steps:
+// change computes a PartitionChangeRecord. The caller sets the target fields, and the method record then takes
+// these steps:
 //
 //	complete a reassignment    reassignment.go
 //	compute the ELR            elr.go
 //	elect a leader             election.go, recovery.go
 //
 // The record holds only the fields that change. The leader epoch grows when the leader changes, when a replica
-// is removed (to fence it), and when an impaired replica leaves the ISR.
+// is removed (to fence it), and when a replica leaves the ISR because of a partial failure (impairment.go).
 type change struct {
 	partition *meta.Partition
 	topic     meta.UUID
@@ -122,7 +122,7 @@ type brokerEvent struct {
 	unclean int32 // leaves every ISR and ELR
 }
 
-// partitionUpdates are the changes that an event brings to the partitions that match.
+// partitionUpdates returns the records that apply e to each partition for which match is true.
 func (s *State) partitionUpdates(e brokerEvent, match func(*meta.Partition) bool) []meta.Record {
 	var out []meta.Record
 	for t := range s.image.Topics() {

@@ -116,7 +116,7 @@ func resourceOf(t kmsg.ConfigResourceType, name string) meta.ConfigResource {
 	return meta.ConfigResource{Type: meta.ResourceType(t), Name: name}
 }
 
-// incremental turns set, delete, append and subtract into values.
+// incremental fills in a.changes and a.removals from the operations of one IncrementalAlterConfigs resource.
 func (s *State) incremental(a *alteration, x *kmsg.IncrementalAlterConfigsRequestResource) {
 	current := s.image.Config(a.resource.Type, a.resource.Name)
 	seen := make(map[string]bool, len(x.Configs))
@@ -317,8 +317,9 @@ func (s *State) checkBrokerConfig(a alteration) *apiError {
 	return nil
 }
 
-// checkSecurityScope allows a TLS or SASL setting only for one broker, which checks that it can
-// load the value. As in Kafka, a store can be set only for one listener.
+// checkSecurityScope rejects a TLS or SASL setting as a default for all brokers. It must be set for one
+// broker, which checks that it can load the value. As in Kafka, keystore and truststore settings also need a
+// listener prefix.
 func checkSecurityScope(broker, name string) *apiError {
 	switch {
 	case !config.IsSecurity(name):

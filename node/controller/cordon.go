@@ -23,9 +23,9 @@ func (s *State) cordonDirs(b *meta.Broker, dirs []meta.UUID) []meta.Record {
 	return []meta.Record{{Version: meta.BrokerRegistrationChangeVersion(level), Body: change}}
 }
 
-// cordoned reports whether a broker has no directory for new replicas. Unlike in Kafka, a dynamic
-// cordoned.log.dirs=* needs no heartbeat. It applies at once, at every metadata.version, and to a broker that
-// is down.
+// cordoned reports whether all of b's log directories are closed to new replicas (KIP-1066). Kafka learns that
+// only from the broker's heartbeats. Here a dynamic cordoned.log.dirs=* also counts, so it applies at once, at
+// every metadata.version, and to a broker that is down.
 func (s *State) cordoned(b *meta.Broker) bool {
 	set, _ := s.image.Config(meta.BrokerResource, decimal(int64(b.ID))).Get(config.CordonedLogDirs)
 	if strings.TrimSpace(set) == config.CordonAll {

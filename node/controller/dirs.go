@@ -112,7 +112,8 @@ func (s *State) assignDir(broker int32, dir, topic meta.UUID, id int32) ([]meta.
 	if !online { // the directory has failed since the broker sent the request
 		c.isr = without(p.ISR, broker)
 	}
-	// The log in the new directory may differ from the lost one. It may be an older backup, for example.
+	// If the replica's previous directory is offline, the log in the new one may lack records; it may be an old
+	// backup, for example. Treat that like an unclean stop.
 	replaced := online && !s.dirOnline(p, broker) && len(p.Replicas) > 1 && c.elr
 	if replaced {
 		c.uncleanlyStopped, c.replacedBroker = broker, broker

@@ -203,8 +203,8 @@ func TestALaggingLeaderGetsNoISRThatIsTooSmall(t *testing.T) {
 	w.want("t", "leader=1 isr=[1] elr=[2 3] last=[] recovering=0")
 }
 
-// A controller that allows unclean elections where the last one did not finds a leader
-// without being asked.
+// If a new controller's settings allow unclean elections and its predecessor's did not, it elects a leader for
+// a leaderless partition without any request.
 func TestANewControllerAppliesItsUncleanElectionSetting(t *testing.T) {
 	w := newWorld(t, nil)
 	w.start(2)

@@ -19,7 +19,8 @@ import (
 // This relies on the high watermark not advancing while the ISR is too small. A leader that has not yet read
 // an increase of min.insync.replicas would advance it anyway. The controller therefore rejects a proposal of a
 // too-small ISR until the leader is known to have read the setting, and the leader retries. A leader that
-// learns of such an ISR from the metadata log has already read the setting.
+// learns of such an ISR from the metadata log needs no such check, because the setting precedes that ISR in
+// the log.
 
 // elrEnabled reports whether the cluster tracks eligible leader replicas.
 func (s *State) elrEnabled() bool {
@@ -94,7 +95,7 @@ func (c *change) lastKnown(leader int32) (list []int32) {
 	}
 	add(p.LastKnownELR...)
 	add(within([]int32{c.uncleanlyStopped}, slices.Concat(p.ISR, p.ELR))...)
-	if leader < 0 && slices.Contains(list, c.replacedBroker) { // any other replica may have more
+	if leader < 0 && slices.Contains(list, c.replacedBroker) { // its log was lost, so any other may be longer
 		add(c.replicas...)
 		list = append(without(list, c.replacedBroker), c.replacedBroker)
 	}
@@ -134,9 +135,11 @@ func (s *State) fencedLeaveISR() []meta.Record {
 }
 
 // elrEnds returns the records that clear all ELRs when the feature is disabled. An empty ISR gets the first
-// eligible replica as its last member. Failing that, it gets the last known leader, marked as recovering
-// because it may lack records. If that broker is available, the election is waiting for other replicas' log
-// reports, and the ISR stays empty.
+// ELR member as its only member. If there is none, it gets the last known leader, and the partition is marked
+// as recovering because that broker may lack records.
+//
+// The exception is a last known leader that is already active with its replica online. Its election is waiting
+// for the other replicas to report their logs (see recovery.go), so the ISR stays empty.
 func (s *State) elrEnds() []meta.Record {
 	var out []meta.Record
 	for t := range s.image.Topics() {

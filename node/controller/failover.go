@@ -6,12 +6,13 @@ import (
 	"seedlog/clock"
 )
 
-// earlyFencingPause is the minimum time between two early fencings of one incarnation. A broker that can be
-// fenced again was not dead the first time. The pause limits how often a bad link moves leadership.
+// earlyFencingPause is how long BrokerRefused leaves a broker process alone after ending its session early. If
+// the same process is reported again, it was not dead the first time. The pause limits how often a bad network
+// link moves leadership.
 const earlyFencingPause = 5 * time.Minute
 
-// Refusal says that an incarnation of a broker closed its connection at Since, and that its port
-// has refused new ones.
+// Refusal is evidence that a broker process has died: the controller's connection to it was closed at Since,
+// and its port has refused new connections.
 type Refusal struct {
 	Broker int32
 	Epoch  int64

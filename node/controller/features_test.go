@@ -120,7 +120,9 @@ func TestKRaftVersionUpdates(t *testing.T) {
 	}
 }
 
-// An update that the quorum rejects writes no records, so ISR changes must not wait for leaders to read them.
+// After a feature update, the controller may postpone a leader's ISR changes until the leader has read the
+// update's records (see elr.go). An update that the quorum rejects writes no records, so it must postpone
+// nothing.
 func TestARejectedFeatureUpdateDoesNotBlockISRChanges(t *testing.T) {
 	w := newWorld(t, nil)
 	w.start(2)

@@ -2,8 +2,10 @@ package controller
 
 import "seedlog/node/meta"
 
-// keepGroupHash records the use of the legacy group hash when a decision replaces or removes a registration,
-// which may have been the last evidence of it.
+// keepGroupHash adds a record to d that persists meta.Image.LegacyGroupHash, if needed. Seedlog's first
+// release maps groups to partitions of __consumer_offsets with another hash than Kafka. Until that record
+// exists, only a registration of that release shows that the hash is in use, and d may replace or remove the
+// last one.
 func (s *State) keepGroupHash(d Decision) Decision {
 	if len(d.Records) > 0 {
 		d.Records = append(d.Records, s.image.GroupHashRecords()...)

@@ -6,7 +6,9 @@ import (
 	"seedlog/node/meta"
 )
 
-// onlyListed names a broker that lists the next level of share.version or streams.version without serving it.
+// onlyListed returns an error message if share.version or streams.version is to rise from now to next while
+// some broker does not implement those group types, even if its registration lists the level. Otherwise it
+// returns "".
 func (s *State) onlyListed(feature string, now, next int16) string {
 	if next > now && (feature == meta.ShareVersionFeature || feature == meta.StreamsVersionFeature) {
 		if id, found := s.image.BrokerWithoutGroupTypes(); found {

@@ -51,8 +51,9 @@ func TestTheLastBrokerStops(t *testing.T) {
 	w.want("t", "leader=1 isr=[1] elr=[] last=[] recovering=0")
 }
 
-// A new controller does not know the shutdown offset. It waits until all active brokers have reached the
-// offset at which its term began.
+// A controller that takes over during a broker's controlled shutdown does not know at which metadata offset
+// the broker's leaderships moved. It lets the broker stop once all active brokers have reached the offset at
+// which the controller's term began.
 func TestAShutdownOutlivesTheController(t *testing.T) {
 	w := newWorld(t, nil)
 	w.start(2)

@@ -38,7 +38,8 @@ func (s *State) noteImpairment(x *session, r *kmsg.BrokerHeartbeatRequest, now c
 	}
 }
 
-// reportedSince reports whether a broker is named as unreachable in a report that changed after an instant.
+// reportedSince reports whether another broker says that it cannot reach broker, in a report that changed
+// after since.
 func (s *State) reportedSince(broker int32, since clock.Instant) bool {
 	for b := range s.image.Brokers() {
 		if s.cannotReach(b.ID, broker) && s.sessions[b.ID].impairmentChangedAt > since {
@@ -64,7 +65,8 @@ func (s *State) cannotFollow(replica, leader int32) bool {
 	return s.diskStalled(replica) || s.diskStalled(leader) || s.cannotReach(replica, leader)
 }
 
-// impairedLeader reports whether a broker would lose an in-sync replica as the partition's leader.
+// impairedLeader reports whether the broker leader is unfit to lead p: its disk is stalled, or an ISR member
+// cannot fetch from it.
 func (s *State) impairedLeader(p *meta.Partition, leader int32) bool {
 	return s.diskStalled(leader) || slices.ContainsFunc(p.ISR, func(b int32) bool { return s.cannotReach(b, leader) })
 }
@@ -112,9 +114,12 @@ func (s *State) heldUp(p *meta.Partition, reporters []int32) bool {
 	})
 }
 
-// reportsSettled reports whether all members have had the time to notice the latest failure or recovery, and
-// have sent a heartbeat since. A dead broker sends none, so it is never elected; its session ends instead.
-// When a paused broker resumes, the others get the time to withdraw their reports.
+// reportsSettled reports whether the failure reports of the brokers in members are stable enough to act on.
+// Each must have sent a heartbeat since the last change of any report. A dead broker sends none, so it is
+// never elected; its session expires instead.
+//
+// Also, a fifth of partial.failure.timeout.ms must have passed since that change, and since a paused member
+// last resumed. That gives the others time to make or withdraw their reports.
 func (s *State) reportsSettled(members []int32, now clock.Instant) bool {
 	changed, resumed, heard := clock.Instant(0), clock.Instant(0), clock.Never
 	for _, b := range members {
@@ -127,7 +132,8 @@ func (s *State) reportsSettled(members []int32, now clock.Instant) bool {
 	return heard >= changed && now.Sub(max(changed, resumed)) >= s.partialFailureTimeout()/5
 }
 
-// appendBypass changes a partition that is held up, if that helps.
+// appendBypass appends a record that changes the leader or ISR of a blocked partition (see heldUp), if that
+// lets writes resume.
 func (s *State) appendBypass(to []meta.Record, c *change) []meta.Record {
 	leader, followers := s.bypass(c)
 	switch {

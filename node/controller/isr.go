@@ -37,7 +37,7 @@ func (s *State) alterPartition(r *kmsg.AlterPartitionRequest) Decision {
 	return Decision{Records: records, Response: resp}
 }
 
-// alterOne decides for one partition; after is the state that its records lead to.
+// alterOne handles one partition of an AlterPartition request. after is s with the returned records applied.
 func (s *State) alterOne(r *kmsg.AlterPartitionRequest, topic meta.UUID, x *kmsg.AlterPartitionRequestTopicPartition) (out kmsg.AlterPartitionResponseTopicPartition, records []meta.Record, after *State) {
 	out = kmsg.NewAlterPartitionResponseTopicPartition()
 	out.Partition = x.Partition

@@ -13,8 +13,9 @@ import (
 // them. Even a replica that left the ISR long ago may then have a longer log, so the election waits for every
 // replica.
 
-// outdatedDisk reports whether a registering broker's disk is older than its previous incarnation was:
-// it shows an earlier clean shutdown, or less of the metadata log than that incarnation had read.
+// outdatedDisk reports whether a registering broker's disk looks restored from an old copy. Either its clean
+// shutdown marker is from before the broker's last registration, or its metadata log lacks records that the
+// broker had already read.
 func (s *State) outdatedDisk(r *kmsg.BrokerRegistrationRequest) bool {
 	old := s.image.Broker(r.BrokerID)
 	if old == nil {
@@ -26,15 +27,17 @@ func (s *State) outdatedDisk(r *kmsg.BrokerRegistrationRequest) bool {
 	}
 	end, known := logreport.MetadataEnd(r)
 	if old.Epoch == r.PreviousBrokerEpoch {
-		// Restoring a backup over the directory may keep the newer clean shutdown marker, which is a hidden file. An
-		// empty metadata log was replaced separately, and proves nothing about the other logs.
+		// A current clean shutdown marker is not enough: it is a hidden file, and may survive when a backup is
+		// restored over the directory. So check the metadata log too, unless it is empty. In that case it was replaced
+		// on its own, which proves nothing about the other logs.
 		return known && end > 0 && end <= read
 	}
 	return r.PreviousBrokerEpoch >= 0 || known && end <= read
 }
 
-// awaitAllReplicas returns the changes that follow the registration of an outdated disk. before is the image
-// in which the broker was still eligible.
+// awaitAllReplicas returns the records that make elections wait for every replica, in the leaderless
+// partitions that relied on broker, whose disk is outdated. before is the image in which broker was still in
+// their ISR or ELR.
 func (s *State) awaitAllReplicas(broker int32, before *meta.Image) (records []meta.Record) {
 	for t := range s.image.Topics() {
 		for id, p := range t.Partitions {

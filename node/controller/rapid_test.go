@@ -12,8 +12,9 @@ import (
 	"seedlog/node/meta"
 )
 
-// Three brokers restart, stop and are fenced at random, and world checks invariant I8 after every append.
-// Epochs must never decrease (I10), and the partition must get a leader once all replicas are back.
+// Three brokers restart, stop and are fenced at random. After every append the ISR and ELR must be valid and
+// no epoch may have decreased (I8 and I10 in docs/invariants.md). The partition must get a leader once all
+// replicas are back.
 func TestNoHistoryBreaksTheISR(t *testing.T) {
 	rapid.Check(t, func(r *rapid.T) {
 		min := rapid.SampledFrom([]string{"1", "2", "3"}).Draw(r, "min.insync.replicas")

@@ -73,9 +73,10 @@ func (s *State) alterReassignment(records []meta.Record, topic string, wanted km
 	return s.appendChange(records, c), nil
 }
 
-// refusedLoss returns the error for a request that would drop the only replicas with all committed records,
-// which an earlier reassignment added. As in Kafka, a cancellation may drop them if unclean elections are
-// enabled. A new target never may, because it can be reached without that loss.
+// refusedLoss returns the error for cancelling or replacing a reassignment when that would drop the only
+// replicas with all committed records. As in Kafka, the caller allows such a cancellation if unclean elections
+// are enabled. It never allows such a replacement, because the new target can be reached without losing
+// records.
 func refusedLoss(topic string, partition int32, cancel bool) *apiError {
 	if cancel {
 		return failf(kerr.InvalidReplicaAssignment, "Unable to revert partition assignment for %s:%d because it would require an unclean leader election.", topic, partition)

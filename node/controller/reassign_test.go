@@ -191,8 +191,8 @@ func TestACancelIsRefusedWhileNoReplicaIsKnownToBeComplete(t *testing.T) {
 	}
 }
 
-// Added replicas do not raise the required ISR size. A lone leader keeps committing, so the replica that left
-// is not eligible.
+// Replicas that a reassignment is adding do not raise the ISR size needed to commit. Here the leader keeps
+// committing alone, so the replica that left the ISR must not join the ELR.
 func TestAddedReplicasMakeNobodyEligible(t *testing.T) {
 	w := newWorld(t, map[string]string{"min.insync.replicas": "2"})
 	w.start(3)

@@ -48,8 +48,8 @@ func (c *change) completeReassignment() {
 	c.adding, c.removing = nil, nil
 }
 
-// mayComplete reports whether the reassignment can end with the replicas stay and the given ISR. It requires
-// that:
+// mayComplete reports whether the reassignment can end now, given the replicas that would remain (stay) and
+// their ISR (isr). It requires that:
 //   - an ISR member can lead, so that no unclean election follows;
 //   - no ISR or ELR member is removed if that leaves fewer than min.insync.replicas in sync;
 //   - every added replica is in sync;

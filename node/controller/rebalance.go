@@ -14,8 +14,8 @@ import (
 //	repair    replaces the replicas of dead brokers
 //	balance   fills brokers that lack their share, if nothing needs repair
 //
-// It starts queued moves as earlier ones finish. None of this is replicated: a new controller takes
-// the moves in progress for an operator's, and plans again.
+// It starts queued moves as earlier ones finish. None of this is replicated: a new controller treats the moves
+// in progress as if an operator had started them, and plans again.
 type rebalancer struct {
 	running   bool
 	checkedAt clock.Instant
@@ -26,7 +26,7 @@ type rebalancer struct {
 	// yielded is set if an operator's reassignment was seen since the last check. Balancing waits, because more
 	// may follow.
 	yielded bool
-	// balancedAt is the offset of the last image that needed no balance.
+	// balancedAt is the offset of the last metadata image that was found to need no balancing.
 	balancedAt int64
 }
 
@@ -121,7 +121,8 @@ func (s *State) startMoves(now clock.Instant) (records []meta.Record) {
 	}
 	x.queue = slices.DeleteFunc(x.queue, func(m placement.Move) bool {
 		t, p := s.partitionOf(m)
-		// Retargeting a reassignment is exempt from the limit, which the stuck reassignment itself may be using up.
+		// A move that redirects a running reassignment is exempt from MaxMoves. That reassignment may be stuck on a
+		// dead broker while it counts against the limit.
 		full := moving >= s.brokerConfig().Rebalance.MaxMoves && (p == nil || !reassigning(p))
 		if full || len(records) >= electionsAtOnce {
 			return false

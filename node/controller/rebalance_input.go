@@ -9,14 +9,15 @@ import (
 	"seedlog/node/placement"
 )
 
-// dead reports whether a broker has been silent for its session and the dead broker timeout. One that
-// sends heartbeats while it recovers its logs is fenced, and not dead.
+// dead reports whether b is fenced and its session expired at least DeadBrokerTimeoutMs ago. A broker that is
+// recovering its logs is fenced too, but its heartbeats keep it from counting as dead.
 func (s *State) dead(b *meta.Broker, now clock.Instant) bool {
 	x, timeout := s.sessions[b.ID], time.Duration(s.brokerConfig().Rebalance.DeadBrokerTimeoutMs)*time.Millisecond
 	return b.Fenced && x != nil && now >= x.until.Add(timeout)
 }
 
-// placementBrokers leaves the dead brokers out, so that plans take their replicas away.
+// placementBrokers returns the brokers that a plan may use. It omits dead ones, so that plans move their
+// replicas elsewhere.
 func (s *State) placementBrokers(now clock.Instant) (brokers []placement.Broker) {
 	for b := range s.image.Brokers() {
 		if s.dead(b, now) {
@@ -31,9 +32,10 @@ func (s *State) placementBrokers(now clock.Instant) (brokers []placement.Broker)
 	return brokers
 }
 
-// placementPartitions returns the planner's input, with each partition's target replicas. damaged is true if a
-// movable partition has a replica on a dead broker. Only such a partition may be retargeted during a
-// reassignment, or moved although that pauses writes.
+// placementPartitions returns all partitions for the planner, each with the replicas that it has once any
+// running reassignment completes. A partition that is being reassigned, or whose writes a move would pause, is
+// marked Fixed unless it has a replica on a dead broker. damaged is true if a partition that is not Fixed has
+// such a replica.
 func (s *State) placementPartitions(brokers []placement.Broker) (partitions []placement.Partition, damaged bool) {
 	alive := make(map[int32]bool, len(brokers))
 	for _, b := range brokers {

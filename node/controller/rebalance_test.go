@@ -12,7 +12,8 @@ import (
 	"seedlog/node/meta"
 )
 
-// rebalancing returns a world with three brokers that checks every second. A broker is dead after a minute.
+// rebalancing returns a test cluster of three brokers whose controller checks every second whether to move
+// replicas. A broker counts as dead after a minute.
 func rebalancing(t *testing.T, settings ...string) *world {
 	props := map[string]string{
 		"auto.replica.rebalance.enable": "true", "auto.replica.rebalance.interval.ms": "1000",
@@ -66,7 +67,8 @@ func (w *world) finishMoves() (moving int) {
 	return moving
 }
 
-// wantReplicas compares the replicas of topic t on brokers 1 to 5, with those being added.
+// wantReplicas checks how many replicas of topic t each of the brokers 1 to 5 has, including replicas that are
+// being added.
 func (w *world) wantReplicas(want string) {
 	w.t.Helper()
 	counts := make([]int, 5)

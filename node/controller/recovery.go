@@ -17,8 +17,9 @@ import (
 //	unclean    no particular one; unclean.leader.election.enable prefers availability
 //	forced     none; an operator asked with ElectLeaders
 //
-// Except when forced, it waits up to one session timeout for the other replicas, and elects a
-// replaced log only if every replica has reported.
+// A replica counts as replaced if its log was lost and another has taken its place. Except in a forced
+// election, the controller waits up to one session timeout for the remaining reports, and elects a replaced
+// replica only if every replica has reported.
 
 type logKey struct {
 	topic meta.UUID
@@ -153,11 +154,13 @@ func (c *change) mayRecover() bool {
 	})
 }
 
-// longest is the log with the latest leader epoch and, among those, the highest end offset. A log
-// that ends below another's start holds only deleted records, whatever its epoch.
+// longest returns the best of logs to elect: the one with the latest leader epoch and, among those, the
+// highest end offset. A log that ends below another's start offset loses whatever its epoch, because it holds
+// only deleted records.
 //
-// A replica outside the last known ELR does not win by a later epoch alone. That
-// epoch's records may never have been committed, while a later leader committed older ones in their place.
+// A later epoch alone does not let a replica outside the last known ELR beat a member. The records of that
+// epoch may never have been committed, and a later leader may have committed records of an older epoch at the
+// same offsets.
 func (c *change) longest(logs []candidate) (best candidate, ok bool) {
 	outside := func(x candidate) bool { return !slices.Contains(c.partition.LastKnownELR, x.broker) }
 	if member, ok := c.compareLogs(slices.DeleteFunc(slices.Clone(logs), outside)); ok && member.LogEnd > 0 {

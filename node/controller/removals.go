@@ -10,7 +10,8 @@ import (
 	"seedlog/node/meta"
 )
 
-// recordRemovals stores what a broker removes from partitions, so that no other replica brings it back.
+// recordRemovals stores in meta.Removals the offsets below which a broker deletes or expires records, so that
+// a replica that missed the removal cannot bring the records back.
 func (s *State) recordRemovals(r *kmsg.AlterPartitionRequest) Decision {
 	resp := r.ResponseKind().(*kmsg.AlterPartitionResponse)
 	entries, ok := removal.Entries(r)
@@ -29,8 +30,8 @@ func (s *State) recordRemovals(r *kmsg.AlterPartitionRequest) Decision {
 			codes[i] = kerr.InvalidRequest.Code
 		default:
 			seen[p] = true
-			// Write an expiry even if it changes nothing. Only a commit proves that this controller is still active, and
-			// so has checked the current ISR.
+			// Write a record for a removal.Expiry even if it changes nothing. Only the record's commit proves that this
+			// controller is still active, and thus that checkRemoval saw the current ISR.
 			if next := withRemoval(p.Removals, e); next != p.Removals || e.Kind == removal.Expiry {
 				change := meta.RemovalsChange{PartitionID: e.Partition, TopicID: e.Topic, Removals: next}
 				records = append(records, meta.Record{Body: &meta.NoOpRecord{Change: change}})
@@ -41,10 +42,11 @@ func (s *State) recordRemovals(r *kmsg.AlterPartitionRequest) Decision {
 	return Decision{Records: records, Response: resp}
 }
 
-// checkRemoval validates a removal. It requires the current leader epoch, so that every later leader reads the
-// removal's record before it leads. An expiry also requires all replicas to be in the ISR. A replica can then
-// lack the expired offsets only after a later restart, election or assignment, and by then it has read the
-// record.
+// checkRemoval validates broker's request e to remove records from p. It requires the current leader epoch, so
+// that every later leader reads the resulting metadata record before it leads.
+//
+// A removal.Expiry also requires all replicas to be in the ISR. A replica can then lack the expired offsets
+// only after a later restart, election or assignment, and by then it has read the metadata record.
 func checkRemoval(broker int32, p *meta.Partition, e removal.Entry) *kerr.Error {
 	switch {
 	case p == nil:

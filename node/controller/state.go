@@ -36,7 +36,8 @@ type State struct {
 	image     *meta.Image
 	sessions  map[int32]*session
 
-	// dynamic caches static with the cluster-wide overrides dynamicOf applied.
+	// dynamic caches the result of brokerConfig. dynamicOf holds the cluster-wide overrides that it was computed
+	// from.
 	dynamic   *config.Config
 	dynamicOf meta.Config
 	// defaults holds the topic defaults that follow from static.

@@ -86,7 +86,8 @@ func (w *world) do(req kmsg.Request) kmsg.Response {
 	return d.Response
 }
 
-// checkInvariants checks invariant I8, and that each partition's leader is in its ISR.
+// checkInvariants checks that each partition's ISR and ELR are valid (I8 in docs/invariants.md), and that its
+// leader is in its ISR.
 func (w *world) checkInvariants() {
 	w.t.Helper()
 	for t := range w.state.image.Topics() {

@@ -19,9 +19,9 @@ func SetPredecessor(r *kmsg.BrokerRegistrationRequest, epoch int64) {
 	r.UnknownTags.Set(predecessorTag, binary.BigEndian.AppendUint64(nil, uint64(epoch)))
 }
 
-// isSuccessor reports whether the request names old's epoch, which proves that it was sent after old
-// registered. Incarnation IDs have no order, and a dead incarnation's request may arrive late. A request
-// without the tag, such as Kafka's, is trusted.
+// isSuccessor reports whether r's predecessorTag holds old's epoch, which proves that r was sent after old
+// registered. The proof is needed because a dead process's request may arrive late, and incarnation IDs do not
+// tell which process is newer. The result is also true for a request without the tag, such as Kafka's.
 func isSuccessor(r *kmsg.BrokerRegistrationRequest, old *meta.Broker) bool {
 	knows := true
 	r.UnknownTags.Each(func(tag uint32, value []byte) {

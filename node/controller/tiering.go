@@ -10,7 +10,8 @@ import (
 	"seedlog/node/meta"
 )
 
-// checkTiering refuses to tier a topic that some node could not read. Coordinators read only local segments.
+// checkTiering refuses to enable tiered storage for a topic while some node does not support it. It also
+// refuses internal topics, because their coordinators read only local segments.
 func (s *State) checkTiering(topic string, overrides map[string]string) *apiError {
 	if !s.static.Tiering.Enabled || !s.brokerConfig().Topic(overrides).Tiering.Enabled {
 		return nil
@@ -68,8 +69,9 @@ func (s *State) markLastMemberRecovering(broker int32, intact func(*meta.Partiti
 	return records
 }
 
-// soleMayLackTiered reports whether keeping only these replicas would leave a single one that may lack uploaded
-// records. That must not happen: a sole replica trusts its files, and leads without asking the store.
+// soleMayLackTiered reports whether kept, the replicas that would remain, is a single replica that may lack
+// records that are already in the object store. That must not happen: a partition's only replica leads without
+// comparing its log with the object store.
 func (c *change) soleMayLackTiered(kept []int32) bool {
 	if !c.tiered || len(kept) != 1 || len(c.partition.Replicas) == 1 {
 		return false

@@ -42,7 +42,8 @@ type tokens struct {
 	sweepAt clock.Instant
 }
 
-// chargeToken counts a token that is created (by 1) or removed (by -1), unless its requester would exceed the limit.
+// chargeToken adds (by = 1) or subtracts (by = -1) the token's memory in its requester's total. It returns
+// false and adds nothing if the total would exceed requesterBytesMax.
 func (s *State) chargeToken(token *meta.DelegationTokenRecord, by int) bool {
 	if s.tokens.bytes == nil {
 		s.tokens.bytes = map[string]int{}
@@ -135,7 +136,8 @@ func (s *State) tokenByHMAC(hmac []byte) (*meta.DelegationTokenRecord, int16) {
 	return nil, kerr.DelegationTokenNotFound.Code
 }
 
-// withExpiry returns the record that lets a token expire after a period, but not after its lifetime.
+// withExpiry returns the record that makes token expire at unixMs+periodMs, or at its MaxTimestamp if that is
+// earlier.
 func withExpiry(token meta.DelegationTokenRecord, unixMs, periodMs int64) (records []meta.Record, expiryMs int64) {
 	token.ExpirationTimestamp = min(token.MaxTimestamp, addMs(unixMs, periodMs))
 	return []meta.Record{{Body: &token}}, token.ExpirationTimestamp

@@ -370,7 +370,8 @@ func TestAnEndingShardFailsQueuedRequests(t *testing.T) {
 	})
 }
 
-// If a shard loses its log while it handles a notification, the next request still gets a response.
+// If a shard loses its partition while it handles a notification (a command without a reply), the request
+// queued behind that still gets a response.
 func TestLosingTheLogDuringANotificationFailsQueuedRequests(t *testing.T) {
 	inBoth(t, func(w *world) {
 		w.lead(1)

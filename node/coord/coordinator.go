@@ -38,14 +38,15 @@ type Env struct {
 	Config func() group.Config
 	// CommitTimeout is offsets.commit.timeout.ms; 0 is its default.
 	CommitTimeout time.Duration
-	// Act runs an action of the shard with the given leader epoch. If ok is true, the shard then handles done.
+	// Act runs the action a, such as a request to another broker, for a shard whose leader epoch is epoch. If ok
+	// is true, the shard then handles the command done, which carries the result.
 	Act func(t *task.T, epoch int32, a group.Action) (done group.Command, ok bool)
 }
 
 // Coordinator is the group coordinator of one broker.
 type Coordinator struct {
 	host[group.Command, group.TimerKey]
-	legacy bool // under mu
+	legacy bool // see SetLegacyHash; guarded by mu
 }
 
 // New returns a coordinator without shards; partitions is how many __consumer_offsets has,

@@ -23,7 +23,7 @@ type core[C any, K comparable] interface {
 	loaded(now moment) effects[C, K]
 	handle(now moment, k ticket, c C) effects[C, K]
 	expired(now moment, key K) effects[C, K]
-	// One of appended and refused follows each step that returned records.
+	// After each call whose effects have records, the host calls appended, or refused if the log rejected them.
 	appended(now moment, base int64) effects[C, K]
 	refused(now moment, code int16) effects[C, K]
 }

@@ -3,6 +3,7 @@
 // __share_group_state). All run on one generic host, with a shard for each partition that this broker leads
 // and one task for each shard.
 //
+// Each shard has a core, which is the coordinator's state machine, and a mailbox, which queues its requests.
 // The host owns the mailbox, loading, appending, timers, and everything that waits for the high watermark. It
 // makes no decisions and never looks into a record.
 //

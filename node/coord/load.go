@@ -52,7 +52,8 @@ func (s *shard[C, K]) load(t *task.T) error {
 	return nil
 }
 
-// awaitRepair pauses and reports true if the log, or the read that failed with err, awaits a repair.
+// awaitRepair reports whether loading must wait for the replica's damaged log to be repaired. err is the error
+// of the last read, if any. Before returning true it sleeps briefly, so that the caller can retry.
 func (s *shard[C, K]) awaitRepair(t *task.T, err error) bool {
 	log, ok := s.log.(interface{ AwaitsRepair(readErr error) bool })
 	if !ok || !log.AwaitsRepair(err) {
@@ -62,8 +63,8 @@ func (s *shard[C, K]) awaitRepair(t *task.T, err error) bool {
 	return true
 }
 
-// read retries while this broker leads the partition. A read error does not take the log offline,
-// so no other broker would take over from a shard that gave up.
+// read reads from the log, and retries errors while this broker leads the partition. A read error does not
+// take the log offline, so no other broker would take over from a shard that gave up.
 func (s *shard[C, K]) read(t *task.T, offset int64) ([]byte, error) {
 	backoff := retry.Backoff{Min: loadBackoffMin, Max: loadBackoffMax}
 	for pause := backoff.Next(0); ; pause = backoff.Next(pause) {
@@ -132,7 +133,8 @@ func (l *loader[C, K]) replayLegacy(b []byte, from, end int64) (next int64, err 
 	return next, unlessFormatChanged(messages.Err(), next > from)
 }
 
-// unlessFormatChanged drops the error of an iterator that has reached another format. The next read begins there.
+// unlessFormatChanged returns err, or nil if err only means that replay has advanced to data with another
+// magic byte. The next read begins there.
 func unlessFormatChanged(err error, advanced bool) error {
 	if advanced && errors.Is(err, record.ErrMagic) {
 		return nil

@@ -129,8 +129,9 @@ func (s *shard[C, K]) backlog() int {
 	return len(s.mailbox)
 }
 
-// take returns the pending notifications or, if there are none, the next request. If the log is lost while a
-// notification is handled, all requests are therefore still in the mailbox, where end fails them.
+// take returns the pending notifications or, if there are none, the next request. It never returns both: if
+// the shard ends while it handles a notification, all requests must still be in the mailbox for shard.end to
+// fail them.
 func (s *shard[C, K]) take() (notifications []C, o *op[C]) {
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -56,7 +56,7 @@ type shard[C any, K comparable] struct {
 	builder  []byte
 }
 
-// deferred is a reply that waits for next to be committed.
+// deferred is a reply that waits until all offsets below next are committed.
 type deferred[C any] struct {
 	op    *op[C]
 	msg   any
@@ -64,7 +64,7 @@ type deferred[C any] struct {
 	until clock.Instant
 }
 
-// pendingAction is an action that waits for next to be committed.
+// pendingAction is an action that waits until all offsets below next are committed.
 type pendingAction[C any] struct {
 	run  action[C]
 	next int64
@@ -210,8 +210,9 @@ func (s *shard[C, K]) apply(t *task.T, fx effects[C, K]) {
 	}
 }
 
-// sendCommitted sends the deferred replies whose records are committed, and fails those that have timed out. The
-// shard counts as stalled while replies wait and none commits.
+// sendCommitted sends the deferred replies whose records are committed, and fails those that have timed out.
+// If replies are waiting and none gets committed, s.clock treats that as a stall, which holds back the shard's
+// timers.
 func (s *shard[C, K]) sendCommitted(t *task.T) error {
 	n := 0
 	now := t.Now()

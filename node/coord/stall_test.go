@@ -140,7 +140,8 @@ func TestAStalledCoordinatorKeepsLiveMembersAndRemovesDeadOnes(t *testing.T) {
 	}
 }
 
-// A heartbeat behind a commit on the same connection reaches the coordinator only after the stall.
+// A heartbeat that follows an OffsetCommit on the same connection is not read while the commit's write hangs.
+// The member's session must not expire meanwhile.
 func TestAHeartbeatBehindAStalledRequestIsInTime(t *testing.T) {
 	onSlowLog(t, func(w *world, log *slowLog, classic bool) {
 		m := w.newMember("a", classic)

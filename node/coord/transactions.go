@@ -66,9 +66,10 @@ func (c *TxnCoordinator) Do(t *task.T, id string, cmd txn.Command) (msg any, cod
 	return c.do(Partition(id, n), &op[txn.Command]{t: t, build: func(ticket) txn.Command { return cmd }})
 }
 
-// Decide is like Do, for commands whose reply is a txn.Result. A deposed coordinator could reject valid
-// requests based on stale state. After a fatal error, Decide therefore commits a write to confirm its
-// leadership, and runs the command again.
+// Decide is like Do, for commands whose reply is a txn.Result. A coordinator that has lost its partition
+// without knowing could reject valid requests based on stale state. So before it returns an error that is
+// fatal to the producer (Result.Final), Decide commits a write to confirm its leadership, and runs the command
+// again.
 func (c *TxnCoordinator) Decide(t *task.T, id string, cmd txn.Command) txn.Result {
 	if r := c.decide(t, id, cmd); !r.Final() || c.replicated == nil || !c.replicated(id) {
 		return r

@@ -51,7 +51,8 @@ func DefaultConfig() Config {
 	}
 }
 
-// Now is the moment of a step: deadlines are monotonic, record timestamps are wall time.
+// Now is the time of a call to a Shard, on two clocks: monotonic for deadlines, and wall time for record
+// timestamps.
 type Now struct {
 	Mono   clock.Instant
 	UnixMs int64
@@ -165,8 +166,8 @@ const (
 	TimerGroup
 )
 
-// TimerKey names a timer; setting it again moves it. Member is set for sessions and for all
-// timers of a consumer group. Group is empty for retention.
+// TimerKey identifies a timer. Setting a timer with the same key replaces its deadline. Member is set for
+// TimerSession and for all timers of a consumer group. Group is empty for TimerRetention.
 type TimerKey struct {
 	Kind   TimerKind
 	Group  string
@@ -201,6 +202,6 @@ type Effects struct {
 	Actions []Action
 }
 
-// Action is work that waits, such as a request to another broker. The host runs it in a task of its
-// own, which ends with the shard, and has the shard handle the [Command] that reports its result.
+// Action is blocking work, such as a request to another broker. The host (node/coord) runs it in a separate
+// task, which is stopped when the shard ends. The host then passes the result to the shard as a [Command].
 type Action interface{ isAction() }

@@ -1,6 +1,7 @@
 package group
 
-// Consumer groups (KIP-848). Package consumer decides; this file proposes its records.
+// This file connects consumer groups (KIP-848) to the shard. Package consumer makes the decisions, and this
+// file stages the resulting records for the log.
 
 import (
 	"github.com/twmb/franz-go/pkg/kmsg"

@@ -65,8 +65,9 @@ func (s *Shard) deleteGroup(c Delete) {
 	}
 }
 
-// leftToDelete lists the offsets of a group that is being deleted. The batches of a large group share
-// one list. The last batch lists them again, so that it includes what was committed meanwhile.
+// leftToDelete returns the offsets of g that still need a tombstone. A large group is deleted in several
+// batches, so the list is cached in g.deleting. It is rebuilt for the last batch, to include offsets committed
+// meanwhile.
 func (s *Shard) leftToDelete(g *group) []OffsetKey {
 	for len(g.deleting) > 0 && s.lastWritten(g, g.deleting[0]) < 0 {
 		g.deleting = g.deleting[1:]

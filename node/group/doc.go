@@ -10,9 +10,10 @@
 //	fx = shard.Appended(base, now)              // or Refused(code, now): replay, continue
 //	fx.Replies --> send once everything appended so far is committed
 //
-// Hard state depends only on the last record of each key, so a compacted log replays to the same state.
-// [Shard.Dump] prints it. Both live changes and recovery go through [Shard.Replay]. Soft state, which is
-// waiting requests, deadlines and members that are in no record yet, is lost with the shard.
+// Hard state is the state that is stored in the log. It depends only on the last record of each key, so a
+// compacted log replays to the same state. [Shard.Dump] prints it. Both live changes and recovery go through
+// [Shard.Replay]. Soft state exists only in memory and is lost with the shard: waiting requests, deadlines,
+// and members that are in no record yet.
 //
 //	           join                        all joined, or time is up
 //	Empty ---------> PreparingRebalance --------------------------> CompletingRebalance
@@ -26,8 +27,8 @@
 //
 // First, a new generation is written as soon as the members have joined, before any of them learns its number.
 // Kafka writes it only when the leader has synced, so a failover in between can give the same number to
-// another set of members. This record has no state timestamp and no assignment, which is how replay recognizes
-// CompletingRebalance.
+// another set of members. Seedlog's early record has no state timestamp and no assignment, which is how replay
+// recognizes CompletingRebalance.
 //
 // Second, the retention of an empty group's offset starts at the group's last state change or at the offset's
 // commit, whichever is later.

@@ -15,8 +15,8 @@ import (
 	"seedlog/node/event"
 )
 
-// host drives a shard as node/coord does, with a log in memory, and checks after every
-// append that replaying the log, whole and compacted, gives the live state (I27).
+// host drives a shard as node/coord does, with a log in memory. After every append it checks that replaying
+// the log, whole and compacted, gives the live state (I27 in docs/invariants.md).
 type host struct {
 	t       failer
 	cfg     Config

@@ -27,13 +27,14 @@ type hosted interface {
 	sessionMs(s *Shard, member string) int32
 	// remove proposes the removal of a member.
 	remove(s *Shard, member string, st step)
-	// loaded continues unfinished work after a load. It must not propose.
+	// loaded resumes unfinished work once the log has been replayed. It must not propose records.
 	loaded(s *Shard)
 	// wake handles a timer of the kind TimerGroup.
 	wake(s *Shard, k TimerKey)
 }
 
-// groupCore is the state machine of a hosted group. membership.Group has all but the last three methods.
+// groupCore is the state machine of a consumer, share or streams group. membership.Group implements all
+// methods but CheckCommit, Subscribes and Dump.
 type groupCore interface {
 	Schema() *membership.Schema
 	Replay(k membership.Key, value []byte) error
@@ -56,7 +57,7 @@ type groupCore interface {
 	Dump(b *strings.Builder)
 }
 
-// groupType ties the records of a type to its core.
+// groupType holds the record schema and the constructor of one group type: consumer, share or streams.
 type groupType struct {
 	schema *membership.Schema
 	create func(id string) hosted
@@ -138,7 +139,7 @@ func hostedRecords(schema *membership.Schema, id string, changes []membership.Re
 	return records
 }
 
-// step describes the follow-up to a change of a hosted group. Either done or failed is called.
+// step says what to do once a change of a hosted group has succeeded (done) or has been rejected (failed).
 type step struct {
 	member string // the member whose session is renewed, if any
 	reason string // the reason to log for removed members

@@ -240,8 +240,9 @@ func (s *Shard) replaceStatic(g *group, c Join, ps []protocol, oldID, newID stri
 	}
 }
 
-// replaced responds to a restarted static member. A leader must not compute a new assignment, so it gets
-// SkipAssignment. A client too old for that flag gets the former member id as the leader instead.
+// replaced responds to the JoinGroup of m, a restarted static member. If m is the leader, it must not compute
+// a new assignment, so it gets SkipAssignment. A client too old for that flag is told that oldLeader, the
+// leader's id before the restart, still leads, so it acts as a follower.
 func (s *Shard) replaced(g *group, m *member, oldLeader string) {
 	r := g.joinResponse(m, m.join.version)
 	if m.join.version >= versionSkipAssignment {

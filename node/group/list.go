@@ -63,8 +63,8 @@ func (s *Shard) describe(c Describe) {
 	s.reply(c.Ticket, DescribeReply{Found: true, Group: r})
 }
 
-// Dump prints the hard state in a fixed order. Shards that replayed the same log, compacted or not, print the
-// same text.
+// Dump prints the state that comes from the log's records, in a fixed order. Shards that replayed the same
+// log, compacted or not, print the same text.
 func (s *Shard) Dump() string {
 	var b strings.Builder
 	for _, id := range s.sortedGroups() {

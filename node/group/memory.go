@@ -28,9 +28,9 @@ func (s *Shard) charge(bytes int64) int64 {
 	return s.cfg.Memory.Add(bytes)
 }
 
-// hasRoom reports whether a request may grow a group. Newcomers are refused at the limit. Existing
-// groups and members get a quarter more, so that they can still rebalance and commit. Loading is
-// never refused.
+// hasRoom reports whether growth more bytes fit within Config.MemoryMaxBytes. Existing groups and members
+// (newcomer is false) may exceed that limit by a quarter, so that they can still rebalance and commit.
+// Replaying the log is not subject to the limit.
 func (s *Shard) hasRoom(group string, growth int64, newcomer bool) bool {
 	limit := s.cfg.MemoryMaxBytes
 	if !newcomer {
@@ -47,7 +47,8 @@ func (s *Shard) hasRoom(group string, growth int64, newcomer bool) bool {
 	return false
 }
 
-// measure brings the charge for a group up to date. Its offsets are charged one by one.
+// measure updates g's part of the shard's memory estimate. That excludes its offsets, which are counted
+// separately.
 func (s *Shard) measure(g *group) {
 	var bytes int64
 	if s.groups[g.id] == g {

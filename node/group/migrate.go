@@ -1,7 +1,7 @@
 package group
 
-// This file converts between classic groups and consumer groups. Offsets are kept. The classic generation and
-// the group epoch continue each other's numbering.
+// This file converts between classic groups and consumer groups. Offsets are kept. After a conversion, the
+// group epoch continues from the classic generation, or the other way round.
 
 import (
 	"slices"
@@ -60,7 +60,8 @@ func (s *Shard) proposeUpgrade(g *group, st stage) {
 	s.propose(st)
 }
 
-// downgraded returns the classic group that a change leads to, or nil.
+// downgraded returns the record of the classic group that replaces a consumer group, if ch removes its last
+// KIP-848 member and the settings allow a downgrade. Otherwise it returns nil.
 func (s *Shard) downgraded(ch *consumer.Change) *kmsg.GroupMetadataValue {
 	if len(ch.Outcome.Removed) == 0 || !s.cfg.Consumer.Downgrade || ch.Size() > int(s.cfg.MaxSize) {
 		return nil
@@ -84,6 +85,7 @@ func (s *Shard) proposeDowngrade(g *group, v *kmsg.GroupMetadataValue, st stage)
 	s.propose(st)
 }
 
-// owesRebalance reports whether the group's last record is that of a downgrade, which has
-// assignments but no state timestamp. The partitions of the member that left have no owner yet.
+// owesRebalance reports whether g was downgraded from a consumer group and has not rebalanced since. It needs
+// to, because the partitions of the member whose departure caused the downgrade have no owner. A downgrade's
+// record is recognized by having assignments but no state timestamp.
 func (g *group) owesRebalance() bool { return g.state == Stable && g.stateAtMs < 0 }

@@ -9,9 +9,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// Replay applies one record, and is the only way in which hard state changes. producer is the producer id of a
-// transactional batch, or -1. Records of unknown kinds are counted and skipped. A record that does not decode
-// is an error.
+// Replay applies one record, and is the only way in which the shard's persistent state changes. producer is
+// the producer id of a transactional batch, or -1. Records of unknown kinds are counted and skipped. A record
+// that does not decode is an error.
 //
 // Replay accepts anything that compaction can leave: a tombstone of an unknown key, an offset of a group that
 // has no record, and any order between keys.
@@ -168,8 +168,8 @@ func (s *Shard) reset(g *group) {
 	s.resume(g)
 }
 
-// apply makes v, whose encoding is value, the group's hard state. Members that v does not
-// have are gone; members that it has keep their soft state.
+// apply sets the group's persistent state from the record v, whose encoding is value. It drops the members
+// that v does not list. The others keep their in-memory state, such as waiting requests.
 func (g *group) apply(v *kmsg.GroupMetadataValue, value []byte) {
 	g.durable = value
 	g.generation, g.protocolType, g.protocol, g.leader = v.Generation, v.ProtocolType, v.Protocol, str(v.Leader)
@@ -216,8 +216,8 @@ func (g *group) restore(m *member) {
 	delete(g.pendingJoin, m.id)
 }
 
-// load sets the member's fields from its record. The record has only the chosen protocol. The member keeps its
-// other protocols, which are soft state, if its subscription still matches the record.
+// load sets the member's fields from its record, which has only the group's chosen protocol. The member's
+// other protocols exist only in memory, and are kept if its subscription still matches the record.
 func (m *member) load(v *kmsg.GroupMetadataValue, vm *kmsg.GroupMetadataValueMember) {
 	m.id, m.instance, m.clientID, m.clientHost = vm.MemberID, vm.InstanceID, vm.ClientID, vm.ClientHost
 	m.sessionMs, m.rebalanceMs = vm.SessionTimeoutMillis, vm.RebalanceTimeoutMillis

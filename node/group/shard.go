@@ -212,7 +212,8 @@ func (s *Shard) end() Effects {
 	return fx
 }
 
-// propose stages records; a step proposes at most once.
+// propose stages records for the host to append. It may be called at most once for each Effects that the shard
+// returns.
 func (s *Shard) propose(st stage) {
 	if s.staged != nil {
 		panic("group: a step proposes twice")
@@ -285,7 +286,7 @@ func (s *Shard) cancelAll(g *group) {
 	s.cancelSync(g)
 }
 
-// expired acts on a timer, unless it was moved since.
+// expired handles the firing of timer k, unless its deadline has been postponed meanwhile.
 func (s *Shard) expired(k TimerKey) {
 	if k.Kind == TimerRetention {
 		s.expireOffsets()

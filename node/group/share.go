@@ -1,6 +1,7 @@
 package group
 
-// Share groups (KIP-932). Package sharegroup decides; this file proposes the records of membership.
+// This file connects share groups (KIP-932) to the shard. Package sharegroup makes the decisions, and this
+// file stages the resulting membership records for the log.
 
 import (
 	"github.com/twmb/franz-go/pkg/kmsg"

@@ -41,11 +41,12 @@ const (
 
 const (
 	shareRetryMin = 100 * time.Millisecond
-	// shareWaitMs bounds a request's wait for a job. A job starts only when its records are committed.
+	// shareWaitMs bounds a request's wait for a job. The wait can be long, because a job starts only when its
+	// records are committed.
 	shareWaitMs = 15_000
 )
 
-// shareJobs is the soft state of a share group.
+// shareJobs tracks the jobs of one share group. It is not persisted.
 type shareJobs struct {
 	running   bool
 	waiters   []shareWaiter
@@ -85,7 +86,8 @@ func (g *hostedShare) wake(s *Shard, k TimerKey) {
 	}
 }
 
-// afterHeartbeat schedules the next check of the group's state, and starts the work that the heartbeat recorded.
+// afterHeartbeat starts the group's timerCheck unless it is running. recorded means that the heartbeat wrote
+// records. Those may call for a job, so it then also calls proceed.
 func (g *hostedShare) afterHeartbeat(s *Shard, recorded bool) {
 	if _, scheduled := s.deadlines[g.timer(timerCheck)]; !scheduled {
 		s.setDeadline(g.timer(timerCheck), s.cfg.Share.InitializeRetryMs)
@@ -110,7 +112,7 @@ func (g *hostedShare) start(s *Shard, job sharegroup.Job) {
 	s.act(ShareJob{g.ID, job})
 }
 
-// run starts a job for a request. No other may be running.
+// run starts job, and has w wait for its results. No other job of the group may be running.
 func (g *hostedShare) run(s *Shard, job sharegroup.Job, w shareWaiter) {
 	if job.Empty() {
 		w.done(nil)

@@ -114,8 +114,9 @@ type group struct {
 	open map[int64]int
 	// deleting holds the sorted offsets that remain while the group is deleted in several batches.
 	deleting []OffsetKey
-	// cores holds the state machine of a consumer, share or streams group. The classic fields are then those of an
-	// empty group without a record. It has several elements only if the log is compacted while it loads.
+	// cores holds the state machine of a consumer, share or streams group, whose classic fields stay empty. It
+	// normally has at most one element. There can be more if the group has changed its type and the log is
+	// compacted while it loads.
 	cores []hosted
 	// bytes is the memory charged for the group, without its offsets.
 	bytes int64

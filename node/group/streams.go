@@ -1,7 +1,7 @@
 package group
 
-// Streams groups (KIP-1071). Package streams decides; this file proposes its records and times the
-// initial delay.
+// This file connects streams groups (KIP-1071) to the shard. Package streams makes the decisions. This file
+// stages the resulting records for the log, and times the initial rebalance delay.
 
 import (
 	"github.com/twmb/franz-go/pkg/kmsg"

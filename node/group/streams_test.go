@@ -203,7 +203,8 @@ func TestInternalTopicsFollowTheirSources(t *testing.T) {
 	a.expect("4 [] [] status 2")
 }
 
-// The sizes are those of Kafka 4.4's RepartitionTopics, which visits 1, 2, 3, 4 and then 10.
+// The expected partition counts are those that Kafka 4.4's RepartitionTopics computes. It visits the
+// subtopologies in the order 1, 2, 3, 4, 10.
 func TestRepartitionTopicsAreSizedInKafkasOrder(t *testing.T) {
 	h := streamsHost(t, 0)
 	h.createTopic("u", 3, 2)

@@ -35,8 +35,8 @@ func (s *Shard) txnCommit(c TxnCommit) {
 	s.storeOffsets(c.Ticket, req, code, producer, func(r *kmsg.OffsetCommitResponse) any { return txnCommitResponse(c.Req.Version, r) })
 }
 
-// checkTxnCommit fences by member and generation (KIP-447). A producer that names neither is
-// fenced by its own epoch alone.
+// checkTxnCommit validates the member id and generation of a TxnOffsetCommit (KIP-447). If the request has
+// neither, only the producer epoch fences it.
 func (s *Shard) checkTxnCommit(req *kmsg.OffsetCommitRequest) int16 {
 	g := s.groups[req.Group]
 	switch {

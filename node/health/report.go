@@ -1,6 +1,6 @@
-// Package health defines what nodes report to the command line beyond Kafka's protocol: work that keeps
-// failing, and data that they have set aside. Each value is JSON in a tagged field, which Kafka and earlier
-// releases ignore.
+// Package health defines what nodes report to the command-line tool beyond Kafka's protocol: operations that
+// keep failing ([Condition]), and files kept only for an operator ([SetAsideItem]). Each value travels as JSON
+// in a tagged field, which Kafka and earlier releases ignore.
 package health
 
 import (
@@ -47,7 +47,7 @@ func (f Field[V]) Get(tags *kmsg.Tags, maxBytes int) (value V, ok bool) {
 	return value, ok
 }
 
-// Condition is work of a node that keeps failing.
+// Condition describes an operation that keeps failing on a node.
 type Condition struct {
 	// Kind is the name of the log event that describes the failure.
 	Kind string `json:"kind"`
@@ -73,8 +73,8 @@ type Report struct {
 // Empty reports whether the node has neither stuck conditions nor set-aside data.
 func (r Report) Empty() bool { return len(r.Stuck) == 0 && r.SetAside.Items == 0 }
 
-// NewReport lists as many conditions as fit in a request. The kinds take turns, so that a failure of many
-// partitions does not hide another one.
+// NewReport returns a report with as many of the conditions as fit in a request. It takes one of each Kind in
+// turn, so that a failure of many partitions does not crowd out a different failure.
 func NewReport(node int32, conditions []Condition) Report {
 	r, room := Report{Node: node}, RequestMaxBytes/2
 	for turn := 1; turn <= MaxConditions; turn++ {

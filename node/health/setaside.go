@@ -13,13 +13,13 @@ type SetAsideRequest struct {
 	Remove   *Removal `json:"remove,omitempty"`
 }
 
-// Removal names an item that the node has listed. Any other node refuses it.
+// Removal asks one node to delete a SetAsideItem that it has listed. Any other node refuses the request.
 type Removal struct {
 	Node int32  `json:"node"`
 	Path string `json:"path"`
 }
 
-// SetAsideResponse is the result of a SetAsideRequest. With an error, a list is incomplete.
+// SetAsideResponse is the result of a SetAsideRequest. If it has an error, its list of items is incomplete.
 type SetAsideResponse struct {
 	Node  int32          `json:"node"`
 	Items []SetAsideItem `json:"items,omitempty"`

@@ -189,8 +189,8 @@ func appendResult(info storage.AppendInfo, err error) (int64, error) {
 	return 0, err
 }
 
-// Prune implements coord.PrunableLog. The log start is durable at once, so the records that replace
-// the pruned ones are synced first.
+// Prune implements coord.PrunableLog. It syncs the log first, because the new log start offset is durable at
+// once, and a crash must not lose the newer records that replace the pruned ones.
 func (l *partitionLog) Prune(t *task.T, below int64) error {
 	if err := l.p.Log().Flush(t); err != nil {
 		return err

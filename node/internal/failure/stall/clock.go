@@ -14,9 +14,9 @@ import (
 // limitMax is the most that a clock advances during one stall.
 const limitMax = 500 * time.Millisecond
 
-// Clock is the monotonic time of one task, minus its stalls. It stops when the task has made no progress for a
-// certain time, and resumes at the next call of Progress. Ordinary load therefore does not slow it, and no
-// load stops it permanently.
+// Clock is the monotonic time of one task, minus its stalls. It stops when the task has not called Progress
+// for a quarter of the timeout given to NewClock (at most limitMax), and resumes at the next call. Ordinary
+// load therefore does not slow it, and no load stops it permanently.
 //
 // Arguments named real are the host's monotonic time. All others are times of this clock.
 type Clock struct {

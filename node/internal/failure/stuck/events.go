@@ -60,7 +60,8 @@ func codeText(code int16) string {
 	return ""
 }
 
-// clip leaves out the middle of a long text, since errors end in their cause or remedy.
+// clip shortens a long text by cutting out its middle, since the end of an error message has the cause or
+// remedy.
 func clip(s string) string {
 	if len(s) > textMaxBytes {
 		s = s[:textMaxBytes/2] + "..." + s[len(s)-textMaxBytes/2+3:]

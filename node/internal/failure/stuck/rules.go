@@ -39,7 +39,8 @@ const (
 
 func ruleFor(kind string) rule {
 	switch kind {
-	// Clients cause these events, and all events with a "remote" field.
+	// Clients cause these events, so they are not failures of the node. The same goes for all events with a
+	// "remote" field.
 	case "request-malformed", "connection-closed", "authentication-failed", "connection-limit-host-unresolved",
 		"group-memory-exhausted", "share-limit-reached", "share-state-memory-exhausted",
 		"group-append-refused", "txn-append-refused", "share-state-append-refused":
@@ -62,7 +63,8 @@ func ruleFor(kind string) rule {
 	case "isr-proposal-failed":
 		return rule{counting: always, attempts: 10, remedy: checkController}
 
-	// One occurrence proves the problem. There may be no second, because a clone exits at once.
+	// One occurrence proves the problem. There may be no second: a process that is refused as a copy of another
+	// node exits at once.
 	case "metadata-diverged", "node-clone-refused":
 		return rule{attempts: 1, after: -1, silence: minSilence}
 
@@ -110,7 +112,8 @@ func ruleFor(kind string) rule {
 	return rule{}
 }
 
-// endedBy returns the kinds of failure that an event with the same subject ends.
+// endedBy returns the kinds of failure that are over once an event called name occurs for the same subject,
+// such as the same partition.
 func endedBy(name string) []string {
 	switch name {
 	case "leader-began", "follower-began":

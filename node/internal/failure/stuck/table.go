@@ -13,10 +13,12 @@ const (
 	// stuckAfter is how long a failure must last to be reported. A failover with the default session timeout takes
 	// less.
 	stuckAfter = 15 * time.Second
-	// minAttempts is how often an attempt must fail. Failures within burst count as one.
+	// minAttempts is how many attempts must fail before a failure is reported. Failures within the duration burst
+	// count as one.
 	minAttempts = 3
 	burst       = time.Second
-	// A series of failed attempts ends after a silence of three times its longest pause, within these bounds.
+	// A failure is over when no attempt has failed for three times the longest gap between its failed attempts.
+	// That time is clamped to [minSilence, maxSilence].
 	minSilence = 10 * time.Second
 	maxSilence = 75 * time.Second
 	// maxSubjects bounds the entries of one kind. The kinds are the names of events, so they are few.
@@ -54,7 +56,7 @@ func (e *entry) lapsed(now clock.Instant) bool {
 	return e.source == attempted && now.Sub(e.last) > silence
 }
 
-// table holds the present failures. It is a pure core.
+// table holds the current failures. It does no I/O and reads no clock.
 type table struct {
 	after    time.Duration
 	entries  map[key]*entry

@@ -1,8 +1,9 @@
-// Package stuck finds the work of a node that keeps failing. It only reports, and decides nothing.
+// Package stuck detects operations that keep failing on a node. It only reports, and decides nothing.
 //
-// A failure is described by an event. Its name and subject fields identify it, and its fields "error" and
-// "remedy" are shown to the operator. The [Tracker] is the node's event sink, so a retry loop that logs each
-// failure at WARN or ERROR needs no further code. There are three ways to tell it more:
+// A failure is described by an event. The event's name and its subject, such as a partition, identify the
+// failure. The event's fields "error" and "remedy" are shown to the operator. The [Tracker] is the node's
+// event sink, so a retry loop that logs each failure at WARN or ERROR needs no further code. Other failures
+// reach the Tracker in three ways:
 //
 //	Repeat         an attempt failed, but was not logged
 //	Hold, Resolve  a failure lasts from one call to the other; Resolve also ends a series of attempts at once
@@ -85,7 +86,7 @@ func Resolve(sink event.Sink, e event.Event) {
 	}
 }
 
-// Set calls Hold or Resolve.
+// Set calls Hold if failing is true, and Resolve otherwise.
 func Set(sink event.Sink, e event.Event, failing bool) {
 	if failing {
 		Hold(sink, e)
@@ -119,7 +120,7 @@ func (k *Tracker) update(change func()) {
 	k.size.Store(int64(len(k.table.entries)))
 }
 
-// Conditions returns what is stuck now, by kind and subject.
+// Conditions returns the failures that have lasted long enough to be reported, sorted by kind and subject.
 func (k *Tracker) Conditions() []health.Condition {
 	if k.size.Load() == 0 {
 		return nil

@@ -2,11 +2,14 @@ package watchdog
 
 import "seedlog/clock/task"
 
-// DiskCalls counts the disk calls that writes or replication wait for. Background work is not counted: the
-// sync of a whole segment may take long on a healthy disk.
+// DiskCalls tracks the running disk calls that writes or replication wait for, so that the watchdog can detect
+// one that hangs. Background work is not tracked: the sync of a whole segment may take long on a healthy disk.
 //
-// It reads no clock. Calls are counted by generation, and a new generation starts once the one before the
-// current has drained. The zero value is ready, and a nil DiskCalls counts nothing.
+// It reads no clock. Each call is counted in the generation in which it began, and the watchdog periodically
+// tries to start a new generation. That fails while a call of the previous generation still runs, which
+// reveals the hang.
+//
+// The zero value is ready, and a nil DiskCalls counts nothing.
 type DiskCalls struct {
 	generation task.Int64
 	shards     [32]struct { // sharded by task, so that cores do not share a counter

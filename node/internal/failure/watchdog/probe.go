@@ -24,7 +24,8 @@ func (w *Watchdog) probeWhileNeeded(t *task.T, client *peer.Client, broker int32
 	}
 }
 
-// probe asks a broker for its metadata offset. If that is ahead, it also asks whether this broker is fenced.
+// probe checks that another broker responds, by asking for its metadata offset. If its metadata is newer than
+// the local image, probe also asks it whether the local broker has been fenced.
 func (w *Watchdog) probe(t *task.T, client *peer.Client, broker int32) outcome {
 	image, until := w.env.Image(), t.Now().Add(w.env.Timeout)
 	b := image.Broker(broker)

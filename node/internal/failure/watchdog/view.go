@@ -17,7 +17,7 @@ const (
 // Status is what a broker knows of its partial failures.
 type Status struct {
 	partition.Impairment
-	// Withdrawn says that clients are better served by other brokers.
+	// Withdrawn says that clients should use other brokers, because this one is isolated or its disk hangs.
 	Withdrawn bool
 }
 
@@ -139,7 +139,7 @@ func (v *view) status() (s Status) {
 	s.Isolated = v.controllerSilent > v.sessionTicks && (alone || v.fenced)
 	s.DiskStalled = v.diskHold > 0
 	s.Withdrawn = s.Isolated || v.diskBusy >= timeoutTicks && len(v.peers) > 0
-	if v.missesController() { // once a heartbeat gets through, the network has healed and the list is stale
+	if v.missesController() { // Unreachable would reach the controller only once the network has healed, and be stale
 		s.Unreachable = nil
 	}
 	return s

@@ -4,7 +4,8 @@
 //	fetches, heartbeats, disk calls ---> view ---> Status ---> heartbeats, clients, /readyz
 //	probes of silent brokers ------------^
 //
-// It sends nothing while requests are answered. It only reports: the controller decides who leads.
+// The watchdog sends no probes as long as the broker's regular requests get responses. It only reports: the
+// controller decides who leads.
 package watchdog
 
 import (

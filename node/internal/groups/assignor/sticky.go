@@ -167,7 +167,8 @@ type quota struct{ each, extra int }
 
 func newQuota(tasks, threads int) *quota { return &quota{tasks / threads, tasks % threads} }
 
-// take reports whether a thread with this load may have another task, and counts it.
+// take reports whether a thread that already has load tasks may get another. If that one exceeds q.each, it
+// uses up one of q.extra.
 func (q *quota) take(load int) bool {
 	if load == q.each && q.extra > 0 {
 		q.extra--

@@ -1,6 +1,6 @@
-// Package consumer is the state machine of one consumer group of the KIP-848 protocol. Package
-// membership has its epochs and reconciliation, by which a partition never has two owners. Package
-// node/group hosts it and adds timers, offsets and the conversion from and to classic groups.
+// Package consumer is the state machine of one consumer group of the KIP-848 protocol. It builds on package
+// membership for epochs and for reconciliation, which ensures that a partition never has two owners. Package
+// node/group runs the state machine, and adds timers, offsets and the conversion from and to classic groups.
 package consumer
 
 import (

@@ -50,8 +50,9 @@ func (c *Change) Create(generation int32, members []ClassicMember) *membership.E
 		sub, _ := m.Subscription.embedded()
 		claims = append(claims, claim{m.ID, sub.Generation, owned})
 	}
-	// During a rebalance, a cooperative member consumes partitions that no assignment shows. It owns them until it
-	// rejoins without them. The claim from the newest generation wins.
+	// During a rebalance, a member with a cooperative assignor keeps consuming the partitions that its
+	// subscription lists as owned, although no assignment shows them. It owns them until it rejoins without them.
+	// If two members list a partition, the one with the newer generation gets it.
 	slices.SortStableFunc(claims, func(a, b claim) int { return cmp.Compare(b.generation, a.generation) })
 	for _, claim := range claims {
 		m := c.Currents[claim.member]

@@ -47,8 +47,8 @@ func (g *Group) CheckFetch(id string, epoch int32) int16 {
 	return code
 }
 
-// CheckCommit fences an offset commit. An older epoch is accepted for partitions that the member
-// has held without a break since then (KIP-1251).
+// CheckCommit validates the member ID and epoch of an offset commit. An older epoch is accepted for partitions
+// that the member has held continuously since that epoch (KIP-1251).
 func (g *Group) CheckCommit(image *meta.Image, req *kmsg.OffsetCommitRequest) int16 {
 	sub, m := g.Members[req.MemberID], g.Currents[req.MemberID]
 	code := g.CheckFetch(req.MemberID, req.Generation)

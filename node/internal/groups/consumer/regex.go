@@ -10,8 +10,8 @@ import (
 	"seedlog/node/internal/security/acl"
 )
 
-// regexSizeMax bounds an expression with its repetitions written out. It is twice the longest
-// expression that a record can hold.
+// regexSizeMax bounds the size of a regular expression with its repetitions, such as x{100}, expanded. It is
+// twice the longest expression that a record can hold.
 const regexSizeMax = 1 << 16
 
 // compile returns a matcher for whole topic names. The syntax is RE2's, as in Kafka.
@@ -91,8 +91,9 @@ func (c *Change) offerViewer(expr string, v viewer) {
 	}
 }
 
-// visible reports whether an expression may match a topic. Without a viewer, as after loading, it
-// gains no topics.
+// visible reports whether ACLs allow expr to match topic, which requires that the viewer of expr may describe
+// it. If ACLs are enabled and expr has no viewer, as after loading, only the topics that it already matched
+// are allowed.
 func (c *Change) visible(expr, topic string) bool {
 	v, ok := c.viewers[expr]
 	if !ok {

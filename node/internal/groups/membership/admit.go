@@ -59,8 +59,8 @@ func (g *Group[M, K]) Identify(id string, instance *string) *Error {
 	return nil
 }
 
-// checkEpoch also accepts the previous epoch from a member that missed one response and owns
-// nothing that it should not.
+// checkEpoch fences a member unless epoch is its current epoch. The member may have missed one response, so
+// its previous epoch is accepted too, if owned is not nil and is a subset of its current assignment.
 func (g *Group[M, K]) checkEpoch(id string, epoch int32, owned Set[K]) *Error {
 	m := g.Currents[id]
 	foreign := func(k K) bool { return !m.Assigned.Has(k) }

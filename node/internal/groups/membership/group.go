@@ -10,8 +10,8 @@
 // A member catches up in two steps. First it revokes what the target takes from it. Then it receives
 // each new partition or task as soon as no other member holds it.
 //
-// A [Group] is a function of the last record of each key, in any order of keys, so it loads from
-// any compacted log. Decisions are made on a [Change], which yields records.
+// The state of a [Group] depends only on the last record of each key, and not on the order of the keys, so it
+// loads from any compacted log. Decisions are made on a [Change], which yields records.
 package membership
 
 import (
@@ -38,8 +38,8 @@ type Member interface {
 type Protocol[K comparable] interface {
 	// Stored is called after each replayed record. For a tombstone, v is the default value.
 	Stored(k Key, v Value, exists bool)
-	// Index adds an existing record to the type's own indexes (by 1), or removes it (by -1). It
-	// returns the number of entries, for the estimate of memory.
+	// Index adds an existing record to the group type's own indexes if by is 1, or removes it if by is -1. It
+	// returns the number of index entries, for the memory estimate.
 	Index(k Key, by int) (entries int)
 	// CurrentValue returns the record of a member's current assignment.
 	CurrentValue(Progress[K]) Value
@@ -102,7 +102,7 @@ const (
 	entryBytes  = 48
 )
 
-// index adds the record of a key to the indexes (by 1) or removes it from them (by -1).
+// index adds the record of a key to the indexes if by is 1, or removes it from them if by is -1.
 func (g *Group[M, K]) index(k Key, by int) {
 	value, ok := g.records[k]
 	if !ok {
@@ -144,8 +144,9 @@ func (g *Group[M, K]) Bytes() int64 { return g.bytes }
 // Size is the number of members.
 func (g *Group[M, K]) Size() int { return len(g.Members) }
 
-// Epoch is the group epoch. If its record is lost, as Orphans describes, it continues from the highest
-// epoch in the other records. A member would not move to a new target that has the epoch of its old one.
+// Epoch is the group epoch. If its record is lost (see Orphans), Epoch is the highest epoch in the other
+// records. Starting over could reuse an epoch, and a member would ignore a new target assignment that has the
+// epoch of its old one.
 func (g *Group[M, K]) Epoch() int32 {
 	if g.HasEpoch() {
 		return max(g.epoch, g.TargetEpoch.AssignmentEpoch)

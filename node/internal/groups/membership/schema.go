@@ -30,9 +30,14 @@ type Schema struct {
 	Types []int16
 	// Offsets says that the members commit offsets. Only such a group expires.
 	Offsets bool
-	// NewValue returns the default value of a record type, or nil if the type is not decoded. The
-	// values of Epoch, Target and Current implement EpochValue, SetValue and ProgressValue. That of
-	// Member is the group's member type, and that of TargetEpoch is a *TargetEpochValue.
+	// NewValue returns the default value of a record type, or nil if the type is not decoded. For the record types
+	// named by the fields above, the value must be:
+	//
+	//	Epoch        an EpochValue
+	//	Target       a SetValue
+	//	Current      a ProgressValue
+	//	Member       the group's member type
+	//	TargetEpoch  a *TargetEpochValue
 	NewValue func(typ int16) Value
 }
 
