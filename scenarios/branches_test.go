@@ -49,8 +49,8 @@ func TestInvalidBranchesAreRefused(t *testing.T) {
 	}
 }
 
-// A reduction that keeps every part must repeat the original run, because shrinking starts from such a
-// reduction.
+// A harness.Reduction that keeps every fault, client and topic must reproduce the original run, because the
+// shrinking of a failed run starts from such a reduction.
 func TestAReductionWithAllPartsRepeatsTheRun(t *testing.T) {
 	seeds := uint64(1)
 	if os.Getenv("SEEDLOG_FULL") != "" {

@@ -25,7 +25,8 @@ const (
 	ClusterOfThree = "cluster-of-three"
 	// ClusterOfOne runs one node that is configured as a cluster.
 	ClusterOfOne = "cluster-of-one"
-	// Contract runs applications on a cluster, and has no exemptions.
+	// Contract runs applications on a cluster, and checks what they see against the guarantees of
+	// docs/durability.md. No fault excuses a violation.
 	Contract = "contract"
 
 	tieredSuffix = "-tiered"

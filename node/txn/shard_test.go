@@ -75,7 +75,7 @@ func (h *host) expect(got, want any) {
 	}
 }
 
-// do handles a command and expects these replies, which may answer earlier commands.
+// do passes a command to the shard and expects the given replies, which may answer earlier commands.
 func (h *host) do(c Command, want ...any) {
 	h.Helper()
 	h.replies = nil

@@ -36,18 +36,19 @@ type metadata struct {
 	startMs    int64
 	updateMs   int64
 	version    int16 // the version of the client's transaction protocol
-	// bumpedBy is the producer whose InitProducerId has caused this state, or nil. Kafka does not store it, and
-	// so fences a producer whose retry reaches another coordinator.
+	// bumpedBy is the producer whose InitProducerId caused this state, or nil. It lets a new coordinator recognize
+	// a retry of that request. Kafka does not store it, and so fences a producer whose retry reaches another
+	// coordinator.
 	bumpedBy *Producer
 }
 
-// bumpedByTag is the tagged field of metadata.bumpedBy: a producer ID and an epoch.
+// bumpedByTag is the tag under which metadata.bumpedBy is stored, as a producer ID and an epoch.
 const bumpedByTag = 10060
 
 func (m *metadata) prepared() bool  { return m.state == prepareCommit || m.state == prepareAbort }
 func (m *metadata) completed() bool { return m.state == completeCommit || m.state == completeAbort }
 
-// successor is the producer that continues after a prepared transaction.
+// successor returns the producer id and epoch that the client uses once the prepared transaction completes.
 func (m *metadata) successor() Producer {
 	if m.nextID != NoProducerID {
 		return Producer{m.nextID, 0}
@@ -108,7 +109,7 @@ func encodeKey(id string) []byte {
 	return k.AppendTo(make([]byte, 0, 4+len(id)))
 }
 
-// encode returns the TransactionLogValue for a level of transaction.version.
+// encode returns m as a TransactionLogValue. level is the level of the feature transaction.version.
 func (m *metadata) encode(level int16) []byte {
 	v := kmsg.NewTxnMetadataValue()
 	if level > 0 || m.version >= Version2 {

@@ -8,7 +8,7 @@ import (
 	"seedlog/clock"
 )
 
-// retryMs is the pause before the coordinator repeats an append of its own.
+// retryMs is the pause before the coordinator retries a failed append that no client will retry.
 const retryMs = 200
 
 // waiter is a command that waits for the markers of a prepared transaction.
@@ -27,8 +27,8 @@ func (s *Shard) after(ms int64) clock.Instant {
 	return s.now.Mono.Add(time.Duration(ms) * time.Millisecond)
 }
 
-// endOf is the end of a period that began at a wall time. A start in the future, written by a
-// coordinator whose clock was ahead, does not lengthen it.
+// endOf returns the end of a period that began at the wall time startMs. The result is at most periodMs from
+// now, even if startMs is in the future because an earlier coordinator's clock was ahead.
 func (s *Shard) endOf(startMs, periodMs int64) clock.Instant {
 	return s.after(periodMs - min(max(s.now.UnixMs-startMs, 0), periodMs))
 }
@@ -41,7 +41,8 @@ func (s *Shard) setTimer(e *entry) {
 	s.fx.Timers = append(s.fx.Timers, Timer{e.id, at})
 }
 
-// retryLater handles the refusal of a record that no client will send again.
+// retryLater returns the failure callback for an append that no client will retry. The callback sets e's timer
+// to fire after retryMs.
 func (s *Shard) retryLater(e *entry) func(int16) {
 	return func(int16) {
 		e.deadline = s.after(retryMs)

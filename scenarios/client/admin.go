@@ -108,7 +108,7 @@ type Churner struct {
 	Ops   int
 }
 
-// Run churns until the budget is spent.
+// Run operates on random topics of c.Names until c.Ops reaches 0, the fault phase ends, or the task stops.
 func (c *Churner) Run(t *task.T) {
 	var conn *Conn
 	for ; c.Ops > 0 && !c.Enough() && !t.Stopping(); c.Ops-- {
@@ -208,7 +208,7 @@ func (c *Churner) grow(t *task.T, conn *Conn, op *linear.TopicOp) bool {
 	return true
 }
 
-// Trimmer deletes records from the front of drawn partitions.
+// Trimmer sends DeleteRecords for random partitions.
 type Trimmer struct {
 	Env
 	Topics []*Topic
@@ -219,7 +219,7 @@ type Trimmer struct {
 	Choose func(partition string) int64
 }
 
-// Run trims until the budget is spent.
+// Run deletes records until c.Ops reaches 0, the fault phase ends, or the task stops.
 func (c *Trimmer) Run(t *task.T) {
 	var conn *Conn
 	for ; c.Ops > 0 && !c.Enough() && !t.Stopping(); c.Ops-- {
@@ -259,7 +259,8 @@ func (c *Trimmer) Run(t *task.T) {
 	}
 }
 
-// trim deletes below an offset, or below a drawn one if that is -1.
+// trim deletes a partition's records below the offset before. If before is -1, it picks a random offset in the
+// first half of the log.
 func (c *Trimmer) trim(t *task.T, conn *Conn, topic *Topic, index int32, before int64) error {
 	start, end, err := Bounds(t, &c.Env, conn, topic, index)
 	if err != nil || start < 0 || end == start {

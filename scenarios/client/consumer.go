@@ -25,8 +25,8 @@ type Consumer struct {
 	SeekOdds int   // one poll in SeekOdds seeks first; 0 for never
 	Polls    int   // the number of polls left
 	Think    time.Duration
-	// ToEnd makes this a final reader, which starts at the log start. It stops once it has read each partition up
-	// to both its high watermark and its offset in Ends, which is keyed by log number.
+	// ToEnd makes the consumer read each partition from its log start, and stop once it has reached both the high
+	// watermark and the partition's offset in Ends. The keys of Ends are log numbers (see [Recorder.Partition]).
 	ToEnd bool
 	Ends  map[int]int64
 
@@ -64,7 +64,8 @@ type position struct {
 	preferredUntil clock.Instant
 }
 
-// Run polls until the budget is spent, or, for a final reader, until all is read.
+// Run polls until c.Polls reaches 0, the fault phase ends, or the task stops. With c.ToEnd, it instead polls
+// until it has read every partition to its end or the task stops.
 func (c *Consumer) Run(t *task.T) {
 	for _, topic := range c.Topics {
 		for i := range topic.Partitions {
@@ -281,9 +282,10 @@ func (c *Consumer) checkProgress(src *source, resp *kmsg.FetchResponse) {
 	}
 }
 
-// checkEmptyResponse handles a response without records although the high watermark is above the fetch offset.
-// After a permitted loss, an old high watermark may be inside a new batch, which is not sent until the high
-// watermark advances.
+// checkEmptyResponse reports a violation for a response that has no records although the high watermark is
+// above the fetch offset. There are two exceptions. Compaction may have removed all records in between. Or the
+// log lost records to a fault that permits it: the old high watermark may then be inside a new batch, which is
+// not sent until the high watermark advances.
 func (c *Consumer) checkEmptyResponse(p *position) {
 	const format = "client %d fetched from offset %d, below the high watermark %d, but the response has no records"
 	if past := c.Rec.CompactedPast; past != nil && past(c.Rec.Name(p.log), p.fetchOffset, p.sessionHigh) && c.Rec.Excuse(checker.Polls, checker.WatermarkInGap) {
@@ -397,7 +399,7 @@ func (c *Consumer) outOfRange(t *task.T, src *source, p *position) error {
 		return err
 	}
 	if p.fetchOffset >= start && p.fetchOffset <= end {
-		// A loss may have ended the log below the position, or lowered its start since the fetch.
+		// A data loss may have cut the log below the position, or lowered the log start since the fetch.
 		now := c.Rec.Stamp()
 		excuses := func(cut history.Cut) bool { return cut.At < now && (cut.Offset < from || cut.At > asked) }
 		c.Rec.unlessCut(p.log, excuses, checker.FetchesComplete, "client %d: OFFSET_OUT_OF_RANGE for offset %d, but the log has [%d, %d]", c.ID, p.fetchOffset, start, end)

@@ -26,7 +26,8 @@ type DirMover struct {
 	Did func(what string, effective bool)
 }
 
-// Run works until the budget is spent. A broker that is down is left alone.
+// Run sends requests to random brokers until m.Ops reaches 0, the fault phase ends, or the task stops. It
+// skips a broker that is down.
 func (m *DirMover) Run(t *task.T) {
 	for ; m.Ops > 0 && !m.Enough() && !t.Stopping(); m.Ops-- {
 		t.Sleep(t.Now().Add(time.Duration(m.Rand.Int64N(2 * int64(m.Pace)))))

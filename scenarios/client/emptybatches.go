@@ -12,7 +12,7 @@ import (
 
 var errEmptyBatch = fmt.Errorf("%w: a consumer was sent an empty batch", ErrProtocol)
 
-// invariantOf names the rule that a response with ErrProtocol breaks.
+// invariantOf returns the name of the invariant to report for an ErrProtocol error.
 func invariantOf(err error) string {
 	if errors.Is(err, errEmptyBatch) {
 		return checker.FetchesComplete
@@ -20,9 +20,9 @@ func invariantOf(err error) string {
 	return checker.TimelyResponses
 }
 
-// checkEmptyBatches refuses a consumer's Fetch response with an empty batch that does not end at the
-// high watermark, or for read_committed at the last stable offset. kafka-go reads again from offset 1
-// after one, and KafkaJS stops at it.
+// checkEmptyBatches rejects a consumer's Fetch response that has a batch without records, unless that batch
+// ends at the high watermark (for read_committed, at the last stable offset). Such batches break real clients:
+// kafka-go reads again from offset 1, and KafkaJS gets stuck.
 func checkEmptyBatches(req kmsg.Request, resp kmsg.Response) error {
 	fetch, ok := req.(*kmsg.FetchRequest)
 	if !ok || fetch.ReplicaID >= 0 || fetch.ReplicaState.ID >= 0 {

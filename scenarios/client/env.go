@@ -71,7 +71,7 @@ type Env struct {
 
 func (e *Env) deadline(t *task.T) clock.Instant { return t.Now().Add(e.RequestTimeout) }
 
-// pause waits a drawn back-off between failures.
+// pause sleeps for a random back-off after a failure.
 func (e *Env) pause(t *task.T) bool {
 	return t.Sleep(t.Now().Add(time.Duration(5+e.Rand.IntN(200)) * time.Millisecond))
 }
@@ -102,8 +102,9 @@ func (e *Env) dial(t *task.T) *Conn {
 	return nil
 }
 
-// definite reports whether a Produce error code proves that nothing was appended. If the request waits after
-// its append (waits), a leadership error proves nothing, because it fails all waiting requests.
+// definite reports whether a Produce error code proves that nothing was appended. waits says that the broker
+// holds the request after the append, as for acks=all. A not-leader or unknown-topic error then proves
+// nothing, because a broker that stops leading also fails the requests that it holds.
 func definite(code int16, waits bool) bool {
 	switch kerr.ErrorForCode(code) {
 	case kerr.NotLeaderForPartition, kerr.UnknownTopicOrPartition, kerr.UnknownTopicID:

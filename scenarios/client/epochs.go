@@ -45,9 +45,10 @@ func epochEnds(t *task.T, e *Env, conn *Conn, topic *Topic, index int32, epochs 
 	return r[0].Partitions, nil
 }
 
-// queryEpochs requests the ends of two consecutive epochs. The second shows whether the first is closed.
-// committed is an earlier high watermark, and losses the number of power losses at that time. It does nothing
-// in a cluster, where a replaced leader might respond.
+// queryEpochs sends OffsetForLeaderEpoch for a random epoch and the next one, and records the end of the
+// first. The second result shows whether the first epoch is over. committed is a high watermark seen earlier,
+// and losses the value of Recorder.PowerLosses at that time. It does nothing in a cluster, where a replaced
+// leader might respond.
 func (c *Consumer) queryEpochs(t *task.T, src *source, p *position, losses int, committed int64) error {
 	if c.Routes != nil {
 		return nil
@@ -63,8 +64,8 @@ func (c *Consumer) queryEpochs(t *task.T, src *source, p *position, losses int, 
 	return nil
 }
 
-// epochResponse is an OffsetForLeaderEpoch response. cuts is the number of cuts in the history before it, or
-// -1 if a power loss occurred during the request.
+// epochResponse is a recorded OffsetForLeaderEpoch response. cuts is the number of data losses (history.Cut)
+// recorded before it, or -1 if a power loss occurred during the request.
 type epochResponse struct {
 	store.EpochEnd
 	cuts int
@@ -99,8 +100,8 @@ func (r *Recorder) EpochEnds(partition int) (ends []store.EpochEnd) {
 	return ends
 }
 
-// TakeEpochEnds is like EpochEnds, but returns each response only once. The caller checks them before a loss,
-// so that they need no exemption after it.
+// TakeEpochEnds is like EpochEnds, but returns each response only once. It lets the caller check the responses
+// just before a fault that may lose the records which they describe.
 func (r *Recorder) TakeEpochEnds(partition int) (ends []store.EpochEnd) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -112,7 +113,8 @@ func (r *Recorder) TakeEpochEnds(partition int) (ends []store.EpochEnd) {
 	return ends
 }
 
-// outdated reports whether a later loss took the batch with which the epoch ended, or might have.
+// outdated reports whether a data loss after response a may have removed the batch that determined the epoch's
+// end offset.
 func (r *Recorder) outdated(partition int, a epochResponse) bool {
 	return a.cuts < 0 || slices.ContainsFunc(r.h.Cuts[a.cuts:], func(c history.Cut) bool {
 		return c.Partition == partition && (c.Offset < a.End || c.Offset == a.End && a.Closed)

@@ -49,7 +49,7 @@ type owned struct {
 	next  int64
 }
 
-// Run takes part until the budget is spent.
+// Run acts as a member of the group until m.Commits reaches 0, the fault phase ends, or the task stops.
 func (m *Member) Run(t *task.T) {
 	for !t.Stopping() && m.Commits > 0 && !m.Enough() {
 		if m.conn == nil {
@@ -243,8 +243,9 @@ func (m *Member) sync(t *task.T, members []kmsg.JoinGroupResponseMember) (bool, 
 	return true, nil
 }
 
-// era is a time in which no generation of a group is used twice. A power loss may take generations
-// with it, and an empty group may expire and begin again at generation 1.
+// era identifies a period in which a group uses no generation number twice. Numbers can repeat after a power
+// loss, which may lose the newest generations, and after the group was empty, since it may then expire and
+// begin again at generation 1.
 type era struct{ powerLosses, emptied int }
 
 // GroupEmptied notes that a coordinator has removed the last member of a group.

@@ -15,8 +15,8 @@ func (r *Recorder) Now() history.Stamp {
 	return r.stamp
 }
 
-// LossesOfGroup returns the permitted losses of a group's log. Without GroupLosses, a power loss may
-// have taken anything that was not synced.
+// LossesOfGroup returns the permitted data losses of the __consumer_offsets partition that stores a group. If
+// r.GroupLosses is nil, it assumes that each power loss may have removed anything that was not synced.
 func (r *Recorder) LossesOfGroup(group string) checker.Losses {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -33,8 +33,9 @@ func (r *Recorder) lossesOfGroup(group string) checker.Losses {
 	return nil
 }
 
-// excusable is a violation that a permitted loss may excuse. That is known only at the end: a client
-// may see the loss before the monitor does. excused is called with the recorder locked.
+// excusable is a violation that does not count if a permitted data loss explains it. That is decided only at
+// the end of the run, because a client may notice the loss before it is recorded. excused makes the decision,
+// and is called with the recorder locked.
 type excusable struct {
 	violation checker.Violation
 	check     checker.Check
@@ -51,7 +52,8 @@ func (r *Recorder) failUnless(e excusable, invariant, where, format string, args
 	r.excusable = append(r.excusable, e)
 }
 
-// Unless reports a violation, unless a permitted loss turns out to have cut the log below an offset.
+// Unless reports a violation, unless it turns out that a permitted data loss truncated the log to an offset
+// less than below.
 func (r *Recorder) Unless(log int, below int64, invariant, format string, args ...any) {
 	r.unlessCut(log, func(c history.Cut) bool { return c.Offset < below }, invariant, format, args...)
 }
@@ -66,7 +68,8 @@ func (r *Recorder) unlessCut(log int, excuses func(history.Cut) bool, invariant,
 	r.failUnless(excusable{check: checker.Polls, exemption: checker.LostRecords, excused: excused}, invariant, name, format, args...)
 }
 
-// unlessGroupLost reports a violation, unless the group's log turns out to have lost records since an event.
+// unlessGroupLost reports a violation, unless it turns out that the group's __consumer_offsets partition lost
+// records between the event number since and now.
 func (r *Recorder) unlessGroupLost(group string, since history.Stamp, invariant, format string, args ...any) {
 	now := r.Stamp()
 	excused := func() bool { return r.lossesOfGroup(group).Between(int64(since), int64(now)) }

@@ -32,7 +32,7 @@ type Operator struct {
 	Voted func(id int32, directory [16]byte, votes bool)
 }
 
-// Run works until the budget is spent.
+// Run performs random operations until o.Ops reaches 0, the fault phase ends, or the task stops.
 func (o *Operator) Run(t *task.T) {
 	var conn *Conn
 	for ; o.Ops > 0 && !o.Enough() && !t.Stopping(); o.Ops-- {
@@ -87,8 +87,9 @@ func (o *Operator) did(what string, code int16) {
 	}
 }
 
-// reassign moves a partition to random brokers, with the same replication factor. Even a single replica counts
-// as replicated from then on: the old leader may acknowledge records before it learns that it was replaced.
+// reassign moves a partition to random brokers, with the same replication factor, and sometimes cancels the
+// move. It marks the partition as replicated in the history even if it has one replica, because the old leader
+// may acknowledge records before it learns that it was replaced.
 func (o *Operator) reassign(t *task.T, conn *Conn, topic *Topic, index int32) error {
 	o.Rec.Replicate(o.partition(topic, index), true)
 	target := make([]int32, 0, max(topic.Replication, 1))

@@ -47,7 +47,7 @@ type target struct {
 	queue    []*outgoing
 	draining bool // a batch was rejected, so nothing is sent until all responses have arrived
 	lane     *brokerConn
-	// losses is the number of the log's losses before the producer id was assigned.
+	// losses is the value of Recorder.Losses for this partition before the producer id was assigned.
 	losses int
 	// ackedBy is the address of the broker that acknowledged the last batch.
 	ackedBy string
@@ -65,7 +65,8 @@ type outgoing struct {
 	nth      int // its number among the partition's batches
 }
 
-// Run produces until the budget is spent and every outcome is known, or the task stops.
+// Run sends new batches until p.Budget reaches 0 or the fault phase ends. It returns once no batch is pending
+// after that, or when the task stops.
 func (p *Producer) Run(t *task.T) {
 	p.pid, p.epoch = -1, -1
 	for _, topic := range p.Topics {
@@ -275,7 +276,7 @@ func (p *Producer) record(t *task.T, room, keys int) Record {
 		fill[i] = byte(p.Rand.IntN(7) * 37)
 	}
 	if keys > 0 {
-		// The first two keys equal those of transaction markers.
+		// The first two keys have the same bytes as the keys of transaction markers.
 		k := p.Rand.IntN(1 + p.Rand.IntN(keys))
 		r.Key, r.Value = binary.BigEndian.AppendUint32(make([]byte, k/2%3*8), uint32(k)), append(id, fill...)
 		if p.Rand.IntN(5) == 0 {
@@ -428,8 +429,9 @@ func (p *Producer) recordOutOfOrder(o *outgoing, by string) {
 	}
 }
 
-// full reports whether there are five batches from the oldest pending one on, including acknowledged ones. A
-// broker remembers only five, so after one more it would not recognize a retry of the oldest.
+// full reports whether the partition must not get a new batch, because four have been created since its oldest
+// pending one. A broker remembers only a producer's last five batches, so after one more it would not
+// recognize a retry of the oldest.
 func (to *target) full() bool { return len(to.queue) > 0 && to.batches-to.queue[0].nth >= 4 }
 
 func (o *outgoing) sequence() int32 { return int32(binary.BigEndian.Uint32(o.bytes[53:])) }

@@ -36,11 +36,12 @@ type Recorder struct {
 	// boots counts broker starts. loads lists the starts and the reloads of producer state, in order.
 	boots int
 	loads []load
-	// Unwatched means that only Boot is called, never Reload. Any start then counts as a reload of every log on
-	// every broker, because a new leader can make followers truncate. Set it before the run.
+	// Unwatched means that the run cannot see when brokers reload logs, so it calls Boot but never Reload. Any
+	// broker's start then counts as a reload of every log on every broker, because a new leader can make followers
+	// truncate. Set it before the run.
 	Unwatched bool
-	// OffsetsSynced means that committed offsets and generations are acknowledged only when
-	// they are synced (log.flush.interval.messages=1): a power loss takes none. Set at the start.
+	// OffsetsSynced means that committed offsets and generations are acknowledged only once they are synced
+	// (log.flush.interval.messages=1), so they must survive a power loss. Set it before the run.
 	OffsetsSynced bool
 	// Coordinates, if set, reports whether the committed metadata makes the broker at addr a group's coordinator.
 	Coordinates func(group, addr string) bool
@@ -63,8 +64,8 @@ type Recorder struct {
 	// Leads, if set, reports whether the broker at an address began the newest leader epoch of
 	// a log.
 	Leads func(log int, addr string) bool
-	// LedIn, if set, is the newest leader epoch of a log that the broker at an address had begun
-	// before a stamp, -1 for none.
+	// LedIn, if set, returns the newest epoch in which the given broker had become a log's leader before the given
+	// event number, or -1 if there is none.
 	LedIn func(log int, addr string, asked history.Stamp) int32
 	// Reelected, if set, reports whether the broker at an address has begun a leader epoch after the
 	// given one, at or below an offset.
@@ -79,7 +80,8 @@ const (
 	Leading Teller = iota
 	// Following means that the response's epoch has another leader, or none yet.
 	Following
-	// Stranded means that the broker has not led since a permitted loss, and reports offsets beyond that loss.
+	// Stranded means that the broker still reports offsets that the partition has lost in a permitted data loss,
+	// and has not been the leader since that loss.
 	Stranded
 )
 
@@ -121,7 +123,7 @@ func (r *Recorder) Partition(p history.Partition) int {
 	return i
 }
 
-// Send adds a send as it is invoked and returns its number, for Settle.
+// Send records the start of an attempt to produce, and returns its index, to pass to Settle.
 func (r *Recorder) Send(s history.Send) int {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -150,8 +152,8 @@ func (r *Recorder) settle(i int, o history.Outcome, offset int64, synced bool, b
 	return *s
 }
 
-// ledIn returns the newest epoch that the responding broker had led when send i was invoked, or -1 if unknown.
-// reelected reports whether the broker may have appended at the offset in a later epoch.
+// ledIn returns the newest epoch that the broker at the address by had led when send i was invoked, or -1 if
+// unknown. reelected reports whether that broker may have appended at offset in a later epoch.
 func (r *Recorder) ledIn(i int, by string, offset int64) (epoch int32, reelected bool) {
 	r.mu.Lock()
 	s := r.h.Sends[i]
@@ -206,7 +208,7 @@ func (r *Recorder) Poll(p history.Poll) {
 	r.h.Polls = append(r.h.Polls, p)
 }
 
-// Removal adds a DeleteRecords that may have happened and returns its number, for Removed.
+// Removal records a DeleteRecords request that may take effect, and returns its index, to pass to Removed.
 func (r *Recorder) Removal(x history.Removal) int {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -252,8 +254,8 @@ func (r *Recorder) PowerLosses() int {
 	return r.powerLosses
 }
 
-// Losses returns the number of cuts of a log so far: power losses on a single broker, and permitted losses in
-// a cluster.
+// Losses returns how often a log may have lost records so far. It counts power losses on a single broker, and
+// permitted data losses in a cluster.
 func (r *Recorder) Losses(log int) (n int) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -292,15 +294,16 @@ func (r *Recorder) Loads() int {
 	return len(r.loads)
 }
 
-// Loaded reports whether a broker has rebuilt a log's producer state after Loads returned since. A broker that
-// starts without the log does not count, because it learns the producers batch by batch as it replicates.
+// Loaded reports whether the broker at the address by has rebuilt a log's producer state after the point
+// since, which is an earlier result of Loads. A broker that starts without the log does not count, because it
+// learns the producers batch by batch as it replicates.
 func (r *Recorder) Loaded(log int, by string, since int) bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	return r.Unwatched && len(r.loads) > since || slices.Contains(r.loads[since:], load{by, PartitionName(r.h.Partitions[log])})
 }
 
-// started reports whether a broker has started after Loads returned since.
+// started reports whether a broker has started after the point since, which is an earlier result of Loads.
 func (r *Recorder) started(by string, since int) bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -314,7 +317,7 @@ func (r *Recorder) Boots() int {
 	return r.boots
 }
 
-// Cut notes that a power loss ended a log at an offset.
+// Cut records that a log lost its records from the given offset on, as in a power loss.
 func (r *Recorder) Cut(c history.Cut) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -328,14 +331,15 @@ func (r *Recorder) Failf(invariant, where, format string, args ...any) {
 	r.verdict.Failf(invariant, where, format, args...)
 }
 
-// Count notes n operations that a client's check applies to.
+// Count adds n to the number of operations that a check applied to, for the run's statistics.
 func (r *Recorder) Count(c checker.Check, n int) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.tally.Count(c, n)
 }
 
-// Excuse notes that an exemption kept a client's check from judging an operation. It returns true.
+// Excuse records in the run's statistics that a check skipped one operation because of the given exemption. It
+// always returns true, so that it can be part of a condition.
 func (r *Recorder) Excuse(c checker.Check, e checker.Exemption) bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -383,7 +387,7 @@ func (r *Recorder) Take() (*history.History, []linear.TopicOp, []linear.OffsetOp
 	return &r.h, r.topics, r.offsets, seen
 }
 
-// Log is the number of a partition's log.
+// Log returns the number that identifies a partition in the history.
 func (r *Recorder) Log(topic string, id [16]byte, index int32) int {
 	return r.Partition(history.Partition{Topic: topic, ID: id, Index: index})
 }
@@ -401,7 +405,7 @@ func (r *Recorder) Name(i int) string { return PartitionName(r.h.Partitions[i]) 
 // TopicID returns a log's topic id.
 func (r *Recorder) TopicID(i int) [16]byte { return r.h.Partitions[i].ID }
 
-// Index is the number of a log by the name of its directory, or -1.
+// Index returns the log number for a directory name such as "orders-0", or -1 if there is none.
 func (r *Recorder) Index(name string) int {
 	r.mu.Lock()
 	defer r.mu.Unlock()

@@ -16,7 +16,7 @@ type source struct {
 	conn      *Conn
 	sessionID int32
 	epoch     int32
-	// left are partitions that the session still has and that are read elsewhere now.
+	// left lists the partitions that are still in the fetch session but are no longer read from this broker.
 	left []*position
 }
 

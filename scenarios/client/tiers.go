@@ -2,7 +2,8 @@ package client
 
 import "seedlog/checker"
 
-// ExcuseDownload reports whether a broker may return no records at an offset, because it has to download them.
+// ExcuseDownload reports whether the broker at addr may answer a fetch at offset without records, because it
+// must first download them from the object store. If so, it records the exemption with Excuse.
 func (r *Recorder) ExcuseDownload(partition, addr string, offset int64) bool {
 	return r.countRemoteRead(partition, addr, offset) && r.Excuse(checker.RemoteReads, checker.PendingDownload)
 }

@@ -1,4 +1,5 @@
-// Package apps has the applications of the scenario "contract".
+// Package apps holds the simulated Kafka applications of the scenario "contract", which checks what they see
+// against the guarantees of docs/durability.md.
 package apps
 
 import (
@@ -40,7 +41,7 @@ type Apps struct {
 
 // Spec says which applications a run has.
 type Spec struct {
-	// Events and Table are a topic with retention and a compacted one. A run needs at least one of them.
+	// Events enables a topic with retention, and Table a compacted one. A run needs at least one of them.
 	Events, Table bool
 	// Deleter deletes records of Events. Recreator deletes a topic of its own.
 	Deleter, Recreator                 bool
@@ -100,7 +101,7 @@ func (a *Apps) create(rng *rand.Rand, name, policy string) (partitions []libclie
 	return partitions
 }
 
-// add adds an application on a machine of its own. A nil library is drawn.
+// add adds an application on a machine of its own. If library is nil, it picks one at random.
 func (a *Apps) add(rng *rand.Rand, role string, library *libclient.Library, run func(*task.T, *process)) {
 	env, group := a.r.Env(harness.LogUniform(rng, time.Second, 4*time.Second))
 	p := &process{

@@ -101,7 +101,7 @@ func (p *process) transact(t *task.T, id string) {
 	}
 }
 
-// transaction reports whether it has committed.
+// transaction runs one transaction and reports whether it was committed.
 func (p *process) transaction(t *task.T, producer *libclient.Producer, last bool) bool {
 	producer.Begin(p.name("t"))
 	p.send(t, producer, last)
@@ -146,7 +146,8 @@ func (p *process) consume(t *task.T) {
 	}
 }
 
-// generation consumes an assignment from its committed offsets. It reports whether the last round is done.
+// generation consumes the partitions assigned in one group generation, from their committed offsets. It
+// reports whether the application has done its last round of work.
 func (p *process) generation(t *task.T, m *libclient.Member, assigned []libclient.Partition, readCommitted bool) bool {
 	var cursors []*libclient.Cursor
 	for _, part := range assigned {
@@ -189,7 +190,8 @@ func (p *process) deleteRecords(t *task.T, of libclient.Partition) {
 	}
 }
 
-// recreate fills a topic, deletes it and creates it again. The history lacks the old records, so a read of one is a violation.
+// recreate fills a topic, deletes it and creates it again. The deleted topic's records are left out of the
+// history, so the checker reports any consumer that reads one.
 func (p *process) recreate(t *task.T) {
 	producer := &libclient.Producer{Client: p.newClient()}
 	producer.History = &libclient.History{Now: p.history.Now, OnReturn: p.note}

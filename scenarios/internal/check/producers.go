@@ -28,9 +28,9 @@ func (forgottenProducers) Start(r *harness.Run) {
 
 func (forgottenProducers) Verify(*harness.Run) {}
 
-// checkDropped reports a follower that empties its log needlessly, and so must get its producer state from the
-// leader. A log may restart only at an offset below which records were deleted, and only if the leader cannot
-// confirm the follower's earlier records.
+// checkDropped returns an error if a follower needlessly empties its log and restarts it at f.Offset, which
+// discards its producer state. That is allowed only if some replica has deleted the records below f.Offset,
+// and the leader's epoch cache cannot confirm that the follower's log matches up to there.
 func checkDropped(r *harness.Run, s *harness.Server, f storage.ProducersDropped) error {
 	name := oracle.Base(f.Path)
 	if start, ok := r.Monitor.HighestStart(s.Node, name); ok && f.Offset > start {

@@ -12,9 +12,9 @@ import (
 	"seedlog/sim/simdisk"
 )
 
-// resources checks that no directory goes offline for lack of descriptors, or for lack of space
-// while it can release ballast. Only a failed sync, writeback or close of a log's own files may do that.
-// No failure of the object store does.
+// resources checks why log directories go offline. A lack of file descriptors or an object store failure must
+// never be the cause. Nor must a full disk while the node can still free space by releasing its reserve (the
+// .ballast files), unless the failed call was a sync, writeback or close of a log's own files.
 type resources struct{}
 
 func (resources) Start(r *harness.Run) {

@@ -26,8 +26,8 @@ import (
 	"seedlog/sim/simnet"
 )
 
-// restores checks I41 after a run of its profile. It restores a single node from a copy of the bucket,
-// in a world of its own, and reads every remote record from it.
+// restores checks I41 after a run whose harness.Profile asks for it. In a separate sim.World, it restores a
+// single node from a copy of the object store, and reads every remote record through that node.
 type restores struct{}
 
 func (restores) Start(*harness.Run) {}

@@ -10,7 +10,8 @@ import (
 	"seedlog/storage"
 )
 
-// cutRecords checks that a follower which truncates below its own high watermark has set the records aside (I4).
+// cutRecords checks that a follower which truncates below its own high watermark has saved the removed records
+// in a -stray folder (I4).
 type cutRecords struct{}
 
 func (cutRecords) Start(r *harness.Run) {

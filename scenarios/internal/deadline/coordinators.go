@@ -22,7 +22,8 @@ import (
 // coordinatorState is the state for checking the coordinators' deadlines.
 type coordinatorState struct {
 	shards []*shard
-	// contacts holds what each member has sent. The member "" counts the joins, migrations and generations of its group.
+	// contacts tracks the requests of each group member. The entry with an empty member id counts the joins,
+	// migrations and generations of the whole group.
 	contacts map[member]*contact
 	// joins holds the longest timeouts in any JoinGroup of a group.
 	joins map[string]timeouts
@@ -301,7 +302,8 @@ func (w *watcher) pollMembers(x *shard, id string, g coordinator.Group) {
 	}
 }
 
-// pollOffsets watches the offsets with an expiry time of their own. No run lasts for the usual retention.
+// pollOffsets checks that an empty group's offsets are removed in time once their ExpireTimestamp has passed.
+// It ignores offsets without one, because no run lasts as long as the usual retention.
 func (w *watcher) pollOffsets(x *shard, id string, g coordinator.Group) {
 	if g.Size() > 0 {
 		return

@@ -1,7 +1,8 @@
-// Package deadline checks the times that the documentation promises. docs/promises.md lists them.
+// Package deadline checks that nodes act neither later nor earlier than documented. docs/promises.md lists
+// these time bounds.
 //
-// Faults may delay anything, so upper bounds apply only in calm periods. No fault makes a timer fire
-// early, so lower bounds always apply.
+// Faults may delay anything, so upper bounds apply only in calm periods, in which no fault affects the nodes.
+// No fault makes a timer fire early, so lower bounds always apply.
 package deadline
 
 import (
@@ -101,8 +102,8 @@ func (w *watcher) poll() {
 	}
 }
 
-// interrupt suspends all deadlines at the end of a calm period. A duty whose process ended at that moment
-// counts as fully checked.
+// interrupt suspends the deadlines of all duties, because something may be delaying the nodes again. If a
+// duty's deadline was running and its process has just stopped, the duty is dropped and counted as checked.
 func (w *watcher) interrupt() {
 	for d, o := range w.duties { //order: each entry is independent
 		if !o.disturbed && (!d.server.Up() || d.server.Stopping() || d.server.Boots != o.boots) {
@@ -113,7 +114,8 @@ func (w *watcher) interrupt() {
 	}
 }
 
-// calm reports whether nothing is delaying the nodes. Under faults, only a single broker is ever calm.
+// calm reports whether nothing is delaying the nodes. During the fault phase it is always false for a cluster,
+// but may be true for a single broker.
 func (w *watcher) calm() bool {
 	r, now := w.r, w.r.World.Now()
 	if c := r.World.Sched.Config(); !r.Stopping && (r.Cluster != nil || !r.Prompt) {
@@ -160,7 +162,7 @@ func (w *watcher) overdue(d duty, limit time.Duration) bool {
 // postpone notes that a duty is open, and that its node cannot do it now.
 func (w *watcher) postpone(d duty) { w.duties[d] = &owed{round: w.round, disturbed: true} }
 
-// millis converts a setting. Values that no run reaches become a year.
+// millis converts milliseconds to a Duration. It caps the result at a year, which no run reaches.
 func millis[N int32 | int64](ms N) time.Duration {
 	return time.Duration(min(int64(ms), 365*24*3600*1000)) * time.Millisecond
 }

@@ -16,14 +16,16 @@ import (
 )
 
 const (
-	// settleTime outlasts held tasks and the longest pause of a controller that dials a broker.
+	// settleTime is longer than the scheduler holds a task back, and than a controller's longest pause between
+	// attempts to dial a broker.
 	settleTime = 6 * time.Second
 	// detectionSlack is added to the time in which a failure must be noticed.
 	detectionSlack = 300 * time.Millisecond
 )
 
-// Drill causes one failure among nodes that are otherwise calm, and bounds their reaction. It takes
-// part in some profiles, after the faults have ended. It leaves the nodes serving and in sync.
+// Drill causes one failure among otherwise healthy nodes, and checks that they react in time. It is called
+// after the faults have ended, and acts only if the run's profile enables harness.Drills. It leaves the nodes
+// serving and in sync.
 func Drill(r *harness.Run) {
 	d := drill{r, r.Rand("drill")}
 	switch {
@@ -47,7 +49,7 @@ type drill struct {
 	rng *rand.Rand
 }
 
-// drawn returns true in one of odds runs, unless shrinking has removed the drill.
+// drawn returns true with probability 1/odds, unless the shrinking of a failed run has removed the drill.
 func (d drill) drawn(odds int) bool {
 	return d.rng.IntN(odds) == 0 && d.Gate(harness.FaultPart, "drill").Pass()
 }
@@ -58,7 +60,8 @@ func (d drill) settle() bool {
 	return !d.Aborted() && quiet(d.Run) && (d.Cluster == nil || len(d.Cluster.UnderReplicated()) == 0)
 }
 
-// within requires that done becomes true in time.
+// within runs the simulation until done returns true, and fails the run if that takes longer than limit. It
+// returns false if the run has failed.
 func (d drill) within(check checker.Check, invariant, what string, limit time.Duration, done func() bool) bool {
 	next := d.World.Now()
 	met := d.World.Run(func() bool {

@@ -23,7 +23,7 @@ type logState struct {
 	checkpoints map[file]int
 	// stale holds the checkpoint files that lack a later change.
 	stale map[file]bool
-	// flushing holds the batch of each replica that is watched for its age.
+	// flushing holds one unsynced batch of each replica, whose time-based sync is being awaited.
 	flushing map[file]*ledger.Batch
 	backlogs map[file]*backlog
 }

@@ -10,8 +10,9 @@ import (
 	"seedlog/scenarios/internal/partial"
 )
 
-// electionsMax is how many leader epochs one partial failure may cost a partition: a handover, and one more
-// if reports come late. A partition that was not led by its preferred replica may also return to it.
+// electionsMax is how many elections one partial failure of a broker may cause in a partition: one to hand the
+// leadership over, and one more if reports of the failure arrive late. In addition, a partition that was not
+// led by its preferred replica may return to that replica.
 const electionsMax = 2
 
 // process is one boot of a node.
@@ -40,7 +41,8 @@ func (w *watcher) impaired() bool {
 type partialDrill struct {
 	name    string
 	failure partial.Failure
-	// resumes bounds the time without writes. It is 0 if a leader may drop its followers for their lag first.
+	// resumes is the time within which writes must succeed again. It is 0 if a leader may first remove its
+	// followers from the ISR for lagging.
 	resumes time.Duration
 	// withdraws means that the victim must fail its readiness check.
 	withdraws bool

@@ -14,8 +14,9 @@ import (
 // Each partition may exceed log.background.sync.bytes by one step, which is 1/syncSteps of that setting.
 const syncSteps = 128
 
-// backlog is what one process has appended in a log directory. On a node with several directories, each
-// replica has its own, which gives a weaker bound.
+// backlog tracks the bytes that one process has appended in a log directory. On a node with several
+// directories, each replica gets a separate backlog, which makes the check of log.background.sync.bytes less
+// strict.
 type backlog struct {
 	boots int
 	bytes int64

@@ -1,12 +1,16 @@
-// Package disaster follows "Recover the quorum" of docs/quorum-recovery.md after a run of its
-// profile, and checks I42.
+// Package disaster tests the procedure "Recover the quorum" of docs/quorum-recovery.md, and checks I42. It
+// does so after each run whose [harness.Profile] asks for it.
 //
-// While the faults go on, it picks a majority of the voters as lost, and copies the disks of the other
-// nodes, at once or one after the other. The run continues, so the lost nodes end up with a long suffix
-// that no survivor has. After the run, a world of its own gets those disks:
+// During the run's faults, it picks a majority of the voters to treat as lost. It copies the disks of the
+// other nodes, the survivors, at once or one after the other. The run continues, so the lost nodes' logs end
+// up with many records that the copies lack. After the run, the disks go into a separate sim.World, where
+// these steps follow:
 //
-//	export, plan, apply with power losses --> the survivors serve --> the lost nodes return and are refused
-//	    --> each is wiped or gets the plan --> all replicas are in sync
+//  1. The recovery tool's export, plan and apply steps run on the survivors, with power losses.
+//  2. The survivors start and serve.
+//  3. The lost nodes return, and must be refused.
+//  4. Each lost node is wiped or has the recovery plan applied.
+//  5. All replicas must get in sync.
 package disaster
 
 import (
@@ -31,7 +35,8 @@ type Check struct {
 	// strikesAt is the number of client operations after which the survivors are chosen.
 	strikesAt int
 	survivors map[int32]*survivor
-	// moved means that all nodes get new addresses. newerBucket means that the object store is that of the run's end.
+	// moved means that all nodes get new addresses. newerBucket means that the recovery uses the object store as
+	// it was at the end of the run, instead of an earlier copy.
 	moved, newerBucket bool
 	bucket             bucket
 }

@@ -22,7 +22,7 @@ import (
 // stepTimeout is how long a step may take.
 const stepTimeout = 3 * time.Minute
 
-// drill is the world in which the quorum is recovered.
+// drill is the separate simulation in which the quorum is recovered after a run.
 type drill struct {
 	*Check
 	world                 *sim.World
@@ -41,7 +41,8 @@ type machine struct {
 	before files
 }
 
-// newDrill gives the world another seed than the run, or its nodes would draw the same IDs again.
+// newDrill creates the drill's simulation. Its seed differs from the run's, or its nodes would generate the
+// same random IDs again.
 func newDrill(c *Check) *drill {
 	d := &drill{Check: c, world: sim.New(c.rng.Uint64(), sched.Calm(), simnet.Calm(), nil)}
 	for _, key := range slices.Sorted(maps.Keys(c.bucket.objects)) {

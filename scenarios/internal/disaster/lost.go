@@ -42,7 +42,8 @@ func (d *drill) recoveredImage() (*meta.Image, error) {
 	return image, err
 }
 
-// checkNumbers requires that epochs and producer IDs are above those of the whole run.
+// checkNumbers requires that the recovered cluster uses higher epochs and producer IDs than any that the
+// original run used.
 func (d *drill) checkNumbers() error {
 	image, old := d.image(), d.r.Monitor.Quorum.State
 	for _, p := range old.Partitions {

@@ -26,7 +26,8 @@ var (
 	errNoSurvivor = errors.New("all survivors have new disks")
 )
 
-// tool runs a command on a stopped machine. The power fails when it has ended, or after limit.
+// tool runs command on a stopped machine, and cuts the machine's power when command returns or limit has
+// passed. In the second case it returns errPowerLoss.
 func (d *drill) tool(m *machine, limit time.Duration, command func(*task.T, disk.Disk, quorum.StoppedNode) error) error {
 	err, done := errPowerLoss, false
 	kill := m.StartTool("recover", func(t *task.T, fs disk.Disk) { err = command(t, fs, node.Stopped(m.config)) }, func() { done = true })
@@ -118,8 +119,9 @@ func (d *drill) recoverSurvivors() error {
 	return d.awaitReady(d.survived)
 }
 
-// refuseOldNodes starts the lost nodes as they are. If one of their voters has survived, they must all
-// stop. They must then refuse to start while no survivor responds.
+// refuseOldNodes starts the lost nodes with their old disks, and requires that they exit as superseded. They
+// must do so again while the survivors are paused. It does nothing if they cannot learn of the recovery,
+// because the addresses have changed or no survivor is a voter of the old quorum.
 func (d *drill) refuseOldNodes() error {
 	told := slices.ContainsFunc(d.survived, func(m *machine) bool { return d.r.Monitor.Quorum.Votes(m.server.ID) })
 	if d.moved || !told {
@@ -213,8 +215,8 @@ func (d *drill) stats(m *machine) node.Stats {
 	return s
 }
 
-// remoteLogDeleted excuses a tiered partition whose remote log was deleted by the lost part of the metadata
-// log. Such a partition waits for an operator.
+// remoteLogDeleted reports whether a tiered partition's remote log was deleted because of metadata records
+// that the recovery lost. Such a partition waits for an operator, so it need not get in sync.
 func (d *drill) remoteLogDeleted(topic *meta.Topic, index int32) bool {
 	tiering := d.r.Servers[0].Tiering(d.image(), topic.Name)
 	at := remote.Location{Topic: topic.ID, Generation: tiering.Generation, Partition: index}

@@ -25,7 +25,8 @@ type expectedLog struct {
 
 func (l *expectedLog) name() string { return fmt.Sprintf("%s-%d", l.topic.Name, l.index) }
 
-// expectLogs takes the best surviving log of each partition that keeps all its records.
+// expectLogs sets what each partition must serve after the recovery: the most up-to-date log among its
+// surviving replicas. It skips topics with retention or compaction settings.
 func (d *drill) expectLogs() error {
 	folders := make(map[int32][]*folder)
 	for _, m := range d.survived {
@@ -59,8 +60,9 @@ func (d *drill) expectLogs() error {
 	return nil
 }
 
-// expectDeletions raises the expected log starts to those of a returning node. It keeps the deletions that
-// the survivors have missed, and they take effect when it leads. Records written after the recovery remain.
+// expectDeletions raises the expected log start offsets to those in folders, which belong to a lost node that
+// returns. That node may have applied DeleteRecords requests that the survivors missed, and these take effect
+// when it leads. Records written after the recovery must remain.
 func (d *drill) expectDeletions(folders []*folder) {
 	for _, l := range d.logs {
 		if f := find(folders, l.name(), l.topic.ID); f != nil {
@@ -69,7 +71,8 @@ func (d *drill) expectDeletions(folders []*folder) {
 	}
 }
 
-// addRemote puts the uploaded batches first. The local ones remain only if they continue those.
+// addRemote puts the partition's batches from the object store at the front of l.batches. It keeps the later
+// local batches only if they continue the remote ones.
 func (l *expectedLog) addRemote(logs []remote.Log) {
 	i := slices.IndexFunc(logs, func(r remote.Log) bool { return r.Location.Topic == l.topic.ID && r.Location.Partition == l.index })
 	if i < 0 {

@@ -75,7 +75,8 @@ func Eviction(files Files, folder string) (store.Eviction, bool) {
 	return store.ParseEviction(b)
 }
 
-// withoutEvicted leaves out the segments that the remote log checkpoint has given up. A crash may leave any of them.
+// withoutEvicted leaves out the segments that the remote log checkpoint marks as evicted to the object store.
+// After a crash, any of them may still be on the disk.
 func withoutEvicted(files Files, folder string, list []disk.Info) []disk.Info {
 	if !slices.ContainsFunc(list, func(in disk.Info) bool { return in.Name == store.EvictionFile }) {
 		return list

@@ -30,8 +30,9 @@ type part struct {
 	end   int64 // bytes
 }
 
-// Update reads the folder's changes; Entries[:kept] are unchanged. The archive restores what compaction
-// removed. If a fault may have torn headers, each segment ends before the first torn one.
+// Update reads what has changed in the folder since the last call; l.Entries[:kept] are unchanged. archive
+// supplies the batches that compaction removed. If mayBeTorn is set, each segment is read only up to the first
+// batch with a torn header.
 func (l *Log) Update(r *Reader, folder string, archive *store.Archive, mayBeTorn bool) (kept int, changed bool) {
 	version := r.disk.Version(folder)
 	if version != 0 && version == l.Version {
@@ -93,8 +94,9 @@ func (l *Log) drop(from, to int) {
 	}
 }
 
-// untorn returns how many batches continue those before them in a segment that begins at start. The CRC
-// does not cover a batch's offset and epoch, so a power loss or a failed sync may tear them unnoticed.
+// untorn returns how many leading batches continue the entries in before, with consecutive offsets and no
+// decrease in epoch. start is the segment's base offset. The CRC does not cover a batch's offset and epoch, so
+// it does not show that a power loss or a failed sync has torn them.
 func untorn(before []cluster.Entry, start int64, batches []logfile.Batch) int {
 	next, epoch := int64(-1), int32(math.MinInt32)
 	if n := len(before); n > 0 {
@@ -153,7 +155,7 @@ func (l *Log) MetadataStart(r *Reader, folder string) int64 {
 	return start
 }
 
-// DurableEnd returns the offset below which a power loss takes nothing of a metadata log.
+// DurableEnd returns the offset below which a metadata log would survive a power loss.
 func (l *Log) DurableEnd(r *Reader) (end int64) {
 	at := 0
 	for _, p := range l.parts {

@@ -20,7 +20,7 @@ import (
 type Reader struct {
 	disk     *simdisk.Disk
 	segments map[simdisk.File]Segment
-	// pruneAt is the number of segments at which those of deleted files are dropped.
+	// pruneAt is the number of cached segments at which prune next drops those of deleted files.
 	pruneAt int
 }
 

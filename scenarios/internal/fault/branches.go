@@ -8,8 +8,9 @@ import (
 	"seedlog/sim/sched"
 )
 
-// InjectAtBranches schedules a fault soon after most branches of the run. A run is branched where a
-// node did something rare, so that is a good moment for one. Call it when the safety phase starts.
+// InjectAtBranches schedules a fault soon after most of the run's branch points (see [harness.Branch]). Branch
+// points are placed where a node did something rare, which is a good moment for a fault. Call it when the
+// fault phase starts.
 func (p *Plan) InjectAtBranches() {
 	r := p.Run
 	for i, b := range r.Branches() {

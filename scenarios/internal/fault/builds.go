@@ -20,8 +20,9 @@ func (p *Plan) upgrade(rng *rand.Rand) (fired, effective bool) {
 	return true, p.restart(s, rng)
 }
 
-// downgrade installs an older build that supports the currently finalized feature levels. It may not support a
-// level that is finalized before it starts, because the previous build stays registered until then.
+// downgrade restarts a random node with an older build that supports the currently finalized feature levels.
+// Until that build registers, the controller still sees the newer one, and so may finalize a level that the
+// older build does not support.
 func (p *Plan) downgrade(rng *rand.Rand) (fired, effective bool) {
 	s := p.PickServer(rng)
 	p.Run.Monitor.Refresh()

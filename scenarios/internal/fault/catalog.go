@@ -24,7 +24,7 @@ type kind struct {
 	fault Fault
 	// always enables the fault in every run that it applies to.
 	always bool
-	// often enables it in half of them.
+	// often enables the fault in half of the runs that it applies to.
 	often bool
 }
 

@@ -8,7 +8,7 @@ import (
 	"seedlog/scenarios/internal/harness"
 )
 
-// contractFaults are the faults of the catalogue under which the contract applies.
+// contractFaults names the faults of catalog under which the guarantees of docs/durability.md must hold.
 var contractFaults = []string{
 	"kill", "power-loss", "kill-in-recovery", "clean-restart", "pause", "disk-full", "read-only", "partition", "clog", "reset", "half-open",
 	"triggered", "message-delay", "slow-files", "stalled-log", "leader-flips", "absent-leader", "lagging-node", "broker-partition",
@@ -16,8 +16,8 @@ var contractFaults = []string{
 	"kill-several", "rolling-restart", "txn-coordinator-failover",
 }
 
-// NewContractPlan draws the faults and the operators' mistakes of a run with a [harness.BlackBox].
-// If it is given favorites, the run has one or two of them and few others.
+// NewContractPlan picks random faults and operator mistakes for a run with a [harness.BlackBox]. If favorites
+// is not nil, it picks up to two of the faults named there, and at most one other.
 func NewContractPlan(r *harness.Run, rng *rand.Rand, favorites []string) *Plan {
 	p := &Plan{Run: r}
 	enable := func(n int, kinds []kind) {

@@ -11,14 +11,16 @@ import (
 	"seedlog/scenarios/internal/harness"
 )
 
-// txnFailover fails the next transaction coordinator that appends a drawn state: before the record
-// is replicated, or while the response or the markers are on their way.
+// txnFailover picks a random transaction state, and fails the next coordinator that appends a record with that
+// state. The failure comes before the record is replicated, or while the response or the markers are in
+// flight.
 type txnFailover struct {
 	observing, armed bool
 	state            kmsg.TransactionState
 }
 
-// Applies recognises the transaction workload by the setting that it always draws.
+// Applies reports whether the run has the transaction workload, by looking for a broker setting that this
+// workload always sets.
 func (*txnFailover) Applies(r *harness.Run) bool {
 	return r.Settings["add.partitions.to.txn.retry.backoff.max.ms"] != ""
 }

@@ -13,10 +13,12 @@ import (
 	"seedlog/scenarios/internal/oracle"
 )
 
-// lostDerivedFiles stops a node in one of three ways, and removes or truncates some of its indexes,
-// snapshots and checkpoints. It spares what the batches cannot replace: a log start offset inside a
-// segment or of a tiered log, the producers of deleted segments, the epochs of evicted ones, and the recovery
-// point of a log that may be torn.
+// lostDerivedFiles stops a node, cleanly or not, and removes or truncates some of its indexes, snapshots and
+// checkpoints. It spares the files with state that the node cannot rebuild from its record batches:
+//   - a log start offset that is inside a segment or belongs to a tiered log
+//   - the producer state of deleted segments
+//   - the leader epochs of segments that were evicted to the object store
+//   - the recovery point of a log that may be torn
 func (p *Plan) lostDerivedFiles(rng *rand.Rand) (fired, effective bool) {
 	s := p.PickServer(rng)
 	if !s.Ready() || s.Stopping() {
@@ -63,7 +65,7 @@ type fileLoss struct {
 	files       int
 }
 
-// hits draws whether an existing file is lost.
+// hits decides at random whether an existing file is lost.
 func (x *fileLoss) hits(path string) bool {
 	kind := strings.TrimLeft(oracle.Base(path), "0123456789")
 	if x.odds[kind] == 0 {

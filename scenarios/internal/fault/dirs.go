@@ -17,8 +17,8 @@ func severalDirs(r *harness.Run) bool { return slices.ContainsFunc(r.Servers, ha
 
 func hasSeveralDirs(s *harness.Server) bool { return len(s.Recovery.LogDirs) > 1 }
 
-// unreadableDir restarts a node a few times, each time without another of its log directories. Mostly
-// it first fails the next removal of a partition's folder, so that the directories disagree.
+// unreadableDir restarts a node a few times, each time with a different log directory unavailable. Usually it
+// first makes the next removal of a partition's folder fail, so that one directory keeps a stale folder.
 func (p *Plan) unreadableDir(rng *rand.Rand) (fired, effective bool) {
 	s := p.PickServer(rng)
 	if rng.IntN(8) == 0 {

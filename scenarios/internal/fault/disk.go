@@ -19,8 +19,9 @@ func mayWipe(r *harness.Run, s *harness.Server) bool {
 	return !s.Voter && r.Cluster.Voting != harness.ChangingVoters || r.Cluster.Voting == harness.ReplacedVoters
 }
 
-// spares reports whether the metadata quorum can lose the machine's disk. That holds if it is not a voter, or
-// if all initial voters are members with their current disks, so that a delayed voter change has no effect.
+// spares reports whether the metadata quorum can safely lose the disk of s. That holds if s is not an initial
+// voter. It also holds if every initial voter is caught up and votes with its current disk, since a delayed
+// request to change the voters then has no effect.
 func (p *Plan) spares(s *harness.Server) bool {
 	q := p.Run.Monitor.Quorum
 	if !s.Voter {
@@ -92,8 +93,8 @@ type rate struct {
 	fired int64
 }
 
-// drawDiskRates switches on faults that strike calls of the disk. Write and sync errors take
-// a directory offline until the operator restarts the node.
+// drawDiskRates enables faults that hit random disk calls. Write and sync errors take a directory offline
+// until the simulated operator restarts the node.
 func (p *Plan) drawDiskRates(rng *rand.Rand) {
 	for _, f := range []simdisk.Fault{simdisk.ReadError, simdisk.WriteError, simdisk.SyncError, simdisk.SyncForgets, simdisk.CloseError, simdisk.WriteFull, simdisk.Slow, simdisk.Stalled, simdisk.TooManyFiles,
 		simdisk.NameFull, simdisk.SyncFull, simdisk.CloseFull} {
@@ -141,7 +142,7 @@ func (p *Plan) diskFull(rng *rand.Rand) (fired, effective bool) {
 	return p.limitSpace(rng, "disk-full", func(d *simdisk.Disk) { d.SetCapacity(fewBytes(rng, d)) })
 }
 
-// exhaustInodes is diskFull for the number of files.
+// exhaustInodes is like diskFull, but limits the number of files.
 func (p *Plan) exhaustInodes(rng *rand.Rand) (fired, effective bool) {
 	return p.limitSpace(rng, "no-inodes", func(d *simdisk.Disk) { d.SetInodes(fewInodes(rng, d)) })
 }

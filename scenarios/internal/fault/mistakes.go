@@ -21,8 +21,8 @@ const (
 	metadataLog = dataDir + "/" + oracle.MetadataDir
 )
 
-// mistakes returns the faults that imitate operator errors. Only black-box runs use them, because the checks
-// of other runs would report each as a bug.
+// mistakes returns the faults that imitate operator errors. Only runs with a harness.BlackBox use them,
+// because other runs inspect the disks and would report each as a bug.
 func mistakes() (kinds []kind) {
 	for _, m := range []*mistake{
 		{name: "empty-volume", edit: func(v *volume) { clear(v.files) }},
@@ -76,7 +76,9 @@ func (m *mistake) Inject(p *Plan, rng *rand.Rand) (fired, effective bool) {
 	return false, false
 }
 
-// applyAfterTruncation takes the old copy while the node has records that it will truncate.
+// applyAfterTruncation makes the node a leader and cuts its followers off, so that it gets unreplicated
+// records. It backs up the disk to v.old, kills the node, and applies the mistake after the node has returned
+// and truncated a log.
 func (m *mistake) applyAfterTruncation(p *Plan, v *volume) {
 	s, rng := v.s, v.rng
 	p.promote(s)

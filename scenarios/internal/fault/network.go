@@ -8,7 +8,7 @@ import (
 	"seedlog/scenarios/internal/harness"
 )
 
-// two draws two servers.
+// two picks two random servers.
 func (p *Plan) two(rng *rand.Rand) (a, b *harness.Server) {
 	n := len(p.Run.Servers)
 	i := rng.IntN(n)
@@ -72,7 +72,7 @@ func (p *Plan) clogBrokers(rng *rand.Rand) (fired, effective bool) {
 	return true, a.Up() && b.Up()
 }
 
-// victim is the machine of a drawn client.
+// victim returns the machine of a random client.
 func (p *Plan) victim(rng *rand.Rand) string {
 	return fmt.Sprintf("client%d", 1+rng.IntN(max(1, p.Run.ClientCount)))
 }

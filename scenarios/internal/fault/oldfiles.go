@@ -6,7 +6,8 @@ import (
 	"strings"
 )
 
-// oldPartitions lists the segments of each partition in the old copy that the node still has.
+// oldPartitions lists the segments in the old backup of the node's disk, for each partition that the node
+// still has.
 func (v *volume) oldPartitions() [][]string {
 	return slices.DeleteFunc(segments(v.old), func(folder []string) bool {
 		id := path.Dir(folder[0]) + "/partition.metadata"

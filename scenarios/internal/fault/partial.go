@@ -8,7 +8,8 @@ import (
 	"seedlog/scenarios/internal/partial"
 )
 
-// partialFailure afflicts one broker, often for long enough to be detected.
+// partialFailure keeps one running broker from doing its work (see package partial), often for long enough
+// that the cluster detects it.
 func partialFailure(failure partial.Failure) Fault {
 	return when{severalNodes, func(p *Plan, rng *rand.Rand) (fired, effective bool) {
 		s, d := p.PickServer(rng), harness.LogUniform(rng, 500*time.Millisecond, 12*time.Second)

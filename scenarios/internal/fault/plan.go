@@ -72,7 +72,8 @@ func NewPlan(r *harness.Run, rng *rand.Rand) *Plan {
 	return p
 }
 
-// drawDense draws up to four of the profile's faults, and in a quarter of the runs one of any kind.
+// drawDense picks up to four random names from r.Profile.Faults, and in a quarter of the runs one more from
+// kinds. It returns nil if the run has no profile.
 func drawDense(r *harness.Run, rng *rand.Rand, kinds []kind) (names []string) {
 	if r.Profile == nil {
 		return nil
@@ -154,7 +155,7 @@ func (p *Plan) After(d time.Duration, fn func()) {
 	})
 }
 
-// supervise is the operator: it restarts a process that ended or lost a directory.
+// supervise acts as an operator: it restarts any process that has exited or has an offline directory.
 func (p *Plan) supervise() {
 	var look func()
 	look = func() {
@@ -187,7 +188,7 @@ func (p *Plan) restartIfNeeded(s *harness.Server, rng *rand.Rand) {
 	}
 }
 
-// PickServer draws a server.
+// PickServer returns a random server.
 func (p *Plan) PickServer(rng *rand.Rand) *harness.Server {
 	if len(p.Run.Servers) == 1 {
 		return p.Run.Servers[0]

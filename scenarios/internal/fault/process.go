@@ -27,7 +27,7 @@ func (p *Plan) pauseController(rng *rand.Rand) (fired, effective bool) {
 	return true, true
 }
 
-// some draws two servers or more.
+// some picks two or more random servers.
 func (p *Plan) some(rng *rand.Rand) []*harness.Server {
 	list := make([]*harness.Server, 0, len(p.Run.Servers))
 	for _, i := range rng.Perm(len(p.Run.Servers))[:2+rng.IntN(len(p.Run.Servers)-1)] {
@@ -47,8 +47,8 @@ func (p *Plan) killSeveral(rng *rand.Rand) (fired, effective bool) {
 	return n > 1, n > 1
 }
 
-// powerLossOfSeveral cuts the power of several machines at once. Within the fault budget, it picks only
-// machines whose replicas are not needed.
+// powerLossOfSeveral cuts the power of several machines at once. In a run that must lose no committed record,
+// it picks only machines whose replicas are not needed.
 func (p *Plan) powerLossOfSeveral(rng *rand.Rand) (fired, effective bool) {
 	n, before, after := 0, int64(0), int64(0)
 	for _, s := range p.some(rng) {
@@ -106,7 +106,7 @@ func (p *Plan) powerLoss(rng *rand.Rand) (fired, effective bool) {
 	return true, s.Disk.Count(simdisk.PowerLost).Effective > before
 }
 
-// killInRecovery kills, and kills again while the next incarnation recovers.
+// killInRecovery kills a node, and kills it again while the restarted process recovers its logs.
 func (p *Plan) killInRecovery(rng *rand.Rand) (fired, effective bool) {
 	s := p.PickServer(rng)
 	if !s.Up() {

@@ -11,8 +11,8 @@ import (
 	"seedlog/scenarios/internal/oracle"
 )
 
-// outageWithNewDisk kills every node and replaces one disk. The nodes return in any order, so the
-// empty replicas may be the first, or the last ones that the controller counted on.
+// outageWithNewDisk kills every node and replaces one disk. The nodes return in any order, so an emptied
+// replica may be the first to return, or the last one that the controller considered fit to lead.
 func (p *Plan) outageWithNewDisk(rng *rand.Rand) (fired, effective bool) {
 	if fired, _ = p.wipe(rng); !fired {
 		return false, false

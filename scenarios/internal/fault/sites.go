@@ -13,10 +13,9 @@ import (
 
 const siteFaultName = "call-site"
 
-// siteFaults strikes disk calls by where they come from. Every site has the same chance to be
-// chosen, and a chosen one fails once or a few times in a row. A call that is made once in a run
-// therefore fails about as often as one that is made all the time. Unlike the rates, this also
-// strikes the metadata log.
+// siteFaults makes disk calls fail by call site. Every site has the same chance to be chosen, and a chosen one
+// fails once or a few times in a row. A call that is made once in a run therefore fails about as often as one
+// that is made all the time. Unlike the faults of drawDiskRates, these also hit the metadata log.
 type siteFaults struct {
 	p      *Plan
 	faults []simdisk.Fault
@@ -106,7 +105,8 @@ func (f *siteFaults) choose(s *harness.Server, c simdisk.Call) bool {
 	return true
 }
 
-// draw decides about a site from its name alone, so the order in which sites appear changes nothing.
+// draw returns when the calls at a site fail, or nil if none do. The choice depends only on f.salt and the
+// site's name, so the order in which sites appear changes nothing.
 func (f *siteFaults) draw(at site) *sitePlan {
 	h := fnv.New64a()
 	h.Write([]byte(at.String()))

@@ -56,8 +56,8 @@ func (p *Plan) setStoreFaultOf(machine string, f simstore.Fault, oneIn int, leng
 	p.After(length, func() { store.SetFault(machine, f, 0) })
 }
 
-// storeErrorsAtStart kills a node that has just evicted segments. The new process knows no manifest, and one fault
-// hits all its first requests to the store.
+// storeErrorsAtStart kills a node that has just evicted segments to the object store. The new process has to
+// read the manifests again, and one kind of fault hits all its first requests to the store.
 func (p *Plan) storeErrorsAtStart(rng *rand.Rand) (fired, effective bool) {
 	kinds := []simstore.Fault{simstore.MissingObject, simstore.MissingObject, simstore.CorruptRead, simstore.ShortRead, simstore.Slow, simstore.Outage}
 	p.on(func(s signal) bool { return s.name == "local-segments-evicted" }, func(evicted signal) {

@@ -42,7 +42,8 @@ func (f *badSuccessor) Inject(p *Plan, rng *rand.Rand) (fired, effective bool) {
 	return false, false
 }
 
-// succession makes a follower the only replica of a partition that the controller hears from. The others go on running.
+// succession forces a partition's leadership onto one follower, the successor, by making it the only replica
+// that the controller hears from. The other replicas keep running.
 type succession struct {
 	*Plan
 	rng       *rand.Rand
@@ -51,8 +52,9 @@ type succession struct {
 	session   time.Duration
 }
 
-// stale keeps the successor behind until it has left the ISR, so that it may be elected uncleanly. The other replicas
-// may then keep their own records for a while, at offsets at which it uploads new ones. It returns how long that takes.
+// stale keeps the successor behind until it has left the ISR, so that it may be elected uncleanly. The other
+// replicas may then keep their own records for a while, at offsets at which the successor uploads new ones.
+// stale returns the time that its steps need.
 func (x succession) stale() time.Duration {
 	m, lag := x.partition, 2*x.session+harness.LogUniform(x.rng, time.Second, 4*time.Second)
 	x.holdRecords(x.successor, lag)
@@ -100,7 +102,7 @@ func (x succession) unsynced() time.Duration {
 	return 2 * d
 }
 
-// then calls step after the partition's next event with the name at which the condition holds. An empty name
+// then calls step once, after the partition next emits the named event while condition holds. An empty event
 // matches any signal, and a nil condition always holds.
 func (x succession) then(event string, condition func() bool, step func()) {
 	x.on(func(s signal) bool {

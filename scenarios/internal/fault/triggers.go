@@ -126,8 +126,8 @@ func (p *Plan) onRare(rng *rand.Rand, match func(signal) bool, fire func(signal)
 	}, fire)
 }
 
-// chain strikes right after a signal, up to three times in a row. Later steps prefer signals from
-// the node or partition of the step before.
+// chain injects a fault right after a signal, up to three times in a row. Each later fault prefers a signal
+// from the same node or partition as the one before.
 func (p *Plan) chain(rng *rand.Rand) (fired, effective bool) {
 	p.chainStep(rng, 1+rng.IntN(3), signal{})
 	return false, false
@@ -161,7 +161,7 @@ func soon(rng *rand.Rand) time.Duration {
 	return harness.LogUniform(rng, 20*time.Microsecond, 200*time.Millisecond)
 }
 
-// involved draws a server that has to do with a signal.
+// involved picks a random server among those that a signal concerns.
 func (p *Plan) involved(s signal, rng *rand.Rand) *harness.Server {
 	r := p.Run
 	var other *harness.Server
@@ -183,7 +183,7 @@ func (p *Plan) leader(partition string) *harness.Server {
 	return nil
 }
 
-// strike does one random thing to a server and reports whether its process was running.
+// strike injects one random fault into a server, and reports whether its process was running.
 func (p *Plan) strike(s *harness.Server, rng *rand.Rand) bool {
 	if !s.Up() {
 		return false

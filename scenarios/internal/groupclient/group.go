@@ -39,8 +39,8 @@ type Group struct {
 	observations []observation
 }
 
-// Create raises group.version, which is 0 in a cluster of an old release, and commits an offset.
-// That keeps the group and its epoch alive while it has no members.
+// Create creates the group by committing an offset, which keeps the group and its epoch alive while it has no
+// members. It first raises group.version to 1, because that is 0 in a cluster of an old release.
 func (g *Group) Create(t *task.T, e *client.Env) {
 	g.History.Group = "mixed" + idSuffix
 	l := link{Env: e, key: g.History.Group}
@@ -56,7 +56,8 @@ func (g *Group) Create(t *task.T, e *client.Env) {
 	g.created = int64(e.Rec.Stamp())
 }
 
-// observation is something that a member saw at event at. born is the event at which the member started.
+// observation is something that a member saw. at is the event number of that moment, and born that of the
+// member's start.
 type observation struct {
 	born, at int64
 	add      func()
@@ -64,8 +65,8 @@ type observation struct {
 	regressed bool
 }
 
-// Check judges what the members saw. After a loss of the group's log, a member that is older than the
-// loss may know more than the coordinator.
+// Check verifies the members' observations. It skips an observation if the group's __consumer_offsets
+// partition lost records since the member started, because the member may then know more than the coordinator.
 func (g *Group) Check(losses checker.Losses) (v checker.Verdict) {
 	v.Count(checker.Ownership, len(g.observations))
 	for _, o := range g.observations {

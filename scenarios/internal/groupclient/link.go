@@ -15,7 +15,8 @@ import (
 	"seedlog/scenarios/internal/wiretap"
 )
 
-// Group ids end in idSuffix. Replacing it by twinSuffix keeps the hash code, and so the coordinator.
+// Group ids end in idSuffix. Replacing it by twinSuffix gives the id of a twin group, which has the same hash
+// code and therefore the same coordinator.
 const idSuffix, twinSuffix = "-Aa", "-BB"
 
 // unknown is the code of a request that may or may not have had an effect.

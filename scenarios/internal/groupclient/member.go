@@ -21,8 +21,9 @@ type member struct {
 	epoch    int32 // or generation; 0 before it has joined
 	owned    []partition
 	leases   map[partition]*groups.Lease
-	// inDoubt is set after a request with an unknown outcome. If that request arrives late, it gives up the
-	// partitions that the member has received since, so no lease is recorded for them.
+	// inDoubt is set after a request with an unknown outcome. If that request reaches the coordinator late, it
+	// releases the partitions that the member has received since. The history therefore does not record the member
+	// as their owner.
 	inDoubt bool
 	// steps is how many more heartbeats the member lives for.
 	steps int
@@ -70,7 +71,8 @@ func (m *member) step(t *task.T) bool {
 		m.sleep(t, 2*m.g.Session)
 	}
 	m.steps--
-	// Once the faults have ended, only a member that has lived through a loss restarts.
+	// Once the faults have ended, a member restarts only if the coordinator may have lost data during its
+	// lifetime.
 	return m.running(t) && (m.steps >= 0 || m.Enough() && !m.Rec.LossesOfGroup(m.key).Between(m.born, int64(m.Rec.Now())))
 }
 

@@ -14,9 +14,10 @@ import (
 	"seedlog/scenarios/client"
 )
 
-// Committer applies random operations to the offset of partition 0 in one private group after
-// another: commits, transactions, deletions, joins and rebalances. It abandons a group after a write
-// with an unknown outcome. The others are read again later, after failovers and compaction.
+// Committer tests the committed offset of partition 0 with random operations: commits, transactions,
+// deletions, joins and rebalances. It works through a series of groups that no other client uses, and abandons
+// a group after a write with an unknown outcome. The remaining groups are read again later, after failovers
+// and compaction.
 type Committer struct {
 	// Topic has at least two partitions.
 	Topic *client.Topic
@@ -32,8 +33,9 @@ type offsetHistory struct {
 	spans [][2]int64
 }
 
-// Check judges each group up to the first permitted loss that may have taken what one of its operations
-// wrote or saw. lossesOf returns those of a group's offsets and of its transactional id.
+// Check verifies each group's operations, up to the first permitted data loss that may have removed what one
+// of them wrote or read. lossesOf returns the losses of the partitions that store a group's offsets and its
+// transactional id.
 func (c *Committer) Check(lossesOf func(group string) checker.Losses) (v checker.Verdict) {
 	for _, h := range c.histories {
 		judged := len(h.Ops)

@@ -13,8 +13,8 @@ import (
 	"seedlog/scenarios/client"
 )
 
-// RunRestarts starts the streams application a few times under new group IDs. Each of two threads reports the local
-// state of half of the tasks, as after a restart, and must get those (KAFKA-20719).
+// RunRestarts starts the streams application a few times under new group IDs. Each of two threads reports
+// local state for half of the tasks, as after a restart, and must be assigned those tasks (KAFKA-20719).
 func (g *Group) RunRestarts(t *task.T, e *client.Env) {
 	for n := 0; n < 3 && !e.Enough() && !t.Stopping(); n++ {
 		g.restart(t, &link{Env: e, key: fmt.Sprint("restarted-", n)})

@@ -91,8 +91,8 @@ func (th *thread) receive(r *kmsg.StreamsGroupHeartbeatResponse) {
 	}
 }
 
-// commitLate commits in an epoch and for a task that the thread had some time ago. The checks of promises
-// judge the response.
+// commitLate commits an offset with a member epoch and a task that the thread had some time ago. Package
+// promise checks the response.
 func (th *thread) commitLate(t *task.T) {
 	switch {
 	case th.delayed == nil && len(th.owned) > 0:

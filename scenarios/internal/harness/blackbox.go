@@ -18,15 +18,17 @@ import (
 	"seedlog/storage"
 )
 
-// BlackBox replaces the monitor in a run that only applications judge. It checks nothing. It knows
-// what an operator can see, and lets only one node at a time lose data.
+// BlackBox takes the place of oracle.Monitor in a run that is checked only through what its applications
+// observe. It checks nothing itself. It tracks the state that an operator could see, so that faults make only
+// one node at a time lose data.
 type BlackBox struct {
 	r *Run
 	// Image is the newest metadata that a node has published.
 	Image           *meta.Image
 	controller      *Server
 	controllerEpoch int32
-	// damaged is the node that has lost data and not yet recovered, at the metadata offset damagedAt.
+	// damaged is the node that has lost data and not yet recovered. damagedAt is the metadata offset at the time
+	// of the loss.
 	damaged   *Server
 	damagedAt int64
 	// unhealthyAt is when the damaged node was last seen not to have recovered.
@@ -102,9 +104,9 @@ func (b *BlackBox) Damage(s *Server) {
 	b.damaged, b.damagedAt, b.unhealthyAt = s, b.Image.Offset, b.r.World.Now()
 }
 
-// Clone runs a node with the settings of s on another machine for a time. The clone may replace a broker. A
-// voter's clone is stopped before it gives up on reaching s, because Raft is unsafe with two voters of one
-// identity.
+// Clone runs a second node with the settings of s on machine m, for at most d. If s is only a broker, the
+// clone may take its place. If s is a voter, the clone is killed before its attempt to reach s can time out,
+// because Raft is unsafe with two voters of one identity.
 func (b *BlackBox) Clone(s *Server, m *sim.Machine, d time.Duration) {
 	settings := s.allSettings()
 	settings["listeners"] = strings.ReplaceAll(settings["listeners"], s.Name, m.Name)

@@ -9,9 +9,10 @@ import (
 	"seedlog/sim/sched"
 )
 
-// Branch is a point after which a random run has new randomness.
+// Branch is a point at which a run's random streams are reseeded, so that it repeats the seed's run up to
+// there and then diverges.
 type Branch struct {
-	// At counts from the start of the safety phase.
+	// At is the time since the start of the safety phase, in which the workloads run under faults.
 	At   time.Duration
 	Salt uint64
 	// Node names the machine on which something rare happened at that point. It may be empty.
@@ -64,8 +65,8 @@ func (r *Run) Branches() []Branch {
 	return list
 }
 
-// startWindows hands the schedule and the branches to the scheduler. The function that it returns
-// reports whether the safety phase must go on because the last branch is recent or still to come.
+// startWindows passes r.Options.Schedule and the run's branches to the scheduler. extended reports whether the
+// safety phase must continue, because the last branch is recent or still to come.
 func (r *Run) startWindows() (extended func() bool) {
 	var points []sched.Branch
 	for _, b := range r.Branches() {

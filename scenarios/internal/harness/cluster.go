@@ -32,7 +32,7 @@ type Cluster struct {
 	elr   int16
 	// initialVersion is the metadata.version that the cluster is formatted with.
 	initialVersion int16
-	// strict means that faults stay within the fault budget, so no committed record may be lost.
+	// strict means that faults are limited to what replication tolerates, so no committed record may be lost.
 	strict bool
 	Text   string
 }
@@ -163,8 +163,9 @@ func (c *Cluster) Format(s *Server) bool {
 	return err == nil
 }
 
-// FormatSpec returns the options for formatting a server. In a dynamic quorum, a wiped node returns as an
-// observer. In a black-box run it gets its original options, as from a container's entry point.
+// FormatSpec returns the options for formatting a server. In a dynamic quorum, a wiped node is formatted as an
+// observer. In a run with a [BlackBox] it gets its original options instead, as it would from a container's
+// entry point.
 func (c *Cluster) FormatSpec(s *Server) (quorum.FormatSpec, error) {
 	cfg, _, err := config.Parse(s.allSettings())
 	if err != nil {
@@ -197,8 +198,8 @@ func DirectoryID(id int32) (out meta.UUID) {
 	return out
 }
 
-// CanLoseData reports whether the run's fault budget has room for a loss of the server's unsynced
-// data.
+// CanLoseData reports whether a fault may destroy the unsynced data of s now. It is false if that would exceed
+// the number of failures that this run allows at a time.
 func (r *Run) CanLoseData(s *Server) bool {
 	if b := r.BlackBox; b != nil {
 		return b.Intact()

@@ -15,7 +15,7 @@ func (r *Run) OnFact(fn func(s *Server, fact any)) {
 	}
 }
 
-// SegmentPlaced is the fact that PlaceSegment reports.
+// SegmentPlaced is what PlaceSegment passes to the callbacks of OnFact.
 type SegmentPlaced struct{ Path string }
 
 // PlaceSegment gives a stopped node a segment, as if its log had had it before the run.

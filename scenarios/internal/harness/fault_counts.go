@@ -35,8 +35,8 @@ var planned = map[simnet.Fault]string{
 }
 
 // faultCounts merges the run's fault counts with those of the disks and the network, which know whether a
-// fault had an effect. It omits simnet.Rebind, which cannot affect a sole replica because that is never
-// truncated while it serves.
+// fault had an effect. It omits simnet.Rebind: that fault matters only if a log is truncated while it is being
+// served, which never happens to a sole replica.
 func (r *Run) faultCounts() []FaultCount {
 	out := slices.Clone(r.faults)
 	add := func(name string, fired, effective int64) {

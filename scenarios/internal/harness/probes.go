@@ -9,7 +9,7 @@ import (
 	"seedlog/node/raft"
 )
 
-// probeState derives probes from sequences of events on several nodes.
+// probeState detects noteworthy situations (probes) that show only in a sequence of events on several nodes.
 type probeState struct {
 	// lastLeader is each partition's latest leader.
 	lastLeader map[string]int32

@@ -55,7 +55,7 @@ const (
 	QuorumRecovery
 )
 
-// Profile restricts a random run to one subsystem. A broad run has a nil Profile.
+// Profile restricts a random run to one subsystem. A nil Profile stands for an unrestricted run.
 type Profile struct {
 	// A run has the features in Always, each in Maybe with a chance of one half, and no others.
 	Always, Maybe []Feature
@@ -65,7 +65,8 @@ type Profile struct {
 	Length time.Duration
 }
 
-// Draws decides whether the run has a feature. A broad run has it with a chance of one in odds.
+// Draws decides whether the run has feature f, by p.Always and p.Maybe. If p is nil, it returns true with
+// probability 1/odds.
 func (p *Profile) Draws(rng *rand.Rand, f Feature, odds int) bool {
 	if p == nil {
 		return rng.IntN(odds) == 0
@@ -73,13 +74,14 @@ func (p *Profile) Draws(rng *rand.Rand, f Feature, odds int) bool {
 	return p.Has(f) || slices.Contains(p.Maybe, f) && rng.IntN(2) == 0
 }
 
-// Adds is like Draws, but always returns false for a broad run.
+// Adds is like Draws, but always returns false for a nil Profile.
 func (p *Profile) Adds(rng *rand.Rand, f Feature) bool { return p != nil && p.Draws(rng, f, 1) }
 
 // Has reports whether the profile has the feature under every seed.
 func (p *Profile) Has(f Feature) bool { return p != nil && slices.Contains(p.Always, f) }
 
-// Pace draws a client's pause between operations. A profile divides its upper bound by four.
+// Pace returns a random pause between a client's operations, from least to most. In a run with a Profile, most
+// is divided by four.
 func (r *Run) Pace(rng *rand.Rand, least, most time.Duration) time.Duration {
 	if r.Profile != nil {
 		most = max(least, most/4)
@@ -87,8 +89,9 @@ func (r *Run) Pace(rng *rand.Rand, least, most time.Duration) time.Duration {
 	return LogUniform(rng, least, most)
 }
 
-// safetyLimits returns the simulated time and the number of events that end the safety phase. A cluster
-// that is mostly down or retrying does little that is new.
+// safetyLimits returns the simulated time and the number of trace events after which the fault phase ends even
+// if the clients have not finished. A cluster that is mostly down or retrying would show little that is new in
+// a longer run.
 func (r *Run) safetyLimits() (length time.Duration, events uint64) {
 	length, events, ops := 20*time.Second, 200_000, r.Ops
 	if r.Profile != nil {

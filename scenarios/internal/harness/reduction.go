@@ -35,7 +35,8 @@ type Part struct {
 	Limit int `json:"limit,omitempty"`
 }
 
-// Reduction restricts a random run to some of its parts.
+// Reduction restricts a random run to some of its faults, clients and topics (see [Part]), in order to shrink
+// a failure.
 type Reduction struct {
 	Parts []Part `json:"parts"`
 	// Windows restricts repeating faults, by name, to some windows of time. Window 1 is the first
@@ -43,7 +44,8 @@ type Reduction struct {
 	Windows map[string][]int `json:"windows,omitempty"`
 	// Length is the simulated duration of the safety phase.
 	Length time.Duration `json:"length_ns"`
-	// SafetyOnly ends the run with the safety phase, so nothing is judged that needs a later one.
+	// SafetyOnly ends the run after the safety phase, in which the faults occur. The checks of later phases are
+	// skipped.
 	SafetyOnly bool `json:"safety_only,omitempty"`
 	// Variant, unless it is 0, selects another task schedule and other choices of the clients.
 	Variant int `json:"variant,omitempty"`
@@ -54,14 +56,15 @@ type Reduction struct {
 // Usage is what a part did in a run.
 type Usage struct {
 	Part
-	// Count is what Limit bounds, and Last is when the part was last active.
+	// Count is the number of the part's steps, repetitions or partitions (see Part.Limit). Last is when the part
+	// was last active.
 	Count int
 	Last  time.Duration
 	// Ops is the number of a client's recorded operations, or else of its steps.
 	Ops int
 }
 
-// Gate applies the run's reduction to one part and measures its usage.
+// Gate decides when one [Part] may act under the run's [Reduction], and records its [Usage].
 type Gate struct {
 	r       *Run
 	usage   Usage
@@ -95,7 +98,8 @@ func (r *Run) Gate(kind PartKind, name string) *Gate {
 	return g
 }
 
-// CountWith makes count the source of how often the part acted, for callers of Open.
+// CountWith makes the gate call count to learn how often the part has acted. It is for callers that use Open,
+// which unlike Pass counts nothing.
 func (g *Gate) CountWith(count func() int) *Gate {
 	g.count = count
 	return g
@@ -134,7 +138,8 @@ func (g *Gate) refresh() {
 	}
 }
 
-// Partitions returns how many of a topic's drawn partitions the run keeps. 0 removes the topic.
+// Partitions returns how many partitions a topic has under the run's Reduction. drawn is the number that the
+// seed chose. A result of 0 removes the topic.
 func (r *Run) Partitions(topic string, drawn int32) (kept int32) {
 	for g := r.Gate(TopicPart, topic); kept < drawn && g.Pass(); {
 		kept++
@@ -185,7 +190,8 @@ func (r *Run) variant(stream string) string {
 	return stream
 }
 
-// RunSafetyPhase calls start, and then runs until the clients have done enough.
+// RunSafetyPhase runs the phase in which the workloads run under faults. It calls start, and returns when the
+// clients have done enough operations or the phase reaches its limits.
 func (r *Run) RunSafetyPhase(start func(), clientsDone func() bool) {
 	r.endSetup()
 	r.World.Phase("safety")
@@ -201,7 +207,8 @@ func (r *Run) RunSafetyPhase(start func(), clientsDone func() bool) {
 	}
 	r.World.Run(func() bool {
 		if red != nil {
-			// With fewer faults the clients get more done. That must not end the phase before the faults that remain.
+			// A reduced run has fewer faults, so its clients finish sooner. That must not end the phase before the
+			// remaining faults are injected.
 			return r.sinceSafetyStart() >= limit || r.Rec.Ops() >= 8*max(r.Ops, defaultOps) || r.Aborted()
 		}
 		return !extended() && (r.Rec.Ops() >= r.Ops || clientsDone() || r.World.Trace.Count() > lastEvent) || r.Aborted()

@@ -16,11 +16,11 @@ import (
 // Options describes how to run a scenario.
 type Options struct {
 	Seed uint64
-	// Scenario is a name of scenarios.All; empty is the swarm.
+	// Scenario is the name of one of scenarios.All. Empty means [Swarm].
 	Scenario string
 	// Ops is how many client operations the workload aims at; 0 is 500.
 	Ops int
-	// Log may keep or write the trace's events; nil only hashes.
+	// Log, if set, keeps or writes the trace's events. If it is nil, they are only hashed.
 	Log *trace.Log
 	// Reduction, if set, restricts a random scenario to some of its parts.
 	Reduction *Reduction
@@ -166,8 +166,8 @@ func (r *Result) Replay() string {
 	return Options{Seed: r.Seed, Scenario: r.Scenario, Ops: r.options.Ops, Branches: r.options.Branches, Schedule: r.options.Schedule}.Command()
 }
 
-// Report is the run's line. For a failure it adds the invariant in words, the violations, a short
-// timeline, the seed's choices and the command that replays it.
+// Report returns the summary from Line. For a failure it adds the invariant in words, the violations, a short
+// timeline, the seed's choices and the command that replays the run.
 func (r *Result) Report() string {
 	var s strings.Builder
 	s.WriteString(r.Line())

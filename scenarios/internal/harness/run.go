@@ -72,7 +72,8 @@ type Run struct {
 	// Focus names a fault that a random run always has. The other faults are then rarer and clients
 	// slower, so that a workload whose operations take many steps gets through them.
 	Focus string
-	// BuggifyOdds enables the named buggify points, each for one call in n. The seed decides about the others.
+	// BuggifyOdds enables buggify points, the fault injection hooks in the nodes' code, by name. A point with the
+	// value n fires on one call in n. The seed decides about unlisted points.
 	BuggifyOdds map[string]int
 	// OnEvent is a script's hook for node events. Other code uses Observe.
 	OnEvent func(s *Server, e event.Event)
@@ -111,7 +112,7 @@ func (r *Run) AddCheck(c Check) {
 // Observe calls fn for every node event. fn runs inside the node's task and must not wait.
 func (r *Run) Observe(fn func(s *Server, e event.Event)) { r.observers = append(r.observers, fn) }
 
-// Wire returns the requests and responses on the network, from the first call on.
+// Wire returns the tap that observes requests and responses on the network. The first call installs it.
 func (r *Run) Wire() *wiretap.Tap {
 	if r.wire == nil {
 		r.wire = wiretap.New(r.World)

@@ -146,8 +146,8 @@ func (s *Server) serving() bool {
 	return false
 }
 
-// DeleteFutureReplica deletes the copy that a move has made of a partition's folder, if there is one.
-// disks.md asks for that when the folder is lost.
+// DeleteFutureReplica deletes a partition's future replica, the copy made by a move between log directories,
+// if there is one. disks.md tells operators to do so when the original folder is lost.
 func (s *Server) DeleteFutureReplica(folder string) (deleted bool) {
 	for _, dir := range s.Recovery.LogDirs {
 		for _, in := range s.Disk.List(dir) {
@@ -160,7 +160,7 @@ func (s *Server) DeleteFutureReplica(folder string) (deleted bool) {
 	return deleted
 }
 
-// HasSetAside reports whether a -stray folder of the partition durably reaches the offset.
+// HasSetAside reports whether a -stray folder of the named partition has a durable record at or above offset.
 func (s *Server) HasSetAside(name string, offset int64) (found bool) {
 	s.Disk.Walk(func(path string, _ int64) {
 		if strings.Contains(path, "/"+name[:min(len(name), 200)]) && strings.Contains(path, "-stray/") && strings.HasSuffix(path, ".log") {

@@ -18,7 +18,7 @@ import (
 	"seedlog/sim/simnet"
 )
 
-// The deadlines of the liveness phase, in simulated time.
+// The deadlines, in simulated time, by which the nodes must make progress once the faults are healed.
 const (
 	ReadyWithin  = 2 * time.Minute
 	finishWithin = 5 * time.Minute

@@ -6,18 +6,19 @@ import (
 	"seedlog/sim/simnet"
 )
 
-// noisySetupFor is how long a setup runs on the network that the seed drew.
+// noisySetupFor is how long a run's setup is exposed to the network faults that the seed chose.
 const noisySetupFor = time.Minute
 
-// setupNetwork keeps a lossy network from failing the setup, whose requests must succeed. A network
-// can lose so much that brokers are fenced faster than the quorum replicates those records.
+// setupNetwork keeps a lossy network from failing a run's setup, whose requests must succeed. A network can
+// lose so much that brokers are fenced faster than the quorum can replicate the fencing records.
 type setupNetwork struct {
 	noisy bool
 	// drawn holds the seed's network configuration while a calm one replaces it.
 	drawn *simnet.Config
 }
 
-// BeginSetup makes the network calm from noisySetupFor on, until the safety phase begins.
+// BeginSetup turns the network's faults off if the setup takes longer than noisySetupFor. They resume when the
+// fault phase begins.
 func (r *Run) BeginSetup() { r.setup.noisy = true }
 
 func (r *Run) calmSlowSetup() {

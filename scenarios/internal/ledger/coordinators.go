@@ -6,7 +6,7 @@ import (
 	"seedlog/node/meta"
 )
 
-// Stored is what a replay of a coordinator's log gives after a batch.
+// Stored is the state that a coordinator gets by replaying its log up to and including a batch.
 type Stored struct {
 	Groups       coordinator.Groups
 	Transactions coordinator.Transactions

@@ -30,7 +30,7 @@ type Ledger struct {
 	logs   map[logKey]*Log
 	byName map[string][]*Log
 	files  map[simdisk.File]*segment
-	// syncing holds the segments of each node that were synced and may still lack a durable name.
+	// syncing holds each node's segments whose data was synced, but whose directory entry may not be durable yet.
 	syncing map[*harness.Server][]*segment
 
 	settings map[meta.UUID]config.Topic
@@ -286,7 +286,7 @@ func (l *Ledger) settle(s *harness.Server) {
 		if seg.path = seg.file.Path(seg.path); seg.path == "" {
 			continue
 		}
-		// A batch that no sync covered may have survived a power loss torn.
+		// A batch that was never synced may still be in the file after a power loss, but torn.
 		for end := s.Disk.DurableEnd(seg.path); seg.synced < seg.flushed && seg.batches[seg.synced].end <= end; seg.synced++ {
 			b := seg.batches[seg.synced].Batch
 			if b.synced.add(s.ID); b.Log == l.Metadata.Log {

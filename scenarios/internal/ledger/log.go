@@ -13,7 +13,8 @@ import (
 	"seedlog/sim"
 )
 
-// Log is the history of one partition, over all its replicas and leaders. Its batches form a tree.
+// Log is the history of one partition, over all its replicas and leaders. Its batches form a tree through
+// Batch.Prev, which forks where the logs of two leaders diverge.
 type Log struct {
 	Topic   string
 	TopicID meta.UUID
@@ -114,7 +115,8 @@ func (r *replica) addTip(event uint64, b *Batch, end int64) {
 	r.tips = append(r.tips, Tip{b, end, event})
 }
 
-// Tips returns the ends that a node's log has had as leader since a trace event.
+// Tips returns each end that a node's log has had as leader, starting with the one that was current at the
+// trace event since.
 func (l *Log) Tips(node int32, since uint64) []Tip {
 	tips := l.replica(node).tips
 	n := len(tips)
@@ -145,7 +147,8 @@ func (l *Log) Find(epoch int32, last int64) *Batch {
 	return nil
 }
 
-// EndOf returns the last batch of a node's log when that ends at an offset, or nil.
+// EndOf returns the last batch of a node's log, given that its log end offset is end. It returns nil if the
+// node has had no such batch.
 func (l *Log) EndOf(node int32, end int64) *Batch {
 	if b := l.replica(node).ends[end]; b != nil {
 		return b
@@ -179,8 +182,8 @@ func (l *Log) wrote(node int32, stored *logfile.Batch, w *sim.World) (b *Batch, 
 	return b, first
 }
 
-// EndsRepairedGap reports whether b is the empty batch with which a repair ends a gap. No leader has
-// appended it, but one has appended its offset.
+// EndsRepairedGap reports whether b is the empty batch that a repair writes at the last offset of a gap in the
+// log. No leader has appended b itself, but some leader's log has reached b's offset.
 func (l *Log) EndsRepairedGap(b *logfile.Batch) bool {
 	if b.Count != 0 || b.ProducerID >= 0 || b.Base != b.Last || l.Find(b.Epoch, b.Last) != nil {
 		return false
@@ -198,8 +201,8 @@ func (l *Log) Term(epoch int32) *Term {
 	return nil
 }
 
-// Rule returns the weakest settings that a replica may have used in a leader epoch or later. It has
-// read the metadata up to the beginning of the epoch, and may lag behind the rest.
+// Rule returns the weakest commit settings that a replica may have used in the given leader epoch or later.
+// Such a replica has read the metadata up to the start of the epoch, but may have missed any later change.
 func (l *Log) Rule(epoch int32) Rule {
 	weakest, term := l.rules[len(l.rules)-1], l.Term(epoch)
 	for i := len(l.rules) - 1; i > 0 && (term == nil || l.rules[i].from > term.Began); i-- {
@@ -242,8 +245,9 @@ func (b *Batch) Unsynced(node int32) bool {
 // SyncedOn reports whether a node has synced the batch itself.
 func (b *Batch) SyncedOn(node int32) bool { return b.synced.has(node) }
 
-// Committed returns nil if the disks have allowed a leader to commit the batch: in some leader epoch
-// every member of the ISR has it, synced if the topic asks for that, and min.insync.replicas have it.
+// Committed returns nil if a leader could rightly have committed b by now, and otherwise the reason why not.
+// At least min.insync.replicas nodes must have had b. So must every ISR member of b's leader epoch or of a
+// later one, and with flush.messages=1 they must have synced it.
 func (b *Batch) Committed() error {
 	if b.committed {
 		return nil
@@ -279,7 +283,7 @@ func (b *Batch) replicated(t Term, rule Rule) error {
 	return nil
 }
 
-// CommittedTo returns nil if the disks have allowed a leader to commit everything below an offset.
+// CommittedTo is like [Batch.Committed], for all records below an offset.
 func (l *Log) CommittedTo(end int64) error {
 	if end <= l.Start || len(l.Batches) == 0 || end <= l.Batches[0].Base {
 		return nil

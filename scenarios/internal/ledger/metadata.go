@@ -14,8 +14,9 @@ import (
 	"seedlog/scenarios/internal/oracle"
 )
 
-// Metadata is the history of the metadata quorum. A batch is committed once a majority of the voters
-// has synced it, or a later one, in the epoch of that batch. No node can know that any earlier.
+// Metadata is the history of the metadata quorum. It treats a batch as committed as soon as a majority of the
+// voters has synced that batch, or a later one, while in the epoch of the synced batch. No node can learn of
+// the commit any earlier.
 type Metadata struct {
 	Log *Log
 	// Versions holds the state after each committed batch. The first is the empty one.
@@ -133,7 +134,8 @@ func (m *Metadata) Election(s *harness.Server) Election {
 	return e
 }
 
-// InEpochSince reports whether a node had not durably left an epoch at a trace event.
+// InEpochSince reports whether a node may still have been in epoch at the given trace event, because it had
+// not durably stored a higher one.
 func (m *Metadata) InEpochSince(node, epoch int32, event uint64) bool {
 	return !slices.ContainsFunc(m.elections[node], func(e Election) bool { return e.Epoch > epoch && e.since < event })
 }

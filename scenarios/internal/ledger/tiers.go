@@ -1,6 +1,7 @@
 package ledger
 
-// Inherit notes that a node's log continues the remote log after the batch. The store keeps that durable.
+// Inherit records that a node's local log starts right after b, which is in the object store. The store is
+// durable, so b and all earlier batches count as held and synced by the node.
 func (b *Batch) Inherit(node int32) {
 	r := b.Log.replica(node)
 	for x := b; x != nil; x = x.Prev {

@@ -22,7 +22,7 @@ const backoff = 100 * time.Millisecond
 type History struct {
 	// Now reads the clock that all clients share.
 	Now func() time.Duration
-	// OnReturn hears of each finished operation.
+	// OnReturn is called for each finished operation.
 	OnReturn func(*contract.Op)
 	ops      []*contract.Op
 }
@@ -204,8 +204,8 @@ func (c *Client) exchange(t *task.T, addr string, req kmsg.Request) kmsg.Respons
 }
 
 // abandon closes a connection whose requests got no response. They may still reach the broker at any later
-// time. If the protocol could not tell such a late request from a newer one, abandon discards it instead,
-// because the contract does not cover that case.
+// time. If the protocol could not tell such a late request from a newer one, abandon discards the request
+// instead, because the guarantees of docs/durability.md do not cover that case.
 func (c *Client) abandon(conn *client.Conn, key kmsg.Key) {
 	if key == kmsg.OffsetCommit || key == kmsg.InitProducerID || c.Library.protocol1 && c.fencing.TransactionalID != "" {
 		conn.Abort()

@@ -26,7 +26,8 @@ type Cursor struct {
 	epoch int32
 }
 
-// leader is the destination of a cursor's requests. It stores the leader's epoch in the request.
+// leader returns a destination that finds the leader of the cursor's partition, and stores its leader epoch in
+// *epoch. It ignores a leader whose epoch is older than the cursor's.
 func (c *Client) leader(at *Cursor, epoch *int32) destination {
 	return func(t *task.T) (addr string) {
 		if addr, *epoch = c.Env.Find(t, at.Topic, at.Index); *epoch < at.epoch {

@@ -36,7 +36,7 @@ func (b *batch) size() int32 { return int32(len(b.records)) }
 type queue struct {
 	Partition
 	batches []*batch
-	// identity is that of the numbered batches.
+	// identity is the producer ID and epoch under which the batches got their sequence numbers.
 	identity
 	// next is the sequence of the next new batch, and acknowledged follows the last acknowledged one.
 	next, acknowledged int32

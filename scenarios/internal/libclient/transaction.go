@@ -39,7 +39,8 @@ func (p *Producer) note(r reaction) {
 	p.bumping = p.bumping || r == bump && p.Library.protocol1
 }
 
-// extend sends a request that adds to the transaction, and reports whether that can go on.
+// extend sends a request that adds to the transaction. It returns false if the transaction has failed and must
+// be aborted.
 func (p *Producer) extend(t *task.T, to destination, req kmsg.Request) bool {
 	if !p.txn.failed {
 		p.txn.started = true
@@ -60,7 +61,7 @@ func (p *Producer) addPartition(t *task.T, to Partition) bool {
 	})
 }
 
-// SendOffset adds a group's offset to the transaction, and reports whether that can go on.
+// SendOffset adds a group's offset to the transaction. It returns false if the transaction must be aborted.
 func (p *Producer) SendOffset(t *task.T, group string, of Partition, offset int64) bool {
 	op := p.begin(contract.Op{Kind: contract.Commit, Group: group, Partition: of.String(), Offset: offset, Txn: p.txn.name})
 	if p.Library.protocol1 {

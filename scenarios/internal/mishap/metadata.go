@@ -14,8 +14,9 @@ import (
 	"seedlog/node/quorum"
 )
 
-// loseMajority creates the topic orders, and then gives two of three voters empty disks or copies from before that.
-// The third voter and a broker survive. All nodes are down afterwards.
+// loseMajority starts four nodes, creates the topic "orders", and kills all nodes. It then gives two of the
+// three voters (others) empty disks, or backups from before the topic existed. The third voter and a broker
+// (survivors) keep their disks.
 func (w *world) loseMajority() (survivors, others []*machine) {
 	n := w.cluster(4)
 	survivors, others = []*machine{n[0], n[3]}, n[1:3]

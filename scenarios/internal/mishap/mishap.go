@@ -1,6 +1,7 @@
-// Package mishap gives nodes the wrong directories: empty ones, old copies, or copies of a running node's.
-// Such a cluster may have two metadata logs, which the checks of a run forbid. So each mishap has a world
-// of its own, whose shape the seed chooses.
+// Package mishap tests operator errors that start nodes with the wrong data directories: empty ones, old
+// backups, or copies from a running node. The nodes' metadata logs may then diverge, which the usual checks of
+// a [harness.Run] would report as a bug. Each scenario therefore builds its cluster in a separate sim.World,
+// which those checks do not watch. The seed chooses details such as a static or dynamic quorum.
 package mishap
 
 import "seedlog/scenarios/internal/harness"

@@ -30,13 +30,14 @@ import (
 
 const metadataLog = "/data/" + oracle.MetadataDir
 
-// world is a cluster without the checks of a run. Its steps do nothing after the first failure.
+// world is a simulated cluster that the checks of harness.Run do not watch. It keeps the first failure in err,
+// and skips the scenario's steps after that.
 type world struct {
 	*sim.World
 	rng    *rand.Rand
 	voters int32
 	static bool
-	// recovered means that new disks join a recovered quorum, and get no voters.
+	// recovered means that the quorum has been recovered, so new disks are formatted without initial voters.
 	recovered bool
 	err       error
 }

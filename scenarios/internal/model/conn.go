@@ -116,7 +116,7 @@ func is(code int16, errs ...*kerr.Error) bool {
 // now returns the number of trace events so far.
 func (c *Client) now() uint64 { return c.Run.World.Trace.Count() }
 
-// lostSince reports whether a topic has had a permitted loss since a number of trace events.
+// lostSince reports whether a topic has had a permitted data loss since the given result of now.
 func (c *Client) lostSince(topic *client.Topic, events uint64) bool {
 	return c.Run.LostSince(topic.Name, events)
 }

@@ -26,7 +26,8 @@ type group struct {
 	leader            string
 	offset            int64 // committed last, or -1
 	topic             string
-	// began is the number of trace events at the start, and loads the coordinator loads when the state was last known.
+	// began is the number of trace events at the start. loads is the number of coordinator loads when the group's
+	// state was last known.
 	began uint64
 	loads int64
 	// lost is set once the state is unknown.
@@ -216,8 +217,8 @@ func (g *group) restartStatic() {
 	g.expect(pick(g.Rand, g.refusedHeartbeat, g.commit)(&old, g.generation), kerr.FencedInstanceID, "a request of a replaced static member")
 }
 
-// rebalance takes the group to its next generation. joining has sent its JoinGroup already, or is
-// nil. The rebalance is due within the given time.
+// rebalance takes the group to its next generation. joining is a member that has already sent its JoinGroup,
+// or nil. within is how long the coordinator may take to announce the rebalance to the others.
 func (g *group) rebalance(joining *member, within time.Duration) {
 	others := slices.DeleteFunc(slices.Clone(g.members), func(m *member) bool { return m == joining })
 	g.awaitRebalance(others, within)

@@ -51,8 +51,9 @@ func (c *Client) checkPartition(topic *client.Topic, index int32) *logView {
 	return v
 }
 
-// servesLostRecords reports whether a fetch at an offset has read what a permitted loss took, from a broker
-// that is not the newest leader and has yet to truncate it.
+// servesLostRecords reports whether got, the result of a fetch at offset, may be records that the partition
+// has lost in a permitted data loss. A broker other than the newest leader serves those until it truncates its
+// log.
 func (v *logView) servesLostRecords(offset int64, got []logfile.Batch) bool {
 	took := func(l checker.Loss) bool { return offset >= l.Offset && (len(got) == 0 || got[0].Epoch < l.Epoch) }
 	if v.Run.Monitor == nil || !slices.ContainsFunc(v.Run.LossesOf(v.name()), took) {
@@ -105,7 +106,7 @@ func (v *logView) read() bool {
 
 func (v *logView) name() string { return fmt.Sprintf("%s-%d", v.topic.Name, v.index) }
 
-// failf reports a violation if the view still holds.
+// failf reports a violation, unless the view has become outdated.
 func (v *logView) failf(invariant, format string, args ...any) {
 	if now := v.listOffset(-2, v.epoch); now.ErrorCode == 0 && now.Offset == v.start {
 		v.Rec.Failf(invariant, v.name(), "%s (%s leads in epoch %d, log start %d)", fmt.Sprintf(format, args...), v.addr, v.epoch, v.start)

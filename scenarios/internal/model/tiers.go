@@ -20,7 +20,8 @@ const (
 	earliestPending = -6
 )
 
-// downloading excuses a response without records for an offset that the broker has to download.
+// downloading reports whether a Fetch response may lack records because the broker must first download them
+// from the object store.
 func (v *logView) downloading(offset int64, got *kmsg.FetchResponseTopicPartition) bool {
 	return got.ErrorCode == 0 && len(got.RecordBatches) == 0 && v.Rec.ExcuseDownload(v.name(), v.addr, offset)
 }

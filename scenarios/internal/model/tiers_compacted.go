@@ -64,8 +64,8 @@ func (c *Client) CheckOnceCompacted(topic *client.Topic) {
 	}
 }
 
-// writeKeys writes batches of one record, most of which later ones replace, also the first. It returns the
-// offsets of the latest records of all keys in order, or nil if a write failed.
+// writeKeys writes single-record batches with repeating keys, so that compaction can remove most of them,
+// including the first. It returns the sorted offsets of each key's latest record, or nil if a write failed.
 func (c *Client) writeKeys(topic *client.Topic) (latest []int64) {
 	leader, offsets := c.dialLeader(topic, 0), map[byte]int64{}
 	defer leader.close()

@@ -16,8 +16,8 @@ import (
 	"seedlog/scenarios/internal/harness"
 )
 
-// topicModel is a topic that only one client changes. A broker may lag behind and a request may take
-// effect late, so it holds everything that was ever requested.
+// topicModel tracks a topic that only one client changes. It remembers every value that was ever requested,
+// because a broker may lag and a request may take effect late.
 type topicModel struct {
 	*conn
 	name       string

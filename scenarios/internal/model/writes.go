@@ -141,7 +141,8 @@ func (w *writer) next() {
 	}
 }
 
-// retry repeats a batch. The last five get their offsets, and older ones are known as duplicates.
+// retry resends an acknowledged batch. The broker must answer any of the last five with its original offset,
+// and recognize an older one as a duplicate.
 func (w *writer) retry() {
 	back := w.Rand.IntN(min(8, len(w.acked)))
 	old := w.acked[len(w.acked)-1-back]

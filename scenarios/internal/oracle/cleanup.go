@@ -129,8 +129,8 @@ func (s *Node) policies(topic string, images []*meta.Image) (list []store.Policy
 	return list
 }
 
-// intact counts one check of a log. It excuses the check and returns false if a fault has damaged the log or
-// dropped its writes.
+// intact reports whether check c can be applied to the log in dir, because no fault has damaged the log or
+// dropped its writes. It also records in the run's statistics whether c was applied or skipped.
 func intact(s *Node, c checker.Check, dir string) bool {
 	s.r.Count(c, 1)
 	return !((s.Recovery.damaged(dir) || s.Recovery.forgot(dir)) && s.r.Excuse(c, checker.DroppedWrites))
@@ -162,7 +162,8 @@ func (c *Cleanup) swapped(s *Node, path string) {
 	c.checkExpired(s, name)
 }
 
-// repaired archives the deleted batches that a repaired segment leaves out. No replica serves those.
+// repaired adds to the partition's Archive the batches that a repair left out of a segment because their
+// records were already deleted. No replica serves those batches.
 func (c *Cleanup) repaired(s *Node, swap string) {
 	name, start := Base(Parent(swap)), int64(0)
 	for _, o := range c.r.nodes {
@@ -179,7 +180,7 @@ func (c *Cleanup) repaired(s *Node, swap string) {
 	}
 }
 
-// durableEnd is the offset below which a power loss takes nothing of a log.
+// durableEnd returns the offset below which a log would survive a power loss.
 func durableEnd(s *Node, dir string, p *store.Partition) int64 {
 	for _, seg := range p.Segments {
 		size := s.Disk.DurableEnd(fmt.Sprintf("%s/%020d.log", dir, seg.Base))
@@ -190,8 +191,9 @@ func durableEnd(s *Node, dir string, p *store.Partition) int64 {
 	return p.LogEndOffset()
 }
 
-// committed treats an offset that cleanup relies on as a reported high watermark, so every electable replica
-// must reach it (I3).
+// committed checks that the records that retention or compaction relied on are committed. It passes the offset
+// below to the Monitor as if s had reported it as a high watermark, so every electable replica must reach it
+// (I3).
 func (c *Cleanup) committed(s *Node, name string, below int64) {
 	if g, log := c.r.Monitor, c.r.Rec.Index(name); g != nil && log >= 0 && below > g.Replicas.HighWatermark(name) {
 		g.onResponse(client.Told{Log: log, Below: below, By: s.Addr(), Epoch: -1})
@@ -199,7 +201,8 @@ func (c *Cleanup) committed(s *Node, name string, below int64) {
 	}
 }
 
-// startsStored checks the log start offsets that neither DeleteRecords nor another replica explains.
+// startsStored checks the log start offsets in the checkpoint file at path. If one has advanced further than a
+// DeleteRecords request or another replica's log start explains, the retention settings must justify it.
 func (c *Cleanup) startsStored(s *Node, path string) {
 	stored := s.Recovery.ReadCheckpoint(path)
 	for _, name := range slices.Sorted(maps.Keys(stored)) {
@@ -227,8 +230,9 @@ func (c *Cleanup) startsStored(s *Node, path string) {
 	}
 }
 
-// decidedWith returns the settings under which a replica decided to delete beyond offset from. If offset to
-// was a segment boundary then, it need not be one now, because tiering may have evicted that segment.
+// decidedWith returns the retention settings under which a replica decided to raise its log start above the
+// offset from. It sets Exact if the new log start, to, was a segment boundary at the time of the decision. The
+// disk may no longer show that boundary, because tiering may have evicted the segment.
 func (c *Cleanup) decidedWith(name replicaName, from, to int64) (policies []store.Policy) {
 	c.decisions[name] = slices.DeleteFunc(c.decisions[name], func(d decision) bool { return d.offset <= from })
 	for _, d := range c.decisions[name] {
@@ -252,8 +256,8 @@ func (c *Cleanup) NoteIdle() {
 	}
 }
 
-// Verify checks the disks of stopped nodes. idleSinceMs is, by node id, a time on its clock after
-// which nothing was appended and retention was checked.
+// Verify checks the disks of stopped nodes. idleSinceMs maps each node id to a time on that node's clock.
+// After that time the node appended nothing, and applied retention at least once.
 func (c *Cleanup) Verify(idleSinceMs map[int32]int64) {
 	replicas := map[string][]store.Replica{}
 	for _, s := range c.r.nodes {

@@ -90,9 +90,9 @@ type nodeDir struct {
 }
 
 // checkReplicas checks each replica of a partition. If clients used the partition, it also compares the
-// replicas byte for byte (I1); a coordinator's writes during shutdown may reach only some. It returns the
-// replica with the lowest start, and the start offsets of the leader epochs. cuts are the partition's
-// permitted losses.
+// replicas byte for byte (I1). Other partitions may differ, because a coordinator's writes during shutdown may
+// reach only some replicas. cuts are the partition's permitted data losses. It returns the replica with the
+// lowest log start, and the start offsets of the leader epochs.
 func (j *ClusterJudge) checkReplicas(name string, dirs []nodeDir, used bool, cuts []history.Cut, v *checker.Verdict) (longest *store.Partition, epochs []history.EpochStart) {
 	var lost, forgot []int64
 	for _, c := range cuts {

@@ -24,7 +24,8 @@ func (g *Monitor) Committed(s *Node, e storage.HighWatermarkRaised) {
 	if p == nil {
 		return
 	}
-	// Reading this partition alone is cheap. The full check decides whether a short log is excused.
+	// Read only this partition first, which is cheap. If a replica's log looks too short, the full check decides
+	// whether that is a violation.
 	for _, o := range g.r.nodes {
 		if p.Member(o.ID) {
 			g.partition(o, name)

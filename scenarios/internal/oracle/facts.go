@@ -43,7 +43,8 @@ func (s *Node) HandleFact(fact any) {
 	}
 }
 
-// LossesOf returns the permitted losses that took committed records from a partition.
+// LossesOf returns a partition's permitted losses: the occasions on which it lost committed records to faults
+// that it is not required to survive.
 func (r *Oracle) LossesOf(partition string) checker.Losses { return r.ledger.Of(partition) }
 
 // noteLoss notes a permitted loss that clients of a partition may notice.
@@ -68,7 +69,7 @@ func (r *Oracle) keyLosses(topic, key string) checker.Losses {
 	return r.LossesOf(fmt.Sprintf("%s-%d", topic, coord.Partition(key, r.partitions[topic])))
 }
 
-// producerClock knows when producers wrote by the brokers' clocks, whatever their records say.
+// producerClock tracks when producers wrote according to the brokers' clocks, regardless of record timestamps.
 type producerClock struct {
 	reached map[string][]reachedOffset // by partition, ascending
 	// slowestMs is the lowest difference between a node's wall clock and the simulated time, or 0.
@@ -111,11 +112,12 @@ func (c *producerClock) wroteMs(partition string, offset int64) int64 {
 type expiry struct {
 	node           int32
 	logEnd, idleMs int64
-	// removed lists the producers of a periodic expiry. It is nil for a load.
+	// removed lists the producers that a periodic expiry removed. It is nil if the expiry was part of loading the
+	// log.
 	removed []int64
 }
 
-// mayExpireProducers notes a load of producer state, which leaves out the expired.
+// mayExpireProducers records that a replica has loaded its producer state, which drops any expired producers.
 func (s *Node) mayExpireProducers(partition string, logEnd int64) {
 	s.noteExpiry(partition, logEnd, nil)
 }
@@ -125,7 +127,7 @@ func (s *Node) noteExpiry(partition string, logEnd int64, removed []int64) {
 	s.r.expiries[partition] = append(s.r.expiries[partition], expiry{s.ID, logEnd, s.LatestUnixMilli() - s.Config.ProducerIDExpirationMs, removed})
 }
 
-// partitionOfFolder returns the partition of a folder, which may be the copy of a move.
+// partitionOfFolder returns the partition of a folder. It also accepts the folder of a future replica.
 func partitionOfFolder(name string) string {
 	if strings.HasSuffix(name, "-future") {
 		return name[:max(0, strings.LastIndexByte(name, '.'))]
@@ -133,7 +135,7 @@ func partitionOfFolder(name string) string {
 	return name
 }
 
-// TopicOfFolder returns the topic of a partition's folder, which may be the copy of a move.
+// TopicOfFolder returns the topic of a partition's folder. It also accepts the folder of a future replica.
 func TopicOfFolder(path string) string { return topicOf(partitionOfFolder(Base(path))) }
 
 // ProducerExpired calls ExpiredBetween. It ignores the record timestamp argument, on which expiry does not
@@ -158,8 +160,8 @@ func (s *Node) ForgottenSince(partition string, producer, after int64) store.For
 	return f
 }
 
-// ExpiredBetween reports whether a replica expired producers that were idle since the offset after, while its
-// log ended above that and at most at upTo.
+// ExpiredBetween reports whether some replica may have expired a producer whose last batch is at the offset
+// after. It considers only expiries at which the replica's log end was in (after, upTo].
 func (r *Oracle) ExpiredBetween(partition string, after, upTo int64) bool {
 	lastMs := r.producerClock.wroteMs(partition, after)
 	return slices.ContainsFunc(r.expiries[partition], func(e expiry) bool { return after < e.logEnd && e.logEnd <= upTo && lastMs <= e.idleMs })

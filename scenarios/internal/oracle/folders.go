@@ -34,8 +34,8 @@ type folder struct {
 	// kept is the number of unchanged entries.
 	kept    int
 	changed bool
-	// written is set if the bounds of the log have changed and the process serves, and moved if the
-	// process has moved the replica here.
+	// written is set if the log's start or end has changed and the process is serving. moved is set if the process
+	// has moved the replica into this folder.
 	written, moved bool
 }
 
@@ -88,7 +88,8 @@ func (w *watched) identify(s *Node, path string) bool {
 	return ok
 }
 
-// partition reads all known folders of a partition on a node. It then passes the replica's to the checks.
+// partition reads all known folders of a partition on a node, and passes the one that holds the replica to the
+// checks.
 func (g *Monitor) partition(s *Node, name string) {
 	var replicas []folder // one for each topic that had the name
 	for _, dir := range s.Recovery.LogDirs {

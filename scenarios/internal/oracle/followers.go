@@ -1,6 +1,7 @@
 package oracle
 
-// readStart notes a log start that a node has stored. It may have crashed before it announced it.
+// readStart records the log start offset on a node's disk, since the node may have crashed after storing the
+// offset and before reporting it.
 func (g *Monitor) readStart(s *Node, name string) {
 	for _, dir := range s.Recovery.LogDirs {
 		g.starts[name] = max(g.starts[name], s.Recovery.ReadCheckpoint(dir + "/log-start-offset-checkpoint")[name])
@@ -10,9 +11,9 @@ func (g *Monitor) readStart(s *Node, name string) {
 	}
 }
 
-// HighestStart returns the highest log start offset that a node has had for a partition, which includes
-// the one that s has stored. ok is false for a partition that no client of the history uses, whose
-// files a workload may have set up.
+// HighestStart returns the highest log start offset that any node has had for the named partition, including
+// the one now on the disk of s. ok is false if the partition is not in the clients' history. A workload may
+// have written such a partition's files directly.
 func (g *Monitor) HighestStart(s *Node, name string) (start int64, ok bool) {
 	g.readStart(s, name)
 	return g.starts[name], g.r.Rec.Index(name) >= 0

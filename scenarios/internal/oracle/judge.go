@@ -69,8 +69,8 @@ func (j *Judge) Dirs() (paths []string) {
 }
 
 // isPartition reports whether a folder name is a partition's, and not that of a future, stray or deleted
-// replica. Those end in a word. Dots prove nothing, because a corrupted request from client.Rude can create a
-// topic with one.
+// replica, which ends in a word instead of a number. Testing for the dot in those names would not work,
+// because a corrupted request from client.Rude can create a topic whose name has a dot.
 func isPartition(name string) bool {
 	i := strings.LastIndexByte(name, '-')
 	if i < 1 || strings.HasPrefix(name, ForeignPrefix) {

@@ -48,9 +48,10 @@ func leaderChange(b *logfile.Batch) bool {
 	return err == nil && len(records) > 0 && len(records[0].Key) == 4 && binary.BigEndian.Uint16(records[0].Key[2:]) == 2
 }
 
-// checkSnapshot checks I35: a metadata log that begins at start has an intact snapshot that ends between start
-// and the log end. A snapshot may end above the log only while it replaces it and the log has no records left;
-// segments are emptied and removed one by one. read returns either a file's current or its durable content.
+// checkSnapshot checks I35: if the metadata log at path begins at start > 0, it must have an intact snapshot
+// that ends between start and the log end. If the log is empty, the snapshot may also end above it. That
+// happens while a snapshot replaces the log, whose segments are emptied and removed one by one. read returns
+// either a file's current or its durable content.
 func (g *Recovery) checkSnapshot(path string, start int64, read func(name string) ([]byte, bool)) {
 	if start == 0 {
 		return

@@ -155,7 +155,8 @@ func TestAnEarlierTopicsDirectoryIsIgnored(t *testing.T) {
 	}
 }
 
-// The monitor scans only after two moves, the second of which could not remove its source.
+// A replica moves between log directories twice before the monitor scans, and the second move leaves its
+// source folder behind.
 func TestAFolderThatAMoveLeftBehindIsNotTheReplica(t *testing.T) {
 	s := stoppedNode(t)
 	g := monitorFor(s, "/data", "/more", "/third")
@@ -369,8 +370,8 @@ func TestASnapshotTakesTheLogsPlace(t *testing.T) {
 	}
 }
 
-// After a permitted loss, a broker that has not led since may report the old log. Its response counts only
-// below the loss, while the leader's always counts.
+// After a permitted data loss, a broker that has not led since may still report the old log. Its response
+// proves offsets committed only if they are below the lost ones. The leader's response always does.
 func TestOldLeadersResponsesAreIgnoredAboveALoss(t *testing.T) {
 	const log, name, cutAt, epoch = 0, "t-0", 9, 3
 	for _, c := range []struct {

@@ -158,8 +158,9 @@ func (s *Node) spoiledSince(path string, syncs int) bool {
 	return slices.ContainsFunc(s.Disk.Forgotten()[syncs:], of) || slices.ContainsFunc(s.Disk.Damages(), func(d simdisk.Damage) bool { return of(d.Path) })
 }
 
-// Intact counts one check of a file or folder. If that is [Node.Spoiled], it excuses the check and returns
-// false. Dropped writes excuse a partition's folder only until a later process has recovered its log.
+// Intact reports whether check c can be applied to the file or folder at path, because it is not
+// [Node.Spoiled]. It ignores dropped writes to a partition's folder once a later process has recovered that
+// log. It also records in the run's statistics whether c was applied or skipped.
 func (s *Node) Intact(c checker.Check, path string) bool {
 	s.r.Count(c, 1)
 	return !(s.spoiledSince(path, min(s.recoveredFrom[path], len(s.Disk.Forgotten()))) && s.r.Excuse(c, checker.DroppedWrites))

@@ -14,7 +14,7 @@ type Oracle struct {
 	Rec   *client.Recorder
 	// Monitor follows the logs of a cluster. It is nil for a single broker.
 	Monitor *Monitor
-	// Bucket has what the object store has held. It is empty unless the run checks its promises.
+	// Bucket is the history of the object store. It is empty unless package promise watches the run.
 	Bucket  *remote.Bucket
 	Verdict checker.Verdict
 	// Found is set when a check has failed and the run should end.
@@ -55,10 +55,11 @@ func New(w *sim.World, rec *client.Recorder, topics func() []*client.Topic) *Ora
 	return r
 }
 
-// Count notes n operations that a check applies to.
+// Count adds n to the number of operations that a check applied to, for the run's statistics.
 func (r *Oracle) Count(c checker.Check, n int) { r.Verdict.Count(c, n) }
 
-// Excuse notes that an exemption kept a check from judging one counted operation. It returns true.
+// Excuse records that a check skipped one of the operations passed to Count, because of the given exemption.
+// It always returns true, so that it can be part of a condition.
 func (r *Oracle) Excuse(c checker.Check, e checker.Exemption) bool { return r.Verdict.Excuse(c, e) }
 
 // Failf notes a broken invariant.

@@ -21,9 +21,9 @@ type Recovery struct {
 	// expected holds the expected result of the current process's recovery, by partition directory.
 	expected map[string]store.Recovered
 	Pending  bool
-	// forgotten is how many syncs had forgotten their data before the boot.
+	// forgotten is how many failed syncs had dropped data before the boot.
 	forgotten int
-	// before is the bytes of the logs of each log directory when the incarnation began.
+	// before is the total size of the logs in each log directory when the process started.
 	before     map[string]int64
 	lastLeader leaderRecord
 	// topicIDs are those of the folders before the boot. A folder whose creation was cut short has none.
@@ -36,8 +36,9 @@ type Recovery struct {
 	witnesses map[string]witness
 }
 
-// LostDerivedFiles notes that a folder has lost derived files. It excuses the indexes of the segments
-// with these base offsets from the checks before a boot, until the log is loaded.
+// LostDerivedFiles records that a fault has removed or truncated files that the node can rebuild, such as
+// indexes. Until the folder's log is loaded again, the checks before a boot skip the indexes of the segments
+// with the given base offsets.
 func (g *Recovery) LostDerivedFiles(path string, segments []int64) {
 	g.rebuilding[path] = append(g.rebuilding[path], segments...)
 }
@@ -106,8 +107,9 @@ func (g *Recovery) topicID(path string) string {
 	return id
 }
 
-// forgetRemoved drops the expectations of folders that a start may remove: those without a topic id
-// and a record, and those of a deleted topic. A new topic may have taken the path.
+// forgetRemoved deletes from g.expected the folders that a starting node may remove: those with neither a
+// topic id nor a record, and those of a deleted topic. It compares topic ids, because a new topic may have
+// taken the path.
 func (g *Recovery) forgetRemoved() {
 	maps.DeleteFunc(g.expected, func(path string, rec store.Recovered) bool {
 		was := g.topicIDs[path]

@@ -175,10 +175,10 @@ func (s *Node) ReportedHighWatermark(topic *client.Topic, highWatermark int64, a
 	}
 }
 
-// checkStray checks I32 when a broker sets a log aside as stray. The replica must not have been assigned to it
-// since before its start (KAFKA-13127), however far its metadata lags. It may not know of a newer assignment
-// yet, because the quorum's leader learns of commits late. That is safe: nothing relies on a new replica
-// before it has fetched.
+// checkStray checks I32 when a broker sets a log aside as stray. That is a violation if the replica has been
+// assigned to the broker since before the broker started, however far its metadata lags (KAFKA-13127). The
+// broker may not know of a later assignment yet, because the quorum's leader learns of commits after the
+// monitor does. Setting such a log aside is safe, since nothing relies on a new replica before it has fetched.
 func (g *Monitor) checkStray(s *Node, e event.LogStray) {
 	g.Refresh()
 	p := g.Quorum.State.Named(e.Log)

@@ -91,9 +91,9 @@ func (c cut) before(told client.Told) bool {
 	return told.Asked < c.at || told.Epoch >= 0 && told.Epoch < c.epoch
 }
 
-// stranded reports whether a response shows offsets beyond the last permitted loss, from a broker that had not
-// led since. An old leader or a follower serves its old log until it learns of the new leader. Ignoring a
-// follower misses nothing, since its high watermark comes from a leader.
+// stranded reports whether told shows offsets that were lost in c, and comes from a broker that had not led
+// since that loss. An old leader or a follower serves its old log until it learns of the new leader. Ignoring
+// a follower's response hides no violation, since its high watermark comes from a leader.
 func (g *Monitor) stranded(name string, c cut, told client.Told) bool {
 	if told.Below <= c.offset {
 		return false

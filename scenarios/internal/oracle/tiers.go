@@ -28,15 +28,15 @@ func (g *Recovery) RemoteLog(folder string) *remote.Log {
 	return g.r.Bucket.Log(remote.Location{Topic: id, Generation: e.Generation, Partition: PartitionOfFolder(folder)})
 }
 
-// PartitionOfFolder returns the index of a partition's folder, which may be the copy of a move.
+// PartitionOfFolder returns the partition index of a folder. It also accepts the folder of a future replica.
 func PartitionOfFolder(path string) int32 {
 	name := partitionOfFolder(Base(path))
 	index, _ := strconv.ParseInt(name[len(topicOf(name))+1:], 10, 32)
 	return int32(index)
 }
 
-// retained returns what retention measures when it moves a log start up from an offset: all remote segments
-// that were listed then, and the local records after them.
+// retained returns the log as retention saw it while the log start offset was from: the remote segments from
+// that offset on, followed by the folder's local segments.
 func (g *Recovery) retained(folder string, from int64) *store.Partition {
 	local, log := g.ParseLogs(folder), g.RemoteLog(folder)
 	if log == nil || len(local.Segments) == 0 {

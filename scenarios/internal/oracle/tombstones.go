@@ -2,8 +2,9 @@ package oracle
 
 import "seedlog/checker"
 
-// checkExpired checks I23 for the tombstones and markers that a swap removes for their age. The committed
-// metadata must record the expiry, so that a replica which missed them can detect that.
+// checkExpired checks I23 for the tombstones and transaction markers that compaction removes because of their
+// age. The committed metadata must record the expiry, so that a replica which never fetched them can detect
+// that it missed some.
 func (c *Cleanup) checkExpired(s *Node, name string) {
 	expired := c.r.archives[name].Expired()
 	if c.r.Monitor == nil || len(expired) == 0 {

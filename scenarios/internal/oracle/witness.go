@@ -16,8 +16,9 @@ type witness struct {
 	start int64
 }
 
-// BeforeLoss calls fn right before each fault that may lose records of a single broker, so that it can
-// judge them while they exist. logs has the partitions that no earlier fault has spoiled, by name.
+// BeforeLoss registers fn to be called right before each fault that may lose records of a single broker, so
+// that fn can check the records while they exist. logs has the partitions that no earlier fault has damaged,
+// by name.
 func (r *Oracle) BeforeLoss(fn func(logs map[string]*store.Partition)) {
 	r.beforeLoss = append(r.beforeLoss, fn)
 }

@@ -17,8 +17,8 @@ const (
 	writePause     = 100 * time.Millisecond
 )
 
-// writer produces to one partition with acks=all. It depends on the brokers as much as a client can: it waits
-// for each response, and asks the same broker for metadata until that one closes the connection.
+// writer produces to one partition with acks=all. It does nothing by itself to avoid a failing broker: it
+// waits for each response, and asks the same broker for metadata until that broker closes the connection.
 type writer struct {
 	r     *harness.Run
 	env   client.Env

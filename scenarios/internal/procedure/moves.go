@@ -12,10 +12,11 @@ import (
 	"seedlog/scenarios/internal/harness"
 )
 
-// UnmovedTopic is a topic that no plan moves, because an operator works on its files.
+// UnmovedTopic is a topic that is never reassigned, because a simulated operator works on its files.
 const UnmovedTopic = "operated"
 
-// Rebalance does what `seedlog cluster rebalance` does. It makes up the sizes, so that bytes are uneven.
+// Rebalance does what `seedlog cluster rebalance` does. It invents the partition sizes, so that the brokers'
+// loads look uneven.
 func Rebalance() Procedure {
 	return Procedure{Name: "rebalance", Follow: func(o *Operator) bool {
 		brokers, partitions := PlacementOf(o.Run)
@@ -71,8 +72,8 @@ func Resize() Procedure {
 	}}
 }
 
-// PlacementOf returns the planner's input from the committed metadata. Partitions that are being moved or
-// have no leader are fixed.
+// PlacementOf builds the input of the reassignment planner from the committed metadata. Partitions that are
+// being moved or have no leader are marked as unmovable.
 func PlacementOf(r *harness.Run) (brokers []placement.Broker, partitions []placement.Partition) {
 	r.Monitor.Refresh()
 	state := r.Monitor.Quorum.State

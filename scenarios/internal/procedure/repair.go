@@ -19,9 +19,9 @@ import (
 	"seedlog/storage"
 )
 
-// RepairOffline damages a batch on a stopped node and follows "Repair the only copy" of self-repair.md.
-// Only the topic, which must have one replica and no other client, gets damage that loses records.
-// Other logs get a wrong offset or leader epoch, which the repair must restore, or no damage.
+// RepairOffline damages a batch on a stopped node and follows "Repair the only copy" of self-repair.md. Damage
+// that loses records is confined to the given topic, which must have one replica and no other client. Any
+// other log gets at most a wrong offset or leader epoch, which the repair must correct.
 func RepairOffline(topic *client.Topic) Procedure {
 	return Procedure{Name: "offline-repair", Follow: func(o *Operator) bool {
 		s := o.leader(topic)

@@ -37,7 +37,7 @@ func (o *Operator) abortOngoing() bool {
 	return ok && (resp.ErrorCode == 0 || resp.ErrorCode == kerr.ConcurrentTransactions.Code)
 }
 
-// AbortHanging leaves transactions on a topic that no coordinator knows, and aborts them as
+// AbortHanging opens transactions on a topic without telling any coordinator, and then aborts them as
 // transactions.md says. It needs transaction.partition.verification.enable=false.
 func AbortHanging(topic *client.Topic) Procedure {
 	return Procedure{Name: "hanging-transaction-abort", Follow: func(o *Operator) bool {

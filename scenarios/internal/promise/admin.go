@@ -30,7 +30,7 @@ func metadataListed(m *message, _ *kmsg.MetadataRequest, resp *kmsg.MetadataResp
 	}
 }
 
-// changesTopic reports whether a version changes a topic so that test holds.
+// changesTopic reports whether test holds for any topic change in metadata version v.
 func changesTopic(v *ledger.Version, test func(d *meta.TopicDelta) bool) bool {
 	return slices.ContainsFunc(v.Delta.Topics, func(d meta.TopicDelta) bool { return test(&d) })
 }
@@ -173,7 +173,7 @@ func elements(list string) (all []string) {
 	return all
 }
 
-// requirePartition requires that test has held for a partition.
+// requirePartition is like requireState, with a test of one partition's metadata.
 func (m *message) requirePartition(topic string, index int32, test func(*meta.Partition) bool) {
 	m.requireState(checker.AdminResponses, fmt.Sprintf("%s-%d", topic, index), func(v *ledger.Version) bool {
 		p := v.Topic(topic).Partition(index)

@@ -44,7 +44,8 @@ func (w *watcher) watchController(tap *wiretap.Tap) {
 
 var errNotCommitted = errors.New("no metadata that was committed since the request shows this result")
 
-// requireChange requires a version that was committed after the request, and for which shows holds.
+// requireChange fails the run unless shows returns true for some version of the metadata that was committed
+// after the request was sent.
 func (m *message) requireChange(check checker.Check, subject any, shows func(*ledger.Version) bool) {
 	var err error
 	if !slices.ContainsFunc(m.l.Metadata.Since(m.Asked)[1:], shows) {
@@ -62,8 +63,9 @@ func (m *message) requireState(check checker.Check, subject any, shows func(*led
 	m.require(check, checker.MetadataMatchesLog, subject, err)
 }
 
-// deposed reports whether shows holds at the end of an earlier epoch, whose controller was still in that epoch
-// when the request was sent.
+// deposed reports whether a deposed controller could have given the response. For that, shows must hold for
+// the last metadata of an earlier quorum epoch, whose leader was still in that epoch when the request was
+// sent.
 func (m *message) deposed(shows func(*ledger.Version) bool) bool {
 	all := m.l.Metadata.Versions
 	for i := len(all) - 2; i > 0; i-- {

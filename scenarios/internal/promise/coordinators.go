@@ -36,8 +36,9 @@ func (m *message) requireStored(check checker.Check, invariant, id string, log *
 	m.require(check, invariant, id, err)
 }
 
-// basisOf returns the batch that must be committed for the state of an id at the tip. An admin client
-// may have appended the record of another transactional id, which the coordinator has not read.
+// basisOf returns the batch that must be committed before a coordinator whose log ends at tip may respond
+// about id. That is tip, or the batch before it if tip concerns only other transactional ids. An admin client
+// may have appended such a batch directly, without the coordinator reading it.
 func basisOf(tip *ledger.Batch, id string) *ledger.Batch {
 	if tip.Log.Topic == coord.TxnTopic && tip.Prev != nil && !slices.Contains(tip.Stored.Touched, id) {
 		return tip.Prev

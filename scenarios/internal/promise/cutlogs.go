@@ -28,7 +28,7 @@ func (w *watcher) watchCuts() {
 	})
 }
 
-// unlessCut excuses an error about a group or transactional id for which wasCut holds.
+// unlessCut returns err, or nil if wasCut holds for id, which is a group or transactional id.
 func (w *watcher) unlessCut(check checker.Check, log *ledger.Log, id string, err error) error {
 	if err != nil && w.wasCut(log, id) && w.r.Verdict.Excuse(check, checker.CutCompactedLog) {
 		return nil
@@ -36,8 +36,9 @@ func (w *watcher) unlessCut(check checker.Check, log *ledger.Log, id string, err
 	return err
 }
 
-// wasCut reports whether older records of a group or transactional id were compacted away in favor of
-// committed ones that a later leader lacks. Its coordinator may then load neither.
+// wasCut reports whether a group or transactional id has lost both its old and its new records: compaction
+// removed the old ones, and a later leader lacked the committed ones that replaced them. Its coordinator may
+// then load neither.
 func (w *watcher) wasCut(log *ledger.Log, id string) bool {
 	removed := func(b *ledger.Batch) bool {
 		for offset := b.Base; offset <= b.Last; offset++ {

@@ -72,11 +72,13 @@ func sentBatches(req *kmsg.ProduceRequest, name string, id meta.UUID, index int3
 	return sent
 }
 
-// stored checks that a produced batch is at an offset, as safely as acks and flush.messages demand.
+// stored checks that the responding broker has the batch sent at offset, replicated and synced as far as acks
+// and flush.messages demand.
 func (m *message) stored(log *ledger.Log, sent *logfile.Batch, offset int64, acks int16) error {
 	absent := fmt.Errorf("the node has not written the batch at offset %d", offset)
 	same := slices.DeleteFunc(slices.Clone(log.EndingAt(offset+int64(sent.Count))), func(b *ledger.Batch) bool {
-		// A replica may know a deleted batch from the producer state of another.
+		// A replica that never held a deleted batch may still know it, from producer state that it got from another
+		// replica.
 		if b.Base != offset || b.ProducerID != sent.ProducerID || !b.HeldBy(m.sender.ID) && b.Last >= log.Start {
 			return true
 		}
@@ -140,7 +142,8 @@ func (m *message) follows(log *ledger.Log, epoch int32) error {
 	return nil
 }
 
-// reaches checks a follower's fetch offset, on which the leader commits.
+// reaches checks that a follower has the record just below its fetch offset, since the leader advances the
+// high watermark by that offset.
 func (m *message) reaches(log *ledger.Log, offset int64, lastEpoch int32) error {
 	if offset <= log.Start || len(log.Batches) == 0 || offset <= log.Batches[0].Base {
 		return nil

@@ -1,9 +1,9 @@
-// Package promise checks each acknowledgement when a node sends it, and each state transition when a
-// node writes it. docs/promises.md lists the rules.
+// Package promise checks each acknowledgement when a node sends it, and each state transition when a node
+// writes it. docs/promises.md lists the rules.
 //
-// It works from outside the nodes. Package wiretap supplies the messages, and package ledger what the
-// disks have held so far. A later crash is not needed to expose an acknowledgement that came early,
-// and a later repair cannot hide one.
+// It observes the nodes from outside: package wiretap supplies the messages, and package ledger the history of
+// the disks. A premature acknowledgement is thus caught at once, even if no crash follows or the data becomes
+// safe later.
 package promise
 
 import (
@@ -84,7 +84,7 @@ func (w *watcher) watchAnomalies() {
 	}
 }
 
-// judge counts one operation of a check, and fails the run unless err is nil.
+// judge fails the run unless err is nil. It also counts one use of check in the run's statistics.
 func (w *watcher) judge(check checker.Check, invariant string, s *harness.Server, subject any, err error) {
 	w.r.Verdict.Count(check, 1)
 	if err != nil && !w.r.Rec.Failed() {
@@ -128,8 +128,8 @@ func unless(holds bool, format string, args ...any) error {
 	return fmt.Errorf(format, args...)
 }
 
-// anyOf returns nil if test passes for any element. Otherwise it returns the last error, or none for an empty
-// list.
+// anyOf returns nil if test passes for any element. Otherwise it returns the last element's error, or the
+// argument none if list is empty.
 func anyOf[E any](list []E, none error, test func(E) error) error {
 	err := none
 	for _, e := range list {

@@ -16,8 +16,8 @@ import (
 // replicaState is what the checks of replicas remember.
 type replicaState struct {
 	roles map[replicaKey]role
-	// required is the last batch that a follower needs in order to join the ISR in a leader epoch: the
-	// leader's last one from before the epoch, or a later one that was acknowledged.
+	// required holds, for each leader epoch, the last batch that a follower needs in order to join the ISR. That
+	// is the leader's last batch from before the epoch, or a later one that was acknowledged.
 	required map[termKey]*ledger.Batch
 	// deleted holds the highest low watermark that a DeleteRecords response had in a leader epoch.
 	deleted map[termKey]int64

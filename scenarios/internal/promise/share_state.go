@@ -33,7 +33,8 @@ func (w *watcher) watchShareState() {
 	})
 }
 
-// prunable requires a committed state that needs no record below the offset.
+// prunable returns an error unless the share coordinator's log may be deleted below offset. There must be a
+// committed state in which no share-partition's latest snapshot is among the records to delete.
 func (w *watcher) prunable(log *ledger.Log, offset int64) error {
 	for _, b := range slices.Backward(log.Batches) {
 		needed := false
@@ -47,14 +48,15 @@ func (w *watcher) prunable(log *ledger.Log, offset int64) error {
 	return fmt.Errorf("the log start offset moves to %d, past a snapshot that no committed record replaces", offset)
 }
 
-// lostSnapshot excuses a state whose snapshot was pruned. prunable has checked that committed records
-// replaced it, so a permitted loss took those.
+// lostSnapshot reports whether the snapshot of s is below the log start, which exempts s from the check.
+// prunable verified that committed records had replaced that snapshot, so a permitted data loss must have
+// removed those records.
 func (w *watcher) lostSnapshot(log *ledger.Log, s *coordinator.Share) bool {
 	return s != nil && s.SnapshotOffset < log.Start && w.r.Verdict.Excuse(checker.ShareState, checker.PrunedSnapshot)
 }
 
-// requireShare is like requireStored, for a share-partition. With appended, the state must be that after a
-// record that the sender appended for the key since the request.
+// requireShare is like requireStored, for the share-partition key. If appended is set, the log's last batch
+// must also be a record for key that the sender appended after the request.
 func (m *message) requireShare(key string, appended bool, test func(*coordinator.Share) bool) {
 	log := m.l.ShareLog(key)
 	m.requireStored(checker.ShareState, checker.ShareStateDurable, key, log, func(tip ledger.Tip) error {

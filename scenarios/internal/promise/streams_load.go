@@ -21,9 +21,9 @@ const (
 	streamsLoadRecords = 400
 )
 
-// overtakenLoads replays the run's streams groups as if compaction kept overtaking the coordinator's load. In
-// each stretch of records, the load sees only the last one for each key (KAFKA-19862). Random runs rarely have
-// that timing.
+// overtakenLoads is a check that replays the records of the run's streams groups as if compaction kept running
+// ahead of a loading coordinator. It splits the log into stretches, and loads only each key's last record in
+// each stretch (KAFKA-19862). Random runs rarely produce that timing by themselves.
 type overtakenLoads struct{ l *ledger.Ledger }
 
 // Start implements harness.Check.

@@ -45,7 +45,7 @@ func (w *watcher) merge(v checker.Verdict) {
 	w.r.Found = w.r.Found || !v.OK()
 }
 
-// generation is that of a topic in the committed metadata, or -1 if it is deleted.
+// generation returns a topic's tiering generation in the committed metadata, or -1 if the topic is deleted.
 func (w *watcher) generation(id meta.UUID) int64 {
 	image := w.l.Metadata.Latest().Image
 	if topic := image.TopicByID(id); topic != nil {
@@ -56,7 +56,8 @@ func (w *watcher) generation(id meta.UUID) int64 {
 
 func (w *watcher) live(at remote.Location) bool { return w.generation(at.Topic) == at.Generation }
 
-// noteIfDisabled reports whether tiering was disabled at a location. Its records are deleted then.
+// noteIfDisabled reports whether the remote log at the location was abandoned because tiering was disabled. If
+// so, it marks that log's records as deleted.
 func (w *watcher) noteIfDisabled(at remote.Location) bool {
 	if w.generation(at.Topic) <= at.Generation {
 		return false
@@ -195,7 +196,9 @@ func (w *watcher) evicted(s *harness.Server, log *ledger.Log, m *remote.Log, pat
 	}
 }
 
-// restarted checks I38 for a folder that has its epochs and one snapshot, and is about to get its first segment.
+// restarted checks I38 for a replica that restarts its local log from the remote log m. The folder has no
+// segment yet, only a leader epoch checkpoint and the named producer snapshot. Both must match the remote
+// records.
 func (w *watcher) restarted(s *harness.Server, log *ledger.Log, m *remote.Log, folder, snapshot string) {
 	end := number(strings.TrimSuffix(snapshot, ".snapshot"))
 	s.LeftToRemote(log.String(), end)

@@ -173,7 +173,8 @@ func (w *watcher) decided(key writeKey, commit bool) error {
 	return anyOf(records, absent, (*ledger.Batch).Committed)
 }
 
-// marked checks that a marker that was written since a trace event is committed.
+// marked returns an error unless a transaction marker for key, with the outcome commit, was written at or
+// after the trace event since and is committed in its partition.
 func (w *watcher) marked(key writeKey, commit bool, since uint64) error {
 	absent := fmt.Errorf("%v has no new marker with commit=%v for producer %d in epoch %d", key.Partition, commit, key.producer, key.epoch)
 	return anyOf(w.transactions.markers[decision{key, commit}], absent, func(b *ledger.Batch) error {

@@ -28,7 +28,8 @@ func ClusterOfOne(r *harness.Run) {
 	exploreCluster(r, rng, sh)
 }
 
-// ClusterOfThree is Cluster with three voters. Campaign speed is measured with it.
+// ClusterOfThree is Cluster with three voters. It is the scenario with which the simulator's speed is
+// measured.
 func ClusterOfThree(r *harness.Run) {
 	rng := r.Rand("cluster")
 	sh := drawShape(rng)
@@ -214,7 +215,8 @@ func drawBuilds(r *harness.Run, sh *harness.Shape) {
 // changeable are the features whose levels a run may change.
 func changeable(strict bool) []client.Feature {
 	out := []client.Feature{{Name: meta.MetadataVersionFeature, Min: meta.MetadataVersion39IV0, Max: meta.MetadataVersion44IV2}}
-	// Without ELR, the last ISR member leads again even after losing data, which exceeds the fault budget.
+	// Without ELR, the last ISR member leads again even after losing data, so faults that are otherwise safe could
+	// lose committed records.
 	if !strict {
 		out = append(out, client.Feature{Name: meta.ELRVersionFeature, Min: 0, Max: 1})
 	}

@@ -41,8 +41,8 @@ func (p profile) run(r *harness.Run) {
 	}
 }
 
-// boundNoise shortens the delays of the scheduler and the network, which could fill a short run. Its
-// long delays come from faults.
+// boundNoise shortens the random delays of the scheduler and the network, which could take up all of a short
+// run. Such a run gets its long delays from injected faults instead.
 func boundNoise(r *harness.Run) {
 	sc, nc := r.World.Sched.Config(), r.World.Net.Config()
 	sc.HoldMaxNs = min(sc.HoldMaxNs, int64(sc.HoldEvery)*int64(200*time.Microsecond))

@@ -20,7 +20,7 @@ import (
 	"seedlog/storage"
 )
 
-// kind is a class of requests. Each is repeated equally often, however rare it is.
+// kind is a class of requests. All kinds are repeated equally often, however rare their requests are.
 type kind struct {
 	key                    int16
 	fromNode, toController bool
@@ -222,8 +222,8 @@ func (c *Capture) observe(s *harness.Server, e event.Event) {
 // anyTopic stands for a topic whose name is not known.
 const anyTopic = "*"
 
-// remembers reports whether the node that accepted the original must still have the state that a
-// fence needs.
+// remembers reports whether the node that accepted the original request must still have the state that it
+// needs to reject a stale copy.
 func (c *Capture) remembers(o *original, f *fence) bool {
 	s := o.server
 	if s.Disk.Count(simdisk.Wiped).Fired > 0 && o.toController {

@@ -43,7 +43,8 @@ var temporary = []*kerr.Error{
 	kerr.NotController, kerr.BrokerNotAvailable, kerr.RequestTimedOut, kerr.NetworkException, kerr.KafkaStorageError, kerr.NotEnoughReplicas,
 }
 
-// ofOtherVersion are errors for a request that has lost or gained fields with its version.
+// ofOtherVersion are errors that a request may get because encoding it in another version dropped or added
+// fields.
 var ofOtherVersion = []*kerr.Error{kerr.InvalidRequest, kerr.UnsupportedVersion, kerr.UnsupportedCompressionType, kerr.InconsistentGroupProtocol}
 
 var (
@@ -140,8 +141,8 @@ func leaveSession(req *kmsg.FetchRequest) {
 // repairEpoch is a sentinel leader epoch that marks the Fetch of a repair.
 const repairEpoch = 0x7fff5eed
 
-// lower returns a function that decreases a field by the amount by or more, but not below least. If least is
-// -1, a field with that value is left unchanged.
+// lower returns a function that sets a field to a random value in [max(least, 0), value-by], or reports that
+// it cannot. If least is -1, a field with that value is left unchanged.
 func lower(by, least int64) func(field, *rand.Rand) bool {
 	return func(f field, rng *rand.Rand) bool {
 		if least < 0 && f.Int() == least {
@@ -198,8 +199,8 @@ func notOfMetadataLog(req kmsg.Request) bool {
 	return !ok || fetch.ClusterID == nil
 }
 
-// notAboveCurrentEpoch keeps the epoch of the sender's last record below the lowered one. The
-// request would be invalid otherwise.
+// notAboveCurrentEpoch caps LastFetchedEpoch and LastOffsetEpoch at 0. If they exceeded the request's lowered
+// leader epoch, the request would be invalid instead of stale.
 func notAboveCurrentEpoch(req kmsg.Request) bool {
 	for _, f := range fields(req, "LastFetchedEpoch", "LastOffsetEpoch") {
 		f.SetInt(min(f.Int(), 0))
@@ -217,8 +218,8 @@ func ofMember(req kmsg.Request) bool {
 	return req.Key() == int16(kmsg.LeaveGroup) || len(epochs) > 0 && !slices.ContainsFunc(epochs, joins)
 }
 
-// notOwned makes a request about partitions that the member does not own. Kafka accepts an earlier
-// member epoch for those that it does (KIP-848, KIP-1251).
+// notOwned changes a request to name partitions that the member does not own, because Kafka accepts an earlier
+// member epoch for owned ones (KIP-848, KIP-1251).
 func notOwned(req kmsg.Request) bool {
 	if heartbeat, ok := req.(*kmsg.ConsumerGroupHeartbeatRequest); ok {
 		heartbeat.Topics = nil

@@ -52,7 +52,8 @@ func (s *sandbox) adopt(req kmsg.Request) {
 	}
 }
 
-// redirect makes a request name only the sandbox, or only validate. It reports false if it can do neither.
+// redirect makes a request harmless, by pointing it at the sandbox's topic, group and transactional id, or by
+// making it validate-only. It reports false if it can do neither.
 func (s *sandbox) redirect(req kmsg.Request, rng *rand.Rand) bool {
 	name := Topic
 	if rng.IntN(16) == 0 {

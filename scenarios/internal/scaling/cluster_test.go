@@ -24,8 +24,8 @@ import (
 	"seedlog/sim/simnet"
 )
 
-// period is how long a row is measured, and the interval of the job that it turns on. Heartbeats and
-// fetches recur a whole number of times within it.
+// period is how long each test case (row) is measured, and also the interval of any background job that the
+// case enables. It is a multiple of the heartbeat and fetch intervals.
 const (
 	period   = 2 * time.Second
 	periodMs = "2000"

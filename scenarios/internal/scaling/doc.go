@@ -1,7 +1,7 @@
-// Package scaling holds the test of what requests and background jobs cost as a cluster grows.
+// Package scaling tests what requests and background jobs cost as a cluster grows.
 //
-// It runs each of them on two simulated brokers at a base size, and again with ten times the
-// partitions, segments, groups, offsets or producers. It counts disk calls, disk bytes and
-// allocations. A cost may grow in proportion to the dimensions that its row names, and not at
-// all with the others. Work that neither allocates nor uses the disk is not seen.
+// It runs each request or job on two simulated brokers at a base size, and again with up to ten times the
+// partitions, segments, groups, offsets or producers. It counts disk calls, disk bytes and allocations. Each
+// test case (a row) lists the dimensions with which its cost may grow linearly, and the cost must not grow
+// with the others. Work that neither allocates nor uses the disk is not measured.
 package scaling

@@ -33,8 +33,8 @@ func (s *Script) CallController(what string, fn func(ask func(kmsg.Request) kmsg
 	s.Failed = s.Failed || !ok
 }
 
-// MoveController isolates the controller from the other voters until one of them leads. It then reconnects it,
-// and waits a second unless the new controller is to.
+// MoveController isolates the active controller, from, until another voter leads, and then reconnects it. It
+// cannot choose the winner: if that is not the server to, or to is nil, it waits a second before it returns.
 func (s *Script) MoveController(from, to *harness.Server) {
 	others := slices.DeleteFunc([]int32{1, 2, 3}, func(id int32) bool { return id == from.ID })
 	net := s.World.Net

@@ -73,7 +73,8 @@ func (s *Script) AwaitISR(topic *client.Topic, n int) bool {
 	return ok
 }
 
-// Produce sends batches of one record to a node and expects the code of each.
+// Produce sends n single-record batches for partition 0 to node id. Each must get the error want, or succeed
+// if want is nil.
 func (s *Script) Produce(id int32, topic *client.Topic, acks int16, n int, want *kerr.Error) bool {
 	return s.ClientAt(id, "produce", func(t *task.T, p *client.Plain) {
 		p.Within = 10 * time.Second

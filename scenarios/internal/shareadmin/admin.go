@@ -121,7 +121,8 @@ func (g *adminGroup) refused(code int16) bool {
 	return false
 }
 
-// heartbeat returns the number of partitions that one member has.
+// heartbeat sends a ShareGroupHeartbeat for a member, and returns the number of partitions that the response
+// assigns to it.
 func (a *Admin) heartbeat(t *task.T, g *adminGroup, member int) (partitions int) {
 	req := &kmsg.ShareGroupHeartbeatRequest{
 		Version: 1, GroupID: g.id, MemberID: fmt.Sprint("m", member), MemberEpoch: g.epochs[member], SubscribedTopicNames: []string{a.Topic.Name},

@@ -129,8 +129,8 @@ func (m *Member) heartbeat(t *task.T) {
 	m.epoch, m.heartbeatAt = 0, t.Now().Add(300*time.Millisecond)
 }
 
-// Drain accepts records until the group's start offsets have reached the ends that its partitions had at first, or
-// until the time is up.
+// Drain accepts records until each of the group's start offsets has reached the end offset that its partition
+// had when Drain began, or until the time is up.
 func (m *Member) Drain(t *task.T, within time.Duration) {
 	defer m.close(t)
 	m.draining = true

@@ -45,7 +45,8 @@ type sent struct {
 	acks    []*queue.Ack
 }
 
-// add appends offsets to the last batch, with a type for each, if they follow it. Otherwise it begins a batch.
+// add adds an acknowledgement of h. It extends the last acknowledgement batch if h is the single offset right
+// after it and that batch lists one type per offset. Otherwise it begins a new batch.
 func (x *sent) add(h held, kind queue.Kind) {
 	if n := len(x.batches) - 1; n >= 0 && h.first == h.last {
 		b := &x.batches[n]
