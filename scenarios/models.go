@@ -11,8 +11,8 @@ import (
 
 const modelPrefix = "model-"
 
-// IsModel reports whether a scenario runs the model of one core. It has steps instead of nodes and
-// faults, so only the seed changes it.
+// IsModel reports whether the named scenario is a random test of one broker component (see package sim/model).
+// Such a scenario has no nodes or faults, so the seed is the only option that affects it.
 func IsModel(name string) bool { return strings.HasPrefix(name, modelPrefix) }
 
 func modelScenarios() (list []Scenario) {

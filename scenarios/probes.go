@@ -2,7 +2,8 @@ package scenarios
 
 import "seedlog/scenarios/internal/harness"
 
-// Probes lists the node events and scenario probes that a campaign of [Swarm] must reach.
+// Probes lists the situations that must each occur at least once in a campaign (a run of many seeds) of
+// [Swarm]. Each is the name of a node event or of a counter passed to sim.World.Probe.
 //
 // It omits events that need several nodes: log-truncated, log-stray and group-append-refused. It also omits
 // log-corrupt, group-record-skipped and accept-failed, whose faults these runs do not inject. Scripted

@@ -19,7 +19,8 @@ type (
 	PartKind = harness.PartKind
 	// Usage is what a part did in a run.
 	Usage = harness.Usage
-	// Branch is a point after which a random run has new randomness.
+	// Branch is an instant at which all random streams of a run are reseeded, so that the run continues
+	// differently.
 	Branch = harness.Branch
 	// Branches lists the branches of a run.
 	Branches = harness.Branches

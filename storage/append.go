@@ -16,8 +16,9 @@ import (
 // producer's last five batches, it returns the original offsets.
 //
 // The error is ErrOffline after a failed write. With ErrFull, ErrEpoch, ErrBatchTooLarge or an error of
-// package producer, nothing was written. With producer.ErrDuplicate, the AppendInfo describes a later batch,
-// which the response must wait for.
+// package producer, nothing was written. producer.ErrDuplicate means a duplicate whose original offsets are no
+// longer known. The AppendInfo then describes a later batch, and the Produce response must wait for that batch
+// instead.
 func (l *Log) Append(t *task.T, leaderEpoch int32, batches []byte, origin Origin) (AppendInfo, error) {
 	return l.append(t, leaderEpoch, batches, origin, false)
 }
@@ -277,8 +278,8 @@ func (w *writer) assignEpochs(t *task.T, run []byte) error {
 		if h.LeaderEpoch > latest {
 			start := h.BaseOffset
 			if o := w.Offsets(); first && latest < 0 && o.LogStart > 0 && o.LogStart == o.LogEnd {
-				// The leader's log may begin with a compacted gap. It must not count as part of an
-				// older epoch, or a diverged replica would later keep its own records there.
+				// Compaction may have left a gap before the leader's first batch. The gap must not count as part of an older
+				// epoch, or a diverged replica would later keep its own records at those offsets.
 				start = o.LogStart
 			}
 			if err := w.assignEpoch(t, h.LeaderEpoch, start); err != nil {

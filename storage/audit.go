@@ -68,8 +68,8 @@ func (r reporter) producerWrote(h *record.Header) {
 	}
 }
 
-// writing is called before a write, because recovery may find the batches even if the write fails or
-// never returns.
+// writing reports ProducerWrote for the batches. It is called before they are written, because recovery may
+// find them even if the write fails or never returns.
 func (r reporter) writing(batches []byte) {
 	for task.Checked(r.l.env.RT) && len(batches) > 0 {
 		b, one, err := segment.CutBatch(batches)
@@ -81,7 +81,8 @@ func (r reporter) writing(batches []byte) {
 	}
 }
 
-// expireProducers is producer.State.Expire for the simulator. The caller holds mu.
+// expireProducers expires idle producers, reports them to the simulator and returns their number. The caller
+// holds the log's mu.
 func (r reporter) expireProducers(nowMs int64) int {
 	ids := r.l.producers.Expiring(nowMs, r.l.cfg.ProducerExpirationMs)
 	n := r.l.producers.Expire(nowMs, r.l.cfg.ProducerExpirationMs)

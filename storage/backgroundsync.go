@@ -8,16 +8,16 @@ import (
 	"seedlog/storage/internal/segment"
 )
 
-// A directory syncs its written logs after DirConfig.SyncMs or DirConfig.SyncBytes, which limits the data lost in a
-// power failure. It then stores a segment point in each: a recovery point inside the active segment, which limits
-// the data that recovery reads. Appends wait for none of this.
+// A directory syncs its written logs after DirConfig.SyncMs or DirConfig.SyncBytes, which limits the data lost
+// in a power failure. It then stores a segment point for each log. That is a recovery point inside the active
+// segment, so recovery need only read the data after it. Appends wait for none of this.
 //
 //	 segment point     synced       written back       log end
 //	───────┼─────────────┼───────────────┼────────────────┤
 //	       └─────────── uncovered: a recovery reads this ─┘
 
-// A segment point costs four more syncs, so it must cover a minimum of new bytes. The minimum is
-// syncScheduler.step divided by pointShare, and grows by that amount for every producersPerShare producers.
+// Storing a segment point costs four more syncs, so it must cover a minimum of new bytes:
+// syncScheduler.step() / pointShare * (1 + producers/producersPerShare). See pointBytes.
 const pointShare, producersPerShare = 16, 64
 
 // backgroundSync tracks one log's appends, queues the log with its directory's syncScheduler, and stores its segment
@@ -104,11 +104,13 @@ func (b *backgroundSync) pointBytes() int64 {
 	return max(step/pointShare, 1) * int64(1+b.owner.producerCount()/producersPerShare)
 }
 
-// writeBack queues the writeback of the steps that an append to the positions [from, to) has completed. The kernel
-// would otherwise collect gigabytes of dirty pages and write them at once, which stalls appends. Writeback makes
+// writeBack is called after an append to the byte positions [from, to) of seg. It divides the file into chunks
+// of syncScheduler.step bytes, and queues the writeback of those that the append has filled. The kernel would
+// otherwise collect gigabytes of dirty pages and write them at once, which stalls appends. Writeback makes
 // nothing durable, but leaves the next sync little to write.
 //
-// The incomplete last step is left out, because on some devices an append waits for the writeback of its page.
+// The partly filled last chunk is left out, because on some devices an append waits for the writeback of its
+// page.
 func (b *backgroundSync) writeBack(seg *segment.Segment, from, to int64) {
 	s := b.owner.scheduler()
 	if step := s.step(); step != 0 && from/step != to/step && !b.disabled {
@@ -116,7 +118,8 @@ func (b *backgroundSync) writeBack(seg *segment.Segment, from, to int64) {
 	}
 }
 
-// run syncs the log for a round of s, and stores a segment point if one is due. A failure takes the log offline.
+// run syncs the log when s takes it from a queue, and stores a segment point if one is due. unlist marks the
+// log as no longer in that queue. A failure takes the log offline.
 func (b *backgroundSync) run(t *task.T, s *syncScheduler, unlist func(*growth)) {
 	var p *pendingPoint
 	b.owner.enter(t)

@@ -150,14 +150,16 @@ type storedPoint struct {
 	offset int64
 }
 
-// pointStoredBelow reports whether the recovery point on disk has been replaced by one below the offset.
+// pointStoredBelow reports whether the log's current directory has checkpointed a recovery point for it, and
+// the latest one is below offset.
 func (w *writer) pointStoredBelow(offset int64) bool {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	return w.storedPoint.dir == w.Dir() && w.storedPoint.offset < offset
 }
 
-// markStale notes that the checkpoint files may have lines for a name. The caller holds mu.
+// markStale notes that the checkpoint files may have entries for this log name, which a later log of the same
+// name must not inherit. The caller holds mu.
 func (d *Dir) markStale(name string) {
 	d.staleMarks++
 	d.stale[name] = d.staleMarks
@@ -206,8 +208,8 @@ func (d *Dir) dropStoredOffsets(name string) {
 	delete(d.cleaned, name)
 }
 
-// dropLoaded forgets the checkpoint entries that were read for the logs. An unloaded log keeps them for
-// Reload.
+// dropLoaded forgets the checkpoint entries that were read at startup for the logs. A log that failed to load
+// because of damage keeps its entries, because Reload needs them.
 func (d *Dir) dropLoaded(logs []*Log) {
 	for _, l := range logs {
 		if !l.Unloaded() {

@@ -15,9 +15,9 @@ import (
 type cleanMarker struct {
 	Version     int   `json:"version"`
 	BrokerEpoch int64 `json:"brokerEpoch"`
-	// RecoveryPointsCRC detects a recovery point checkpoint restored from an old copy, which would make equally
-	// old logs seem complete. A directory with the metadata log omits it, because that log's end offset reveals an
-	// old copy.
+	// RecoveryPointsCRC is the CRC of the recovery point checkpoint at shutdown. It detects a checkpoint restored
+	// from an old backup, which would make logs from the same backup seem complete. The directory with the
+	// metadata log omits it, because there that log's end offset reveals a restored backup.
 	RecoveryPointsCRC uint32 `json:"recoveryPointsCrc,omitempty"`
 }
 
@@ -33,8 +33,9 @@ func writeCleanMarker(t *task.T, dk disk.Disk, dir string, brokerEpoch int64, wi
 }
 
 // takeCleanMarker reads the clean-shutdown marker and removes it durably. It syncs the directory even if there
-// is none: an earlier start may have been killed after the removal, and a power loss would then bring it back.
-// The epoch is NoBrokerEpoch if the recovery points have changed since the shutdown.
+// is no marker: an earlier process may have been killed between the removal and the sync, and a power loss
+// would then bring the marker back. The returned broker epoch is NoBrokerEpoch if the recovery point
+// checkpoint has changed since the shutdown.
 func takeCleanMarker(t *task.T, dk disk.Disk, dir string) (clean bool, brokerEpoch int64, err error) {
 	path := dir + "/" + checkpoint.CleanShutdownFile
 	brokerEpoch, err = checkpoint.ReadCleanShutdown(t, dk, path)

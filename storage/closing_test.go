@@ -36,7 +36,8 @@ func TestDeletionDuringATruncationLeavesTheDirectoryOnline(t *testing.T) {
 	}
 }
 
-// The flush of a rolled segment and a deletion of its records both sync the snapshot after it.
+// Flushing a rolled segment and deleting its records both sync the same file: the producer snapshot at the
+// segment's end.
 func TestDeletionAndFlushDoNotRepeatAFailedSnapshotSync(t *testing.T) {
 	for seed := range uint64(400) {
 		m := newMachine(t, seed)

@@ -52,9 +52,10 @@ type Compacted struct {
 	BytesRead, BytesWritten     int64
 }
 
-// Compact runs one pass over the log. With keepExpired it removes no tombstones and markers for their age, because a
-// replica may not have them yet. Errors include ErrInterrupted, also when t is stopping, ErrFull and ErrCorrupt.
-// [Dir.CheckpointCleanerOffsets] makes the progress known to the next startup.
+// Compact runs one compaction pass over the log. keepExpired keeps tombstones and transaction markers beyond
+// their delete horizon, for when another replica may not have them yet. Errors include ErrFull, ErrCorrupt and
+// ErrInterrupted, which is also returned when t is stopping. Call [Dir.CheckpointCleanerOffsets] to keep the
+// progress across a restart.
 func (c *Compactor) Compact(t *task.T, l *Log, keepExpired bool) (Compacted, error) {
 	v, err := withManifest(t, l)
 	if err != nil {
@@ -86,8 +87,9 @@ func (c *Compactor) Compact(t *task.T, l *Log, keepExpired bool) (Compacted, err
 }
 
 // withManifest returns a snapshot of the log, taken while no truncation is in progress. It also stores a
-// manifest if the log has none, even if the pass changes nothing. Without one, recovery would assume that
-// Kafka's cleaner left any gap below the cleaner offset.
+// [folder.Manifest] if a compacted log has none, even if the coming pass changes nothing. Without a manifest,
+// recovery would attribute every offset gap below the cleaner offset to Kafka's cleaner, and so overlook lost
+// records.
 func withManifest(t *task.T, l *Log) (logview.Snapshot, error) {
 	l.enter(t)
 	defer l.gate.Leave(t)

@@ -46,7 +46,7 @@ type Dir struct {
 	clean      bool
 	prevEpoch  int64
 	lastEpochs lastEpochs // constant after open
-	pointsOld  task.Int64 // see PreviousBrokerEpoch
+	pointsOld  task.Int64 // 1 if a log ended above its recovery point after a clean shutdown; see PreviousBrokerEpoch
 	pointsLost bool       // there was no recovery point of any log
 	startsLost bool       // the log start offset checkpoint was missing or damaged
 
@@ -178,8 +178,9 @@ func (d *Dir) Path() string { return d.path }
 // WasClean reports whether the previous shutdown was clean.
 func (d *Dir) WasClean() bool { return d.clean }
 
-// PreviousBrokerEpoch is the epoch in the clean-shutdown marker, -1 if there was none. It is also -1 if the
-// recovery points are missing, or older than a log that has been opened.
+// PreviousBrokerEpoch is the broker epoch in the clean-shutdown marker, or -1 if there was no marker. It is
+// also -1 if the recovery point checkpoint is missing or outdated, which shows when a loaded log ends above
+// its recovery point.
 func (d *Dir) PreviousBrokerEpoch() int64 {
 	if d.pointsOld.Load() != 0 {
 		return -1
@@ -226,7 +227,7 @@ func (d *Dir) Fail(err error) {
 	}
 }
 
-// failed is like Fail, but also releases the ballast if the disk is full.
+// failed is like Fail, but on a full disk it also frees the space that the ballast file reserves.
 func (d *Dir) failed(t *task.T, err error) {
 	d.Fail(err)
 	if errors.Is(err, disk.ErrNoSpace) {

@@ -169,7 +169,8 @@ func (l *Log) closeClean(t *task.T) error {
 	if err := s.Seal(t); err != nil {
 		return l.failed(t, err)
 	}
-	// Skip the snapshot on a full disk. It only speeds up the next startup, which needs the ballast's space.
+	// Skip the producer snapshot on a full disk. It only speeds up the next startup, and would use up the reserved
+	// space (the ballast) which that startup needs.
 	if end := l.LogEndOffset(); end > 0 && !l.Dir().space.Exhausted() {
 		if err := l.folder.ReplaceSnapshotIfRoom(t, end, w.encodeProducers()); err != nil {
 			return l.failed(t, err)

@@ -267,8 +267,9 @@ func (l *Log) LostTail() bool {
 	return l.lostTail
 }
 
-// AcceptLostTail stores the lowered recovery point. Otherwise a startup after a crash would consider the log
-// damaged, and try to repair records that may exist on no other replica.
+// AcceptLostTail checkpoints the lower recovery point of a log for which [Log.LostTail] is true. Otherwise a
+// startup after a crash would consider the log damaged, and try to repair records that may exist on no other
+// replica.
 func (l *Log) AcceptLostTail(t *task.T) error {
 	l.mu.Lock()
 	stored := l.storedPoint.dir != nil

@@ -21,8 +21,9 @@ type Divergence struct {
 	UncleanEpoch int32
 }
 
-// CutDiverged is TruncateTo or TruncateFullyAt for a follower. Records that may be committed go to a
-// -stray folder. If that does not fit, the error is ErrFull and the log is unchanged.
+// CutDiverged truncates a follower's log at d.Offset, like TruncateTo, or like TruncateFullyAt if d.Restart is
+// set. Removed records that may be committed are saved in a -stray folder. If the disk has no room for them,
+// the error is ErrFull and the log is unchanged.
 func (l *Log) CutDiverged(t *task.T, d Divergence) error {
 	w := l.enter(t)
 	defer l.gate.Leave(t)

@@ -129,8 +129,9 @@ func TestAFollowersLogStartOutlivesAKill(t *testing.T) {
 	}
 }
 
-// A log may restart below its old start if a new leader has more records. The old checkpoint must not empty it
-// after a crash, or an in-sync follower would lose records.
+// A follower may empty its log and restart it below its old log start offset, if a new leader retains older
+// records. After a crash, the old, higher start offset in the checkpoint must not empty the log again, or an
+// in-sync follower would lose records.
 func TestALogRestartedBelowItsStartSurvivesAKill(t *testing.T) {
 	for _, power := range []bool{false, true} {
 		m := newMachine(t, 3)

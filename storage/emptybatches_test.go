@@ -90,7 +90,8 @@ func TestEmptyBatchesDoNotShortenARead(t *testing.T) {
 	})
 }
 
-// The logs are reopened, so the rule also holds for segments that an earlier release wrote.
+// The logs are reopened, to check that consumer reads also skip empty batches in segments that an earlier
+// release wrote.
 func TestConsumersSeeAnEmptyBatchOnlyAtTheHighWatermark(t *testing.T) {
 	rapid.Check(t, func(rt *rapid.T) {
 		type round struct {

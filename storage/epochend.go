@@ -1,8 +1,8 @@
 package storage
 
-// A log keeps the leader epoch of the record just below its start. With it, a leader can tell
-// whether a follower whose log ends at that start has the same history, although the records that
-// both had are deleted. Kafka drops that entry, and so clients do not see it.
+// A log keeps the leader epoch of the record just below its log start offset. With that epoch, a leader can
+// tell whether a follower whose log ends exactly at the leader's start has diverged, although the leader has
+// deleted all records that they shared. Kafka does not keep this epoch, so it is hidden from clients.
 
 // epochsFrom is the lowest offset whose epoch a log with this start keeps. The metadata log keeps
 // none below its start, because its snapshots name that epoch.

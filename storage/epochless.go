@@ -26,9 +26,9 @@ func StoredEpoch(t *task.T, l *Log, offset int64) (e int32, found bool, err erro
 	return b.LeaderEpoch, err == nil, err
 }
 
-// EpochlessEnd returns the offset to which a replica without any leader epoch must be truncated, given its log
-// end offset. It returns end if the replica agrees with l. Otherwise the replica must be compared again after
-// the truncation.
+// EpochlessEnd compares l with another replica, whose records have no leader epoch and whose log end offset is
+// end. It returns the offset to which that replica must be truncated, which is end if the two agree. After a
+// truncation, they must be compared again.
 func EpochlessEnd(t *task.T, l *Log, end int64) (int64, error) {
 	if l.EpochAt(end-1) < 0 {
 		return end, nil

@@ -15,9 +15,9 @@ import (
 // errNotEqual means that a future log differs from the log, although the caller reported it as complete.
 var errNotEqual = errors.New("future replica has not caught up")
 
-// Exchange moves the log into the directory of its future log. It adopts the future log's files and deletes
-// its own. Callers keep using the same Log: reads in progress are retried, and appends wait and then continue
-// in the new directory.
+// Exchange moves the log into the directory of its future log, the copy that [Dir.CreateFuture] began. It adopts
+// the future log's files and deletes its own. Callers keep using the same Log: reads in progress are retried,
+// and appends wait and then continue in the new directory.
 //
 // complete is called while appends and truncations are blocked. It copies the remaining records, and reports
 // whether both logs now have exactly the same ones. If not, Exchange does nothing and returns false.
@@ -144,7 +144,7 @@ func (w *writer) takeSegments(f *writer, path string) (gone []*segment.Segment) 
 	segs, leo, synced, marked := *f.segs.Load(), f.leo, f.synced, f.marked
 	f.segs.Store(new([]*segment.Segment))
 	f.closed = true
-	f.pointMax = leo.offset - 1 // a concurrent checkpoint may store f's recovery point, which must suit an open log
+	f.pointMax = leo.offset - 1 // a concurrent checkpoint may store f's recovery point, which must stay below the log end
 	f.mu.Unlock()
 	w.mu.Lock()
 	defer w.mu.Unlock()

@@ -344,7 +344,7 @@ const moveCrashSeeds = 150
 // Each run crashes at a different disk call of a move. The next startup must find the complete log.
 func TestACrashAtEachDiskCallOfAMoveLeavesTheLog(t *testing.T) {
 	seen := map[string]int{}
-	for seed, power := range []bool{true, true, false} { // one seed for all calls, whose number depends on it
+	for seed, power := range []bool{true, true, false} { // the seed determines the number of disk calls, so each seed is tried at all its calls
 		for call, fired := 0, true; fired; call++ {
 			fired = moveCallRun(t, uint64(seed), call, power, seen)
 			if t.Failed() {

@@ -18,8 +18,8 @@ import (
 type Export struct {
 	// End is the base offset of the next segment.
 	End int64
-	// Batches must be released. They are read from disk later, so the caller must compare them with the batches
-	// passed to visit.
+	// Batches refers to the bytes on disk, and must be released. The bytes are read only when used and could have
+	// changed by then, so the caller must compare them with the batches that [Log.Export] passed to visit.
 	Batches *disk.Range
 	// Aborted has every aborted transaction that overlaps the offsets.
 	Aborted []index.Txn
@@ -42,9 +42,10 @@ func (l *Log) RollIfExpired(t *task.T) error {
 	return w.roll(t, l.LogEndOffset())
 }
 
-// Export syncs and verifies the batches from an offset to the end of its segment, and calls visit for each. It
-// returns ErrInterrupted unless the segment is sealed and below the last stable offset. It also does so if the
-// segment leaves the log or the log start passes from, which removes batches and leader epochs.
+// Export syncs and verifies the batches between the offset from and the end of its segment, and calls visit
+// for each. It returns ErrInterrupted unless the segment is sealed and below the last stable offset. It also
+// returns ErrInterrupted if batches or leader epochs may have been removed during the call: the log was
+// truncated, the segment left the log, or the log start offset rose above from.
 func (l *Log) Export(t *task.T, from int64, visit func(h *record.Header, batch []byte)) (Export, error) {
 	v := logView{l}.Snapshot()
 	i := max(segment.Floor(v.Segments, from), 0)

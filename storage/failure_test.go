@@ -115,7 +115,8 @@ func TestFailedWriteTakesTheDirectoryOffline(t *testing.T) {
 	})
 }
 
-// A full disk takes one directory offline; the ballast lets deletions through.
+// A full disk takes one directory offline. Deletions still work, in the space that the ballast file had
+// reserved.
 func TestFullDisk(t *testing.T) {
 	m := newMachine(t, 2)
 	m.boot(func(tk *task.T, env Env) {

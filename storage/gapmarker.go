@@ -10,9 +10,10 @@ import (
 	"seedlog/storage/internal/segment"
 )
 
-// gapMarker keeps layout.GapMarker in a log's folder while there may be an offset gap above the recovery
-// point. Only copying a compacted log leaves such gaps. Without the marker, recovery treats a gap before the
-// last batch as a damaged offset. The log's Gate guards it.
+// gapMarker keeps the file layout.GapMarker in a log's folder while there may be an offset gap above the
+// recovery point. Such gaps arise only when batches are fetched from a compacted log. Without the file,
+// recovery takes a gap before the last batch to mean that the batch's base offset is damaged. The log's Gate
+// guards a gapMarker.
 type gapMarker struct {
 	present bool
 	below   int64 // all gaps are below this offset

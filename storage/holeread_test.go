@@ -9,7 +9,8 @@ import (
 	"seedlog/storage/internal/layout"
 )
 
-// An empty response would make the consumer wait forever without a sign of the damage.
+// A read of damaged offsets must fail. An empty response would make the consumer wait forever without a sign
+// of the damage.
 func TestReadFailsWhenTheHighWatermarkIsInTheSameHole(t *testing.T) {
 	m := newMachine(t, 1)
 	m.boot(func(tk *task.T, env Env) {

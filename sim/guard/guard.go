@@ -10,7 +10,7 @@ import "time"
 // Kind classifies a site.
 type Kind string
 
-// The kinds of sites. All but Plain are guards.
+// The kinds of sites. A site of any kind but Plain is called a guard.
 const (
 	Plain Kind = ""
 	// Error handles an error or an error code.
@@ -21,19 +21,19 @@ const (
 	Rejection Kind = "rejection"
 )
 
-// Site is a condition or a clause of a switch.
+// Site is an instrumented place in the broker's code: a condition, or a clause of a switch.
 type Site struct {
 	File string `json:"file"`
 	Line int    `json:"line"`
 	Func string `json:"func"`
 	Text string `json:"text"`
 	Kind Kind   `json:"kind,omitempty"`
-	// Patched is set in a mutant's copy of a function.
+	// Patched is set if the site is in the copy of a function that contains a mutant (a deliberate bug).
 	Patched bool `json:"patched,omitempty"`
 }
 
-// Outcome identifies one of the two ways of a site: twice the site's index in [Sites], plus one
-// if its branch was taken. A guard whose branch is taken is tripped.
+// Outcome identifies a site together with whether its branch was taken. For site i of [Sites], it is 2*i+1 if
+// taken and 2*i if not. A guard whose branch is taken is said to be tripped.
 type Outcome int32
 
 // Site is the index of the outcome's site.
@@ -49,7 +49,7 @@ type Hits struct {
 	Nodes    []string
 }
 
-// Counter belongs to one site.
+// Counter records which of one site's two outcomes have occurred in the current run.
 type Counter struct {
 	site          int32
 	taken, passed bool
@@ -73,8 +73,9 @@ func Register(c []Counter, s []Site) {
 // Sites lists all sites. It is empty unless the executable is instrumented.
 func Sites() []Site { return sites }
 
-// Record returns the outcomes that occur during run. An outcome counts only if where reports ok,
-// because clients and checkers call some of the broker's packages, too.
+// Record calls run and returns the outcomes that occur meanwhile. The callback where supplies the time and
+// node of each. If it returns ok == false the outcome is ignored, because clients and checkers also call some
+// of the broker's packages.
 func Record(where func() (at time.Duration, node string, ok bool), run func()) Hits {
 	for _, file := range counters {
 		for i := range file {

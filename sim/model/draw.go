@@ -6,7 +6,7 @@ import (
 	"slices"
 )
 
-// note adds a choice to the current step.
+// note appends "label=value" to the description of the current step.
 func (t *T) note(label string, value any) { t.steps = fmt.Appendf(t.steps, ", %s=%v", label, value) }
 
 // Range draws a number from lo to hi, inclusive. In a wide range it favours the bounds.
@@ -28,7 +28,8 @@ func (t *T) OneIn(n int, label string) bool {
 	return hit
 }
 
-// Pick draws an element. The step shows a string or number itself, and otherwise the index.
+// Pick returns a random element of from. The step's description shows the element if it is a string or a
+// signed integer, and otherwise its index.
 func Pick[V any](t *T, label string, from []V) V {
 	i := t.Rand.IntN(len(from))
 	switch v := any(from[i]).(type) {
@@ -56,8 +57,9 @@ type Action struct {
 	Do     func()
 }
 
-// Repeat takes n steps, and calls check after each unless it is nil. Each call makes some actions
-// much rarer or more frequent than usual, because some states are reached only that way.
+// Repeat runs n randomly chosen actions, and calls check, if not nil, after each. Each call of Repeat first
+// scales the weights by random factors, because some states are reached only when an action is unusually rare
+// or frequent.
 func (t *T) Repeat(n int, actions map[string]Action, check func()) {
 	var names []string
 	for _, name := range slices.Sorted(maps.Keys(actions)) {

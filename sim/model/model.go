@@ -1,5 +1,5 @@
-// Package model runs models: seeded random tests that drive one core of the broker through its
-// exported API, and compare it with a simple specification after every step.
+// Package model runs models. A model is a seeded random test that drives one component of the broker (a core)
+// through its exported API, and compares it with a simple specification after every step.
 //
 // The models are in node/models and storage/models. Package scenarios lists each as model-NAME.
 package model
@@ -14,14 +14,15 @@ import (
 	"seedlog/sim/trace"
 )
 
-// Model is a random test of one core.
+// Model is a random test of one component of the broker.
 type Model struct {
 	Name, Doc string
 	// Run plays one case from an empty state. All its randomness must come from the T.
 	Run func(*T)
 	// Cases is the number of cases in one seed. A seed should cost 10 to 50 ms.
 	Cases int
-	// Probes are the arguments of [T.Reach] that a block of seeds must reach.
+	// Probes names situations that the model must reach. [Model.Verify] requires that some seed reports each of
+	// them with [T.Reach].
 	Probes []string
 }
 
@@ -60,7 +61,8 @@ func (m Model) Execute(seed uint64, log *trace.Log, transcript io.Writer) Result
 	return r
 }
 
-// Verify runs the seeds 1 to n. They must pass and reach every probe, and the first three must replay.
+// Verify runs the seeds 1 to n. All must pass, and together they must reach all of m.Probes. The first three
+// run twice, and must give the same trace both times.
 func (m Model) Verify(n uint64) error {
 	reached := map[string]bool{}
 	for seed := uint64(1); seed <= n; seed++ {
@@ -112,7 +114,8 @@ func (t *T) run(fn func(*T)) (text, stack string) {
 	return "", ""
 }
 
-// Logf begins a step. Its text is part of the trace, so it must not contain addresses.
+// Logf begins a new step with the given description. The text is hashed into the trace, so it must not contain
+// memory addresses, which differ between runs.
 func (t *T) Logf(format string, args ...any) {
 	t.steps = fmt.Appendf(append(t.steps, '\n'), format, args...)
 }
@@ -120,5 +123,5 @@ func (t *T) Logf(format string, args ...any) {
 // Fatalf fails the seed and does not return.
 func (t *T) Fatalf(format string, args ...any) { panic(failure(fmt.Sprintf(format, args...))) }
 
-// Reach counts a probe.
+// Reach records that the case has reached the named situation. See Model.Probes.
 func (t *T) Reach(probe string) { t.probes[probe]++ }

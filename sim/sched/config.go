@@ -38,18 +38,20 @@ type Config struct {
 	SpuriousEvery int
 	// One in YieldEvery calls of Mutex.Lock or Explore yields to other tasks, if no lock is held.
 	YieldEvery int
-	// ChangeEvery is the mean number of steps between two change points of the policy.
+	// ChangeEvery is the mean number of steps between two demotions (Priorities) or changes of the victim
+	// (Starve).
 	ChangeEvery int
 	// EpochMs is the wall clock, in milliseconds since 1970, when simulated time is zero.
 	EpochMs int64
-	// LivelockSteps is the number of consecutive steps without a callback that fails the run. This catches tasks
-	// that only wake each other. Once Progress has been called, four times as many steps without another call also
-	// fail the run, which catches livelocks that involve the network.
+	// LivelockSteps limits the number of consecutive steps in which no [Callback] fires. Exceeding it fails the
+	// run, which catches tasks that only wake each other. Once [Scheduler.Progress] has been called,
+	// 4*LivelockSteps steps without another call of Progress also fail the run, which catches livelocks that
+	// involve the network.
 	LivelockSteps int64
 }
 
-// Calm is a configuration that explores little: random picks, no held tasks, no spurious
-// wakes. The liveness phase of a run uses it.
+// Calm returns a configuration that picks tasks at random, but never delays them or wakes them spuriously. A
+// run uses it after the faults, while it checks liveness.
 func Calm() Config {
 	return Config{
 		StepMinNs: 200, StepMaxNs: 2_000,

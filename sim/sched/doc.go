@@ -1,4 +1,4 @@
-// Package sched runs tasks as coroutines under one seed.
+// Package sched runs tasks (see package task) as coroutines, in an order that a random seed determines.
 //
 // A [Scheduler] provides the clock and the processor of one simulated world. Its tasks are iter.Pull
 // coroutines that run one at a time, so all code between two waits is atomic. The seed decides which runnable
@@ -14,9 +14,9 @@
 //
 // Simulated time advances a little with each step, and jumps to the next event when no task is runnable.
 //
-// Each incarnation of a machine's process has a [Runtime], with its own clock, random streams and lock policy.
-// [Runtime.Kill] resumes each of its tasks once more and unwinds it with a private panic. From then on, the
-// task's wakes, spawns, panics and unlocks have no effect.
+// Each incarnation (one run of a machine's process, from boot to exit) has a [Runtime], with its own clock,
+// random streams and lock policy. [Runtime.Kill] resumes each of its tasks once more and unwinds it with a
+// private panic. From then on, the task's wakes, spawns, panics and unlocks have no effect.
 //
 // There is no common random stream. Each kind of task on each machine has its own, as has each link, disk and
 // client. [Scheduler.Timed] streams are also reseeded every [Window], so that removing a fault from a run does

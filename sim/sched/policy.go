@@ -6,7 +6,7 @@ import (
 	"seedlog/sim/trace"
 )
 
-// pick chooses a runnable task by the low half of the draw r.
+// pick chooses a runnable task, using the low 32 bits of the random number r.
 func (s *Scheduler) pick(r uint64) int {
 	n := len(s.runnable)
 	i := int((r & 0xffffffff) * uint64(n) >> 32)
@@ -38,7 +38,8 @@ func (s *Scheduler) highest() int {
 	return best
 }
 
-// changePoint demotes the task that runs now, or makes it the victim.
+// changePoint gives p the lowest priority under the Priorities policy, and makes p the starved task under
+// Starve.
 func (s *Scheduler) changePoint(p *proc, r uint64) {
 	switch s.cfg.Policy {
 	case Priorities:

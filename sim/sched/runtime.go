@@ -219,7 +219,7 @@ func (rt *Runtime) Kill() {
 // Dead reports whether the incarnation was killed.
 func (rt *Runtime) Dead() bool { return rt.dead }
 
-// Tasks is the number of its tasks that have not ended.
+// Tasks is the number of rt's tasks that have not ended.
 func (rt *Runtime) Tasks() int {
 	n := 0
 	for p := rt.first; p != nil; p = p.next {
@@ -228,7 +228,7 @@ func (rt *Runtime) Tasks() int {
 	return n
 }
 
-// Pause stops its tasks where they are, as SIGSTOP does. Time goes on.
+// Pause suspends rt's tasks, as SIGSTOP does. The clocks keep running.
 func (rt *Runtime) Pause() {
 	s := rt.s
 	if rt.paused || rt.dead {
@@ -248,7 +248,7 @@ func (rt *Runtime) Pause() {
 	s.runnable = kept
 }
 
-// Resume lets its tasks go on.
+// Resume undoes Pause.
 func (rt *Runtime) Resume() {
 	if !rt.paused {
 		return

@@ -29,7 +29,7 @@ type streamKind uint8
 const (
 	sequential streamKind = iota
 	timed                 // reseeded in each window
-	noise                 // like timed, and also depends on the schedule
+	noise                 // like timed, and also depends on the schedule argument of StartWindows
 )
 
 // source is a named stream of a run.
@@ -114,7 +114,8 @@ func (s *Scheduler) Stepped(name string) (r *rand.Rand, next func()) {
 // that window. Asking for a name again returns the same stream.
 func (s *Scheduler) Timed(name string) *rand.Rand { return s.shared(timed, name) }
 
-// Noise is like Timed, for small differences in timing. Only these streams depend on the schedule.
+// Noise is like Timed, for draws that cause small differences in timing. These are the only streams that
+// depend on the schedule argument of [Scheduler.StartWindows].
 func (s *Scheduler) Noise(name string) *rand.Rand { return s.shared(noise, name) }
 
 func (s *Scheduler) shared(kind streamKind, name string) *rand.Rand {

@@ -8,7 +8,8 @@ import (
 
 // Hooks let a scenario implement the methods of task.Tester. Each may be nil.
 type Hooks struct {
-	// Knob chooses a value from least to usual. The default is usual.
+	// Knob chooses the value of the named internal constant, in the range [least, usual]. If Knob is nil, usual is
+	// used.
 	Knob func(name string, least, usual int64) int64
 	// Buggify decides whether a rare path is taken. The default is never.
 	Buggify func(name string) bool

@@ -9,7 +9,7 @@ import (
 // Window is the simulated time after which timed streams are reseeded. See [Scheduler.Timed].
 const Window = 50 * time.Millisecond
 
-// Branch is a point after which a run has new randomness.
+// Branch is an instant at which all random streams are reseeded, so that the run continues differently.
 type Branch struct {
 	// At counts from the call of StartWindows. Everything up to that instant is unchanged.
 	At   time.Duration
@@ -23,13 +23,14 @@ type keying struct {
 	schedule uint64
 	salt     uint64   // the combined salt of the branches taken so far
 	branches []Branch // still to come
-	// next is the first instant with another window or salt, and epoch counts those changes.
+	// next is when the next window begins or the next branch is taken. epoch counts those changes.
 	next  clock.Instant
 	epoch uint64
 }
 
-// StartWindows divides the time from now on into windows. A schedule other than 0 changes the
-// noise streams only. The branches, which must be in time order, change every stream.
+// StartWindows makes timed streams reseed once per [Window] from now on. schedule is an extra seed for the
+// [Scheduler.Noise] streams only; 0 leaves them unchanged. Each of the branches, which must be in time order,
+// reseeds every stream.
 func (s *Scheduler) StartWindows(schedule uint64, branches []Branch) {
 	k := &s.keying
 	k.origin, k.schedule, k.branches = s.now, schedule, branches

@@ -145,8 +145,8 @@ func (d *Disk) CalmDown() {
 	d.readOnly, d.noDescriptors, d.held, d.chooser = false, false, hold{}, chooser{}
 }
 
-// due draws whether the rate hits a call, with odds of 1 in every+1/2. Each call makes its own draw,
-// so a fault that is left out does not move the next one.
+// due draws whether the fault hits the current call, with probability 1/(s.every+0.5). Each call makes its own
+// draw, so leaving one fault out of a run does not move the next one.
 func (s *faultState) due() bool {
 	return s.every > 0 && s.rng.Uint64() < math.MaxUint64/uint64(2*s.every+1)*2
 }

@@ -257,7 +257,7 @@ func TestMisdirectedWrite(t *testing.T) {
 	}
 }
 
-// Turning one fault off leaves the others where they were.
+// Turning one kind of fault off does not change which calls the other kinds hit.
 func TestFaultStreamsAreIndependent(t *testing.T) {
 	run := func(faults ...Fault) (failed []int) {
 		m := newMachine(t, 5, Config{Latency: None{}})

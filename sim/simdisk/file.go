@@ -237,8 +237,9 @@ func (f *file) Sync(t *task.T) error {
 	return f.finishSync(t, c, "sync", forgets, err)
 }
 
-// StartWriteback implements disk.WritebackStarter. It changes nothing, since a power loss keeps any part
-// of what is unsynced anyway. It has the faults of Sync, and a later Sync does not report them.
+// StartWriteback implements disk.WritebackStarter. It makes nothing durable, and need not model the early
+// write, since any unsynced data may survive a simulated power loss anyway. It can fail like Sync, and a later
+// Sync does not repeat that error.
 func (f *file) StartWriteback(t *task.T, off, n int64) error {
 	c, err := f.begin(t, OpWrite, "writeback", 0)
 	if err != nil {

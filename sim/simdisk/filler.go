@@ -5,9 +5,9 @@ import (
 	"slices"
 )
 
-// filler is one sector of a log directory's ballast file, which is most of what a short run writes. To save
-// memory, appended sectors with this content share the block until they change. They still count as used disk
-// space.
+// filler is the content of each sector of a ballast file, with which a log directory reserves disk space.
+// Ballast is most of what a short run writes. To save memory, appended sectors with this content all share
+// this block until they change. They still count as used disk space.
 var filler = (*block)(bytes.Repeat([]byte{0xb5}, sectorSize))
 
 // appendFiller stores the sectors of filler at the start of p, if off is past the last stored sector.

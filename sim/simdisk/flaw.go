@@ -6,9 +6,9 @@ import (
 	"seedlog/disk"
 )
 
-// Flaw is damage that only the machine's own reads see. ReadFile and the other inspections return
-// what was written, so every check of stored data applies unchanged, and fails if the node copies
-// damaged bytes. Overwriting or truncating the bytes ends the flaw.
+// Flaw is damage that only the simulated process sees when it reads. [Disk.ReadFile] and the other methods for
+// checkers return the bytes as written. Checks of stored data therefore need no exception for a flaw, and fail
+// only if the node copies the damaged bytes. Overwriting or truncating the bytes ends the flaw.
 type Flaw struct {
 	// Read is set once a read has returned damaged bytes. Sent is set if that read was for a disk.Range.
 	Read, Sent bool
@@ -22,8 +22,8 @@ type Flaw struct {
 	hides bool   // see Hide
 }
 
-// AddFlaw makes the file read as content at off. It returns nil if that is outside the file.
-// From then on the file counts as evicted from the page cache.
+// AddFlaw makes the process's reads of the named file return content at position off. It returns nil if the
+// file is missing or too short. From then on the file counts as evicted from the page cache.
 func (d *Disk) AddFlaw(name string, off int64, content []byte) *Flaw {
 	n := d.resolve(name)
 	if n == nil || off+int64(len(content)) > n.size {

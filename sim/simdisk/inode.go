@@ -246,7 +246,7 @@ func (n *inode) punch(d *Disk, off, count int64) {
 	}
 }
 
-// clear zeroes a range. A sector that was never durable vanishes with it.
+// clear zeroes count bytes at off. It drops the sectors that lie wholly in that range and were never durable.
 func (n *inode) clear(d *Disk, off, count int64) {
 	end := off + count
 	if end >= n.size { // above the end of the file there are only zeros
@@ -324,8 +324,8 @@ func (n *inode) hasLost() bool {
 	return slices.ContainsFunc(n.sectors, func(s sector) bool { return s.lost })
 }
 
-// forget is a failed sync: the kernel marks the pages clean and never writes them. They can
-// still be read, until they are evicted, which may be now.
+// forget models a failed sync: the kernel marks the dirty pages clean and never writes them. They stay
+// readable until they are evicted from the page cache, which may happen in this call.
 func (n *inode) forget(d *Disk, evict bool) (dropped int) {
 	for i := n.find(n.dirtyFrom); i < len(n.sectors); i++ {
 		s := &n.sectors[i]

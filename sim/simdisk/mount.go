@@ -76,7 +76,7 @@ func (m *Mount) OpenNow() []string {
 	return paths
 }
 
-// call is one call in progress: it waits before its effect or after it.
+// call is one disk call in progress. Its latency elapses either before or after it takes effect.
 type call struct {
 	after time.Duration
 }

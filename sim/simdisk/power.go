@@ -17,7 +17,7 @@ const (
 	FateNone
 	// FatePrefix keeps the changes up to a moment, which may tear a sector.
 	FatePrefix
-	// FateHoles keeps a random part of the sectors (of the operations, for names).
+	// FateHoles keeps a random subset of a file's unsynced sectors, or of the unsynced directory operations.
 	FateHoles
 	numFates
 )
@@ -228,7 +228,8 @@ func (n *inode) keepPrefix(d *Disk, r *rand.Rand, ahead bool) (lost bool) {
 	return cut < total
 }
 
-// cutOps returns the prefix of ops whose weight is left. It may shorten the last operation.
+// cutOps returns the leading operations whose weights (see fileOp.weight) add up to the argument left. It may
+// shorten the last one to fit.
 func cutOps(ops []fileOp, left int64) []fileOp {
 	for i := range ops {
 		if w := ops[i].weight(); left >= w {

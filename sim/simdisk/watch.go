@@ -46,7 +46,8 @@ func (d *Disk) File(name string) (File, bool) {
 // Unsynced reports whether the file has changed since it was last synced.
 func (f File) Unsynced() bool { return f.n.unsynced() }
 
-// Path returns the current name of the file, or "" if it has none. It tries likely first.
+// Path returns the current path of the file, or "" if it has none. likely is a guess that, if right, saves
+// searching the disk.
 func (f File) Path(likely string) (path string) {
 	if f.d.resolve(likely) == f.n {
 		return likely

@@ -51,8 +51,8 @@ func (n *Net) link(from, to string) *link {
 	return l
 }
 
-// Permit makes fn decide whether a drawn Tail, Loss or Reset on a link happens. A refusal shifts
-// no other draw.
+// Permit registers fn, which can veto each randomly drawn Tail, Loss or Reset fault by returning false. A veto
+// does not change any other random draw.
 func (n *Net) Permit(fn func(f Fault, from, to string) bool) { n.permit = fn }
 
 // strikes draws whether a fault with a rate of one in every hits this piece. If so, it returns a stream for

@@ -2,8 +2,8 @@ package simnet
 
 import "time"
 
-// Quiet reports whether no fault is affecting the network: every link delivers and accepts connections,
-// and no connection is half-open, stalled or has bytes that are due later than within.
+// Quiet reports whether no fault is affecting the network. Every link must deliver data and accept
+// connections, no connection may be half-open or stalled, and all bytes in flight must be due by now+within.
 func (n *Net) Quiet(within time.Duration) bool {
 	if len(n.filtered) > 0 {
 		return false

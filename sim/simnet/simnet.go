@@ -20,7 +20,8 @@
 // Each link has its own random stream for each kind of draw, and all draws are traced. Each fault counts how
 // often it fired and how often it had an effect.
 //
-// The package does not import the node. As package net specifies, stopping a group does not wake a reader.
+// The package does not import the node. As package net specifies, stopping a task.Group does not wake a task
+// that waits in Read.
 package simnet
 
 import (

@@ -25,8 +25,8 @@ const (
 	Slow
 	// LostResponse applies a request. The caller gets ErrUnavailable or waits until its deadline.
 	LostResponse
-	// LateWrite applies a Put or Delete up to Config.MaxDelay after its caller has got ErrUnavailable or
-	// reached its deadline. A condition is evaluated then.
+	// LateWrite applies a Put or Delete up to Config.MaxDelay after its caller has got ErrUnavailable or reached
+	// its deadline. The precondition of a conditional Put is evaluated at that later time.
 	LateWrite
 	// ShortRead breaks a Get off with ErrUnavailable, after part of its bytes.
 	ShortRead

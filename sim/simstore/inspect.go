@@ -68,8 +68,8 @@ func (s *Store) changed(c Change) {
 	}
 }
 
-// OnCall calls fn when a request has been sent, in the sender's task. key is the prefix of a listing.
-// fn must not wait.
+// OnCall registers fn to be called in the sender's task whenever a request has been sent. For a List request,
+// key is the prefix. fn must not wait.
 func (s *Store) OnCall(fn func(machine string, op Op, key string)) { s.onCall = append(s.onCall, fn) }
 
 // Keys returns the sorted keys that begin with prefix.

@@ -1,8 +1,9 @@
-// Package simstore is a simulated object store. It belongs to the world and outlives machines.
+// Package simstore is a simulated object store. All machines of a sim.World share it, and it survives their
+// crashes.
 //
-// A request travels to the store, takes effect there at one instant, and its response travels back.
-// A request that is on its way takes effect even if its caller has timed out or died. As in S3, a
-// version is a hash of the contents.
+// A request travels to the store, takes effect there at one instant, and its response travels back. A request
+// that is on its way takes effect even if its caller has timed out or died. As in S3, an object's version (its
+// ETag) is a hash of its contents.
 //
 // A store that gets no request draws no random number and adds nothing to the trace.
 package simstore

@@ -5,9 +5,9 @@
 // agree on the hash; if they do not, both write their events to files and [Diff] names the
 // first one that differs.
 //
-// An event is a [Kind] and three words, or a kind, a word and some bytes. Hashing is one
-// 64×64→128-bit multiplication for each two words, so that a run can afford it for every
-// scheduling step. Three modes, each including the one before:
+// An event is a [Kind] and three words, or a kind, a word and some bytes. Hashing is one 64×64→128-bit
+// multiplication for each two words, so that a run can afford it for every scheduling step. A Log has three
+// modes, each including the one before:
 //
 //	hash only   the zero Log; adding an event allocates nothing
 //	Keep(n)     the last n events are kept for the report of a failure
@@ -55,7 +55,7 @@ const (
 	mul2 = 0xe7037ed1a0b428db
 )
 
-// fold mixes two words into a hash. The sum keeps a product of zero from erasing it.
+// fold mixes a and b into the hash h. Adding h at the end preserves the earlier events if the product is zero.
 func fold(h, a, b uint64) uint64 {
 	hi, lo := bits.Mul64(a^h^mul1, b^bits.RotateLeft64(h, 32)^mul2)
 	return hi ^ lo + h

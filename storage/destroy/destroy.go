@@ -1,8 +1,9 @@
-// Package destroy is the one policy for removing records from a log, the metadata log included.
+// Package destroy decides whether records may be removed from a log, including the metadata log.
 //
-// Committed records are destroyed only by a recorded decision. A missing or old file is never a reason. Code
-// that truncates a log, raises its start or removes it first calls [Check] with the offsets, a reason and the
-// evidence for that reason. A test in cmd/internal/repocheck enforces this.
+// Committed records may be destroyed only because of a recorded decision, such as a retention setting or a
+// topic deletion. A missing or outdated file is never a reason. Before code truncates a log, raises its start
+// offset or removes it, it must call [Check] with the offsets and a [Reason], whose fields hold the evidence.
+// A test in cmd/internal/repocheck enforces this.
 //
 // The package is exported because both storage and node use it.
 package destroy
@@ -39,8 +40,8 @@ type TornTail struct{ RecoveryPoint int64 }
 
 func (r TornTail) covers(from, _ int64) bool { return from >= r.RecoveryPoint }
 
-// Election removes a follower's tail that the elected leader does not have. It does not cover records that
-// may be committed. The follower sets those aside.
+// Election removes a follower's tail that the elected leader does not have. It does not permit removing
+// records that may be committed. The follower moves those to a -stray folder instead.
 type Election struct {
 	HighWatermark int64 // the follower's, which may be lower than what was committed
 	// Unclean means that a leader from outside the ISR and the ELR was elected after the records were written.
@@ -72,8 +73,8 @@ type Deletion struct{ Committed int64 }
 
 func (r Deletion) covers(_, to int64) bool { return to <= r.Committed }
 
-// RecordedStart repeats an earlier retention or deletion. Offset is the log start offset that a checkpoint,
-// the leader, the metadata or the remote log has recorded. The name of a segment is no such record.
+// RecordedStart repeats an earlier retention or deletion. Offset is the log start offset according to a
+// checkpoint, the leader, the metadata or the remote log. It must not be inferred from a segment's file name.
 type RecordedStart struct{ Offset int64 }
 
 func (r RecordedStart) covers(_, to int64) bool { return to <= r.Offset }
@@ -84,8 +85,9 @@ type Replaced struct{ End int64 }
 
 func (r Replaced) covers(_, to int64) bool { return to <= r.End }
 
-// MissedExpiry empties a follower's log that ends below tombstones or markers which may have expired. The
-// controller has recorded ExpiredBelow, and the leader has the compacted log.
+// MissedExpiry empties the log of a follower that may have missed tombstones or transaction markers which
+// compaction has since removed. ExpiredBelow, which the controller has recorded, is the offset below which
+// they may have expired. The follower can fetch the compacted log again from the leader.
 type MissedExpiry struct{ ExpiredBelow int64 }
 
 func (r MissedExpiry) covers(_, to int64) bool { return to < r.ExpiredBelow }

@@ -97,8 +97,8 @@ func TimeAt(b []byte, i int) Time {
 	return Time{int64(binary.BigEndian.Uint64(e)), int32(binary.BigEndian.Uint32(e[8:]))}
 }
 
-// FloorTime is the last entry of b with Timestamp ≤ ts, or -1: every batch before the one
-// that ends at its offset is older than ts.
+// FloorTime returns the index of the last entry of b with Timestamp ≤ ts, or -1. A search for ts can start at
+// the batch that this entry refers to, because all earlier batches are older than ts.
 func FloorTime(b []byte, ts int64) int {
 	return floor(len(b)/TimeEntrySize, func(i int) bool { return TimeAt(b, i).Timestamp <= ts })
 }
@@ -118,7 +118,8 @@ func CheckTime(b []byte, prev Time) (Time, error) {
 	return prev, nil
 }
 
-// floor is the last i in [0, n) with ok(i), where ok is true and then false; or -1.
+// floor returns the last i in [0, n) for which ok(i) is true, or -1. ok must be true up to some i and false
+// after it.
 func floor(n int, ok func(i int) bool) int {
 	lo, hi := 0, n
 	for lo < hi {

@@ -29,7 +29,7 @@ type Client struct {
 	conns        map[string]*client.Conn
 	coordinators map[coordinator]string
 	lastAddr     string // the address that the last request went to
-	// unanswered is set when a request may still be on its way.
+	// unanswered is set when a request got no response, and so may still reach the broker later.
 	unanswered bool
 }
 

@@ -11,9 +11,9 @@ import (
 	"seedlog/scenarios/client"
 )
 
-// RunNearExhaustion is like Run, for an id that has almost used up its epochs, which no run is long enough
-// for. It writes the id's record to __transaction_state and waits until a coordinator has loaded it.
-// It reports whether that happened.
+// RunNearExhaustion is like Run, but starts p.TxnID with a producer epoch near the maximum, which no run is
+// long enough to reach by itself. It writes such a record directly to __transaction_state, and waits until a
+// coordinator has loaded it. It returns false if the run ends first.
 func (p *Producer) RunNearExhaustion(t *task.T, stateTopic *client.Topic) bool {
 	p.plant(t, stateTopic)
 	for !p.Enough() {

@@ -18,8 +18,9 @@ const Keys = 6
 
 // Producer runs a consume-transform-produce loop. Producers with the same TxnID fence each other.
 //
-// Version 1 of the protocol cannot tell a delayed request from one of the next transaction
-// (KAFKA-17754). A version 1 producer therefore gets a new epoch whenever one of its own may be on its way.
+// In version 1 of the transaction protocol, a broker cannot tell a delayed request from a request of the next
+// transaction (KAFKA-17754). A version 1 producer therefore gets a new epoch before its next transaction if
+// any of its requests may still be in flight.
 type Producer struct {
 	*Client
 	TxnID   string // also the consumer group
@@ -29,10 +30,11 @@ type Producer struct {
 	// The producer reads Input, and writes to Logs and to the compacted Tables.
 	Input        Partition
 	Logs, Tables []Partition
-	// These are "one in n" rates; 0 is never. StallOdds is for outlasting Timeout, DuplicateOdds for delivering a
-	// request again later, and CancelOdds for aborting while a Produce is in flight.
+	// These are "one in n" rates; 0 is never. StallOdds is for keeping a transaction open longer than Timeout,
+	// DuplicateOdds for delivering a request again later, and CancelOdds for aborting while a Produce is in
+	// flight.
 	StallOdds, DuplicateOdds, CancelOdds int
-	// Probe notes that something rare was reached.
+	// Probe counts a named situation, so that tests can check that runs reach it.
 	Probe func(name string)
 
 	id        int64
@@ -42,7 +44,7 @@ type Producer struct {
 	retry     func() // resends an abandoned Produce
 }
 
-// Run runs transactions until it has tried enough or the run ends.
+// Run attempts transactions until p.Txns has counted down to 0 or p.Enough reports true.
 func (p *Producer) Run(t *task.T) {
 	p.delayed = task.NewGroup(t.Runtime(), "delayed requests")
 	defer p.delayed.Wait(t)
@@ -75,7 +77,8 @@ func (p *Producer) begin() *transaction.Txn {
 	return x
 }
 
-// init gets a new epoch, as the same instance or as a new one.
+// init gets a new producer epoch with InitProducerId, and reports whether it succeeded. After a failure it
+// forgets the producer id and epoch, as a restarted producer would.
 func (p *Producer) init(t *task.T) bool {
 	p.unanswered = false
 	resp, code := p.call(t, txnCoordinator(p.TxnID), &kmsg.InitProducerIDRequest{
@@ -117,7 +120,7 @@ func (p *Producer) transact(t *task.T) bool {
 		}
 	}
 	if ok && p.oneIn(20) {
-		return false // a crash: the next init or the timeout aborts
+		return false // imitates a crash; the next init or the timeout aborts the transaction
 	}
 	ended := p.end(t, x, ok && !p.oneIn(4), first)
 	if p.retry != nil {
@@ -137,7 +140,8 @@ func (p *Producer) send(t *task.T, to destination, req kmsg.Request) (kmsg.Respo
 	return resp, p.succeeded(code)
 }
 
-// enlist sends the request with which version 1 adds a partition to the transaction.
+// enlist sends a request that adds a partition to the transaction, as version 1 of the transaction protocol
+// requires.
 func (p *Producer) enlist(t *task.T, req kmsg.Request) bool {
 	if p.V2 {
 		return true
@@ -206,7 +210,8 @@ func (p *Producer) consume(t *task.T, x *transaction.Txn) bool {
 	return ok
 }
 
-// end commits or aborts. The marker for the partition may be delivered again later.
+// end commits or aborts x with EndTxn, and reports whether it succeeded. With p.V2, it sometimes has a
+// duplicate of the transaction marker delivered to partition later.
 func (p *Producer) end(t *task.T, x *transaction.Txn, commit bool, partition Partition) bool {
 	if commit {
 		x.Outcome = transaction.InDoubt

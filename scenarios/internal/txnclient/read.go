@@ -83,10 +83,11 @@ func (c *Client) readCommitted(poll *transaction.Poll, r *kmsg.FetchResponseTopi
 	}
 }
 
-// StableOffset returns a group's committed offset, or -1, once no transaction has one pending.
+// StableOffset returns the group's committed offset for p, or -1 if there is none. It retries while a
+// transaction has a pending offset for p.
 //
-// A deposed coordinator may answer with an old offset, as in Kafka. So the client first commits an
-// offset of another partition there, which only a coordinator with the whole log can do.
+// A deposed coordinator may answer with an old offset, as in Kafka. So the client first commits an offset for
+// the partition other, which succeeds only at an up-to-date coordinator, and then asks that same broker.
 func (c *Client) StableOffset(t *task.T, group string, p, other Partition) (offset int64, ok bool) {
 	barrier := kmsg.NewPtrOffsetCommitRequest()
 	barrier.Version, barrier.Group = 7, group

@@ -24,10 +24,10 @@ type Exchange struct {
 	Response                 kmsg.Response
 	// Size is the size of the request in bytes.
 	Size int
-	// Asked is the number of trace events when the request began to be sent.
+	// Asked is the length of the run's trace when the request's first byte was sent. It serves as a logical time.
 	Asked uint64
-	// Sent is when the request was complete, and Due when all earlier responses were sent too. Answered
-	// is when its own response began.
+	// Sent is when the request's last byte was sent. Due is when, in addition, all earlier requests on the
+	// connection had been answered. Answered is when the first byte of the response was sent.
 	Sent, Due, Answered clock.Instant
 	// Previous is the last response on the connection before Due, or nil.
 	Previous kmsg.Response

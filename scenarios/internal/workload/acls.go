@@ -122,7 +122,8 @@ func describeACLs(t *task.T, e *client.Env, addr string) (aclList, bool) {
 	return resp.Resources, true
 }
 
-// read polls a fetch session. A poll between two equal descriptions of the ACLs must obey them.
+// read polls a fetch session at addr as the tenant, and calls DescribeAcls there before and after each poll.
+// If both calls return the same ACLs, the poll must have been authorized according to them.
 func (w *acls) read(t *task.T, e *client.Env, addr string) {
 	i := slices.IndexFunc(w.r.Servers, func(s *harness.Server) bool { return s.Addr() == addr })
 	s := &watchedSession{server: w.r.Servers[i], version: oneOf[int16](e.Rand, 11, 12, 16)}

@@ -17,8 +17,8 @@ import (
 // forbiddenName names what the tenant tries to create. No topic's ACL matches it by prefix.
 const forbiddenName = "0-forbidden"
 
-// forbiddenRequests would each change something. The history checks notice a record that no
-// producer sent and records that vanish; checkNoEffect looks for the rest.
+// forbiddenRequests returns modifying requests that the tenant must be denied. If one wrongly adds or deletes
+// records, the checks of the clients' history notice it. checkNoEffect looks for the other effects.
 func forbiddenRequests(topic *client.Topic, nowMs int64) []kmsg.Request {
 	const timeoutMs = 3000
 	name := forbiddenName

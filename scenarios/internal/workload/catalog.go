@@ -2,8 +2,8 @@ package workload
 
 import "seedlog/scenarios/internal/harness"
 
-// Workload is a family of clients in the random scenarios. Each run has its own instance. It
-// draws from its own stream, r.Rand(name), which also decides whether it takes part in the run.
+// Workload is a family of clients in the random scenarios. Each run has its own instance. A workload draws its
+// choices, including whether it is active in the run at all, from its own random stream, r.Rand(name).
 type Workload interface {
 	// Configure is called before the nodes exist. It may change broker settings with r.Set.
 	Configure(r *harness.Run)

@@ -138,7 +138,7 @@ func createShared(r *harness.Run, rng *rand.Rand, topic *client.Topic, configs [
 		topic.Replication, topic.MinInsync = int16(min(3, len(r.Servers))), 2
 		if r.Settings["min.insync.replicas"] != "2" { // the run may lose data
 			topic.MinInsync, topic.Unclean = min(1+rng.IntN(2), len(r.Servers)), rng.IntN(2) == 0
-			if r.Focus == successorFault { // so that a successor which is alone takes writes
+			if r.Focus == successorFault { // so that a new leader accepts writes while it is alone in the ISR
 				topic.MinInsync, topic.Unclean = 1, rng.IntN(4) > 0
 			}
 		}
@@ -154,7 +154,8 @@ func createShared(r *harness.Run, rng *rand.Rand, topic *client.Topic, configs [
 	return true
 }
 
-// nextPolicy draws the changeable part of a policy, notes it, and returns its settings.
+// nextPolicy draws new cleanup.policy and retention values for x, and returns them as topic settings. It also
+// appends x to w.watch.Policies, for the checks.
 func (w *cleanup) nextPolicy(topic *client.Topic, x store.Policy) [][2]string {
 	name := []string{"compact", "compact", "compact,delete", "delete"}[w.rng.IntN(4)]
 	x.Compact, x.Delete, x.Exact = strings.Contains(name, "compact"), strings.Contains(name, "delete"), w.rng.IntN(2) == 0

@@ -22,8 +22,8 @@ type Clients struct {
 // Surroundings returns the environment and the task group for a new client.
 type Surroundings func(timeout time.Duration) (client.Env, *task.Group)
 
-// Add adds a client. The first word of text names its task. run must return soon after its
-// Env.Enough reports true.
+// Add adds a client that executes run. text describes the client, and its first word becomes the task's name.
+// run must return soon after the client's Env.Enough reports true.
 func (w *Clients) Add(group *task.Group, text string, run func(t *task.T)) {
 	w.text = append(w.text, text)
 	w.names = append(w.names, group.Name())
@@ -43,7 +43,8 @@ func (w *Clients) Start() {
 	}
 }
 
-// StartWith passes each client to schedule, which starts it now or later, or reports false.
+// StartWith calls schedule for each client. schedule must either call start, now or later, or return false to
+// leave the client out.
 func (w *Clients) StartWith(schedule func(name string, start func()) bool) {
 	for i, start := range w.starts {
 		if !schedule(w.names[i], start) {

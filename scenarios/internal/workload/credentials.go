@@ -19,7 +19,7 @@ import (
 
 const (
 	rotatedUser = "rotated"
-	// intruderUser is what requests without a valid session try to create.
+	// intruderUser is the user that requests without a valid SASL session try to create.
 	intruderUser = "intruder"
 )
 
@@ -35,8 +35,9 @@ type credentials struct {
 	mechanism  string
 	scram      sasl.Scram
 	sessionMax time.Duration
-	// changes are in the order sent; the first is the initial absence of the user. The iteration
-	// count of a credential is sasl.MinIterations plus its index.
+	// changes lists the changes of the user's password in the order sent. changes[0] stands for the initial
+	// absence of the user. Change i uses sasl.MinIterations+i SCRAM iterations, which identifies it when a broker
+	// describes it.
 	changes []*credentialChange
 	newest  map[string]int // by broker, the latest change whose password it has accepted
 	tokens  tokens
@@ -134,7 +135,8 @@ func (w *credentials) tryLogin(t *task.T, e *client.Env, addr string) {
 	}
 }
 
-// login tries the password of a change, and checks that the broker may accept it.
+// login logs in with the password of w.changes[index]. It fails the run if the broker accepts a password that
+// it should reject, or grants the wrong session lifetime.
 func (w *credentials) login(t *task.T, e *client.Env, conn *client.Conn, addr string, index int) error {
 	change := w.changes[index]
 	lifetimeMs, err := conn.Login(t, w.mechanism, change.login(), t.Now().Add(e.RequestTimeout))
@@ -214,7 +216,8 @@ func (w *credentials) describe(t *task.T, e *client.Env, addr string) (index int
 	return index, nil
 }
 
-// mayRemain reports whether the last acknowledged change, or an unacknowledged one, leaves a credential.
+// mayRemain reports whether the credential of w.changes[index] may be the final one; index 0 means no
+// credential. It may if it results from the last acknowledged change or from any unacknowledged one.
 func (w *credentials) mayRemain(index int) bool {
 	replaced := false
 	for i := len(w.changes) - 1; i >= 0; i-- {

@@ -30,7 +30,8 @@ type damage struct {
 	r     *harness.Run
 	rng   *rand.Rand // nil in runs without damage
 	sites []*damageSite
-	// unloaded holds the logs whose recovery has yet to be repeated, by machine and folder.
+	// unloaded is true for the logs that recovery found corrupt and that have not been reloaded since. The key is
+	// the machine and the folder.
 	unloaded map[string]bool
 }
 
@@ -41,16 +42,18 @@ type damageSite struct {
 	server    *harness.Server
 	boots     int
 	partition string
-	from, to  int64 // the offsets; a report may widen them
+	from, to  int64 // the damaged offsets [from, to); the node's report of the damage may widen them
 	reported  clock.Instant
-	// epoch is the wrong leader epoch that a batch got, or 0, and index the batch's place in its segment.
+	// epoch is the wrong leader epoch that the damage gave a batch, or 0. index is that batch's index in its
+	// segment.
 	epoch int32
 	index int
 }
 
 const (
 	sectorBytes = 512
-	// operatorDelay leaves a follower the time to truncate damage that has diverged.
+	// operatorDelay is how long to wait before undoing damage. A follower may meanwhile truncate the damaged
+	// records, if they diverge from its leader's.
 	operatorDelay = 3 * time.Second
 )
 
@@ -196,8 +199,9 @@ func ascendingBatches(data []byte) ([]logfile.Batch, int64) {
 	return batches, end
 }
 
-// locate finds the offsets that the change damages. It returns false if there are none, or if the damage is
-// undetectable: a batch stays valid and either moves within a gap or is replaced by another.
+// locate sets site.from and site.to to the offsets that writing content at position at of the segment would
+// damage. It returns false if no batch changes, or if no node could detect the damage: a batch is replaced by
+// another valid one, or its base offset changes where the log may have an offset gap.
 func (site *damageSite) locate(batches []logfile.Batch, data []byte, at int64, content []byte) bool {
 	changed := slices.Concat(data[:at], content, data[at+int64(len(content)):])
 	for i, b := range batches {

@@ -12,8 +12,8 @@ import (
 	"seedlog/scenarios/internal/model"
 )
 
-// drawExtremes adds the client that writes extreme records. Its topic may have the longest name, and
-// a compacted or tiered one may begin with gaps of billions of offsets.
+// drawExtremes adds, in some runs, a client that writes records with extreme values. Its topic may have the
+// longest legal name. If the topic is compacted or tiered, its log may begin with gaps of billions of offsets.
 func drawExtremes(r *harness.Run, c *Clients) {
 	rng := r.Rand("extremes")
 	if !r.Profile.Draws(rng, harness.Extremes, 4) {

@@ -13,10 +13,10 @@ import (
 	"seedlog/scenarios/internal/harness"
 )
 
-// fetchSessions checks that an incremental fetch session reports what a full fetch does (I29).
-// Under faults, one client per broker keeps a session at the end of every partition, where the
-// broker treats it as idle. After healing, what the session has reported must equal a fetch without
-// a session.
+// fetchSessions checks that an incremental fetch session reports the same state as a full fetch (I29). During
+// the faults, one client per broker keeps a session that fetches from the log end of every partition, so that
+// the broker treats those partitions as idle. After the faults have healed, what the session has reported must
+// equal the result of a fetch without a session.
 type fetchSessions struct {
 	sessions []*watchedSession
 }

@@ -21,7 +21,7 @@ type mixedGroups struct {
 	rng       *rand.Rand // nil if the run does not have this workload
 	group     groupclient.Group
 	committer groupclient.Committer
-	// transactions is set up earlier, and creates __transaction_state if it takes part.
+	// transactions is the workload that is set up before this one. If active, it creates __transaction_state.
 	transactions *transactions
 }
 
@@ -100,7 +100,8 @@ func (w *mixedGroups) Check(r *harness.Run) {
 	}
 }
 
-// Start checks that coordinators load whatever compaction has left.
+// Start implements harness.Check. It fails the run if a coordinator skips a record while loading its compacted
+// log.
 func (w *mixedGroups) Start(r *harness.Run) {
 	r.Observe(func(s *harness.Server, e event.Event) {
 		if e, ok := e.(coord.RecordSkipped); ok {

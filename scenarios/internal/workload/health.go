@@ -16,8 +16,8 @@ import (
 	"seedlog/scenarios/internal/harness"
 )
 
-// requireNothingStuck checks that healed nodes stop reporting failures. Some runs first wait until a failure
-// that has only just begun would show.
+// requireNothingStuck checks that Node.Stuck becomes empty on every running node after the faults have healed.
+// Some runs first wait 20 s, because a node reports a failure only after it has lasted for a while.
 func requireNothingStuck(r *harness.Run) {
 	if r.Profile.Draws(r.Rand("stuck"), harness.LongCalm, 8) {
 		r.World.Run(r.Aborted, 20*time.Second)

@@ -13,9 +13,9 @@ import (
 
 const day = 24 * time.Hour
 
-// longIdle lets days and years pass after the faults, in an eighth of the runs. A new record, its
-// producer and a committed offset must outlast most of their default periods, and must expire after
-// them. Topics without retention must lose nothing, which the final reader checks.
+// longIdle advances the clocks by days and years after the faults, in an eighth of the runs. A new record, its
+// producer's state and a committed offset must each still exist near the end of its default retention period,
+// and must expire after it. Topics without retention must lose nothing, which the run's final read checks.
 type longIdle struct{ rng *rand.Rand }
 
 // idleCheckInterval is the longest time between two checks for anything that has expired.
@@ -86,8 +86,8 @@ func (w *longIdle) expect(r *harness.Run, topic *client.Topic, after string, wan
 	}
 }
 
-// ask retries a step and reports whether it succeeded. A step that never succeeds fails the run, unless its
-// description is empty.
+// ask retries step for up to a minute and reports whether it succeeded. If not, it fails the run with what as
+// the description, unless what is empty.
 func (w *longIdle) ask(r *harness.Run, what string, step func(*model.Client) bool) (ok bool) {
 	r.Do("idle", 5*time.Minute, func(t *task.T, e *client.Env) {
 		m := &model.Client{Env: *e, Run: r, T: t}

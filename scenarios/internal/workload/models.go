@@ -79,8 +79,8 @@ func createPrivate(r *harness.Run, topic *client.Topic, configs [][2]string) boo
 	return done && err == nil
 }
 
-// replaceLog gives all replicas of a new topic's partition 0 other segments, by base offset, and
-// counts the probe.
+// replaceLog crashes the replicas of a new topic's partition 0, and replaces their segments with those that
+// build returns, keyed by base offset. It then counts the named probe (see sim.World.Probe).
 func replaceLog(r *harness.Run, topic *client.Topic, probe string, build func() map[int64][]byte) {
 	type replica struct {
 		server *harness.Server

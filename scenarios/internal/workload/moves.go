@@ -21,7 +21,7 @@ import (
 // them.
 type moves struct {
 	automatic bool
-	// balances is set if the controller must end up with nothing to balance.
+	// balances is set if automatic rebalancing must have finished by the end of the run.
 	balances bool
 	// operated is the broker that the operator may leave cordoned, or nil.
 	operated *harness.Server

@@ -11,7 +11,8 @@ import (
 	"seedlog/scenarios/internal/procedure"
 )
 
-// procedures adds an operator who follows one of the manual's procedures, to half of the runs.
+// procedures adds, in half of the runs, a client that acts as an operator and follows a procedure from
+// Seedlog's manual.
 type procedures struct {
 	rng *rand.Rand // nil if the run does not have this workload
 	// These workloads are configured earlier, and rule some procedures out.

@@ -12,7 +12,7 @@ import (
 	"seedlog/scenarios/internal/shareadmin"
 )
 
-// shareAdmins joins, alters and deletes share groups in the runs of shareState.
+// shareAdmins joins, alters and deletes share groups, in the runs in which the shareState workload is active.
 type shareAdmins struct {
 	admins  []*shareadmin.Admin
 	results []shareadmin.Result
@@ -63,8 +63,10 @@ func (w *shareAdmins) Verify(r *harness.Run) {
 	}
 }
 
-// explainedByLoss reports whether each wrong partition may have lost a record since its offset was last set. A group that
-// loses its own records may forget a topic, or delete its state again.
+// explainedByLoss reports whether a permitted loss of records (checker.Loss) explains every entry of
+// result.Wrong. The loss must affect records written since the partition's offset was last set, in the log of
+// either the share state or the group. The group's log counts because a group that loses records may forget a
+// topic, or delete its state again.
 func (w *shareAdmins) explainedByLoss(r *harness.Run, result shareadmin.Result) bool {
 	for _, wrong := range result.Wrong {
 		losses := append(w.losses.of(r, result.Group, w.topic, wrong.Partition), r.GroupLosses(result.Group)...)

@@ -13,10 +13,12 @@ import (
 	"seedlog/scenarios/internal/harness"
 )
 
-// shareLosses finds the permitted losses that can have touched a share-partition.
+// shareLosses finds the permitted losses of committed records (checker.Loss) that may have affected the stored
+// state of a share-partition.
 type shareLosses struct {
 	partitions int32
-	// pruned has the events at which the start of each partition of __share_group_state moved.
+	// pruned lists, for each partition of __share_group_state, the times (as event numbers) at which its log start
+	// offset moved.
 	pruned map[int32][]int64
 }
 
@@ -38,8 +40,9 @@ func (w *shareLosses) watch(r *harness.Run) {
 	})
 }
 
-// of returns the losses of the log that stores a share-partition. If pruning may have relied on the lost snapshots, the
-// loss reaches back to the beginning.
+// of returns the losses of the __share_group_state partition that stores the given share-partition. If that
+// log was pruned between a loss's First and Last, older records may have been deleted in favour of snapshots
+// that were then lost. Such a loss is returned with First set to 0.
 func (w *shareLosses) of(r *harness.Run, group string, topic *client.Topic, partition int32) checker.Losses {
 	index := coord.Partition(coordinator.ShareKey(group, topic.ID, partition), max(w.partitions, 1))
 	losses := r.LossesOf(fmt.Sprintf("%s-%d", shareStateTopic, index))

@@ -17,9 +17,9 @@ import (
 	"seedlog/scenarios/internal/harness"
 )
 
-// shareState sends the share coordinator what group coordinators and partition leaders would, in an
-// eighth of the runs. Epochs are sometimes stale, and writes overlap and arrive out of order. Package
-// promise judges the responses and the log.
+// shareState imitates group coordinators and partition leaders, and sends their requests directly to the share
+// coordinator, in an eighth of the runs. Epochs are sometimes stale, and writes overlap and arrive out of
+// order. Package scenarios/internal/promise checks the responses and the coordinator's log.
 type shareState struct {
 	rng    *rand.Rand // nil if the run has no such clients
 	topic  *client.Topic

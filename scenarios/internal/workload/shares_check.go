@@ -57,7 +57,8 @@ func (w *shares) readDeadLetters(r *harness.Run) {
 	})
 }
 
-// readQueue reads a partition's records from the disks. Of a keyed topic it keeps those that no replica may compact.
+// readQueue fills in p's records and transaction markers from the longest replica on disk. For a keyed topic
+// it keeps only what compaction cannot remove: the latest record of each key, unless that is a tombstone.
 func readQueue(r *harness.Run, p *shareclient.Partition) {
 	p.Markers = map[int64]queue.Marker{}
 	open, latest := map[int64][]int64{}, map[string]int64{}

@@ -19,17 +19,17 @@ const (
 	slowMaxConnections = 120
 	// slowClientsMax is how many clients stall a request on one broker at once.
 	slowClientsMax = 4
-	// progressWithin is how long slow clients may delay another: each may hold the memory for a few
-	// seconds, which is less than any time-out that would end them.
+	// progressWithin is how long slow clients may delay another client. It lets each of them hold the broker's
+	// request memory for a few seconds, but is shorter than any timeout that would disconnect them.
 	progressWithin = 20 * time.Second
 )
 
-// slowClients takes part in a fifth of the runs, which have little request memory. Its clients hold
-// what a broker shares: they stall or trickle large requests, leave responses unread, park fetch
+// slowClients is active in a fifth of the runs, and gives their brokers little request memory. Its clients tie
+// up a broker's shared resources: they stall or trickle large requests, leave responses unread, park fetch
 // sessions, or fill the listener with silent connections.
 //
-// After healing they do so on every broker. It checks that a new client's large record is then
-// replicated and acknowledged in time, and that a follower's large Fetch is served.
+// After the faults have healed, they do so on every broker. A new client's large record must still be
+// replicated and acknowledged in time, and a follower's large Fetch must be served.
 type slowClients struct {
 	r      *harness.Run // nil if the run does not have this workload
 	memory int64

@@ -13,8 +13,9 @@ import (
 )
 
 func drawStandard(r *harness.Run, c *Clients) {
-	// In most runs all clients are slow. The operations then span more faults, and partitions
-	// are often idle, so that no later request makes up for a missed wake-up.
+	// In most runs all clients are slow. Their operations then span more faults, and partitions are often idle.
+	// That exposes a broker that fails to wake a waiting request, which on a busy partition the next request would
+	// hide.
 	rng := r.Rand("standard clients")
 	slow := rng.IntN(4) > 0 || r.Profile != nil && r.Cluster != nil
 	env := func(timeout time.Duration) (client.Env, *task.Group) {
@@ -35,8 +36,8 @@ func drawStandard(r *harness.Run, c *Clients) {
 	c.addStandard(r.Choices, r.Profile, r.Topics, env, func(*client.Producer) {})
 }
 
-// AddStandard adds producers, consumers, group members, admin clients and misbehaving clients
-// for the topics. also may change each producer.
+// AddStandard adds producers, consumers, group members, admin clients and misbehaving clients for the topics.
+// The callback also can adjust each producer's settings.
 func (w *Clients) AddStandard(rng *rand.Rand, topics []*client.Topic, env Surroundings, also func(*client.Producer)) {
 	w.addStandard(rng, nil, topics, env, also)
 }

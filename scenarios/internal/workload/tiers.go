@@ -18,13 +18,13 @@ import (
 	"seedlog/scenarios/internal/oracle"
 )
 
-// tiers takes part in the runs with tiered storage, in which the other workloads' topics are tiered and keep
-// everything. It adds a topic whose records expire and whose tiering is switched off and on, for the standard
-// clients to use, and one that is deleted and created again.
+// tiers is active in the runs with tiered storage. There the other workloads' topics are tiered and have
+// unlimited retention. tiers adds two more topics. The first, which the standard clients also use, has
+// expiring records, and its tiering is switched off and on. The second is deleted and created again.
 type tiers struct {
 	cleanup *cleanup
 	r       *harness.Run
-	// foreign are objects of another program.
+	// foreign are objects in the store that belong to another program. The brokers must leave them alone.
 	foreign []string
 }
 
@@ -68,7 +68,7 @@ func (w *tiers) Configure(r *harness.Run) {
 	maybe(4, "remote.log.reader.max.pending.tasks", 1, 4)
 	maybe(6, "remote.log.manager.copy.max.bytes.per.second", 20_000, 200_000)
 	maybe(6, "remote.log.manager.fetch.max.bytes.per.second", 50_000, 500_000)
-	if r.Tiers.Alone { // the faults wait for several sessions to expire
+	if r.Tiers.Alone { // short broker sessions, because this run's faults wait for several to expire
 		maybe(1, "broker.heartbeat.interval.ms", 100, 200)
 		maybe(1, "broker.session.timeout.ms", 600, 1_200)
 	}

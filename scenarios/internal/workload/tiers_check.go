@@ -64,7 +64,8 @@ func (w *tiers) settle(r *harness.Run) {
 	}
 }
 
-// awaitSettled checks I40: uploads, both retentions and sweeps come to an end.
+// awaitSettled waits until uploads, local and total retention, and sweeps for unlisted objects have no work
+// left (I40).
 func (w *tiers) awaitSettled() bool {
 	r, pending := w.r, ""
 	for until := r.World.Now().Add(tiersSettleWithin); r.World.Now() < until; r.World.Run(r.Aborted, 500*time.Millisecond) {
@@ -204,7 +205,8 @@ func (x *tieredReplica) leaderOwes() string {
 	return ""
 }
 
-// lastStable is where the first open transaction begins. A permitted loss may leave one hanging.
+// lastStable returns the offset at which the first open transaction begins. A transaction may stay open
+// forever after a permitted loss of records (checker.Loss).
 func (x *tieredReplica) lastStable() int64 {
 	var open []*logfile.Batch
 	x.log.Batches(func(b *logfile.Batch) {
@@ -220,7 +222,8 @@ func (x *tieredReplica) lastStable() int64 {
 	return x.log.LogEndOffset()
 }
 
-// checkIdle checks I40 for partitions without work: only a leader asks for a manifest, once for each sweep.
+// checkIdle watches the object store for one sweep interval, in which only its leader should read an idle
+// partition's manifest, once (I40). It fails the run if a node reads one more than maxIdleReads times.
 func (w *tiers) checkIdle() {
 	r := w.r
 	sweepEvery := time.Duration(r.Config.Tiering.SweepIntervalMs) * time.Millisecond

@@ -29,7 +29,8 @@ type transactions struct {
 	stuck bool
 	// pending is what the final reader was still waiting for when its time ran out.
 	pending string
-	// blocked lists the checks that a hanging transaction prevented, once for each key.
+	// blocked has one entry for each check that a hanging transaction prevented. A compacted partition adds one
+	// per key.
 	blocked []checker.Check
 }
 

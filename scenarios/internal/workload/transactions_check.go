@@ -116,7 +116,7 @@ func storedLogs(r *harness.Run, partitions []txnclient.Partition) (logs []transa
 	return logs
 }
 
-// logsAmong returns the logs of those partitions that are among the parsed ones.
+// logsAmong returns the log of each of partitions that has an entry in parsed.
 func logsAmong(parsed map[string]*store.Partition, partitions []txnclient.Partition) (logs []transaction.Log) {
 	for _, p := range partitions {
 		if stored := parsed[p.String()]; stored != nil {

@@ -7,8 +7,8 @@ import (
 	"seedlog/scenarios/internal/harness"
 )
 
-// drawReplicaTrimmer deletes records up to the log end of a replica that is down. When it returns,
-// its log ends where its leader's starts, or one offset away.
+// drawReplicaTrimmer may add a client that deletes records up to the log end offset of a replica that is down.
+// When the replica returns, its log ends at the leader's log start offset, or one offset away.
 func drawReplicaTrimmer(r *harness.Run, c *Clients) {
 	rng := r.Rand("replica trimmer")
 	if r.Cluster == nil || !r.Profile.Draws(rng, harness.ReplicaTrimming, 3) {

@@ -59,8 +59,8 @@ type compaction struct {
 	held    int64 // bytes of the replacement that is being written
 }
 
-// Compact runs one pass. Errors include logview.ErrInterrupted, also when t is stopping, space.ErrFull and
-// segment.ErrCorrupt.
+// Compact runs one compaction pass. Errors include space.ErrFull, segment.ErrCorrupt and
+// logview.ErrInterrupted, which is also returned when t is stopping.
 func Compact(t *task.T, job Job) (Result, error) {
 	x := compaction{Job: job, folder: job.View.Folder}
 	if err := x.check(t); err != nil {
@@ -140,7 +140,7 @@ func (x *compaction) pace(t *task.T) error {
 		x.Throttle(t, total-x.charged)
 	}
 	x.charged = total
-	if x.held > 0 { // producers may need the space by now
+	if x.held > 0 { // appends may by now need the disk space that the replacement segment takes
 		if err := x.folder.AdmitTemporary(t, x.held, 0); err != nil {
 			return err
 		}
@@ -148,8 +148,9 @@ func (x *compaction) pace(t *task.T) error {
 	return x.check(t)
 }
 
-// scan calls fn for the batches of s in the positions [from, limit), until it returns false. It
-// verifies them first, since a new CRC would hide damage. end is the next segment's base.
+// scan calls fn for the batches of s at the byte positions [from, limit), until fn returns false. It verifies
+// each batch first, because a rewritten batch gets a new CRC, which would hide damage. end is the next
+// segment's base offset.
 func (x *compaction) scan(t *task.T, s *segment.Segment, from, limit, end int64, fn func(b *segment.Batch, whole []byte) (bool, error)) error {
 	extent, err := x.folder.Extent(s)
 	if err != nil {
@@ -201,8 +202,9 @@ func (x *compaction) index(t *task.T, from int64) error {
 	return nil
 }
 
-// keepProducers protects the producers' state at the log end, and also at the first uncleanable
-// offset: the batches above it may yet be truncated.
+// keepProducers makes the pass keep the batches needed to rebuild the producer state at the log end. It does
+// the same for the state at the first uncleanable offset, because the batches above that offset may yet be
+// truncated.
 func (x *compaction) keepProducers(t *task.T, uncleanable int64) error {
 	x.pass.KeepProducers(x.Producers())
 	for { // appends continue meanwhile, and retention may delete what is being read
@@ -317,7 +319,8 @@ type groupWriter struct {
 	aborted []index.Txn
 }
 
-// begin starts the replacement with the first bytes of the group, which are unchanged.
+// begin creates the replacement segment and copies the bytes [0, unchanged) of the group's first segment into
+// it.
 func (w *groupWriter) begin(t *task.T, unchanged int64) (err error) {
 	v := &w.x.View
 	if err := destroy.Check(w.group[0].Base, w.end, destroy.Compaction{Compacts: v.Settings.Compact, Committed: v.HighWatermark}); err != nil {

@@ -10,9 +10,10 @@ import (
 	"seedlog/storage/record"
 )
 
-// PlanRetention plans to delete what retention no longer keeps, and segments below the log start offset.
-// It returns nil if there is nothing to delete. After a read error it also returns the move for the
-// segments before the error. remember is given the log's next Progress.Oldest.
+// PlanRetention returns a [logview.Move] of the log start offset that deletes what retention no longer keeps,
+// and any segments already below the start. It returns nil if there is nothing to delete. After a read error,
+// it returns both the error and the Move for the segments before the unreadable one. remember receives the new
+// value for Progress.Oldest, which lets later calls skip the search for the oldest record.
 func PlanRetention(t *task.T, l logview.Log, remember func(logview.OldestRecord)) (*logview.Move, error) {
 	v := l.Snapshot()
 	if len(v.Segments) == 0 {
@@ -72,8 +73,8 @@ func retainedFrom(t *task.T, v *logview.Snapshot, nowMs int64, remember func(log
 	return start, nil
 }
 
-// firstUnexpired is the offset after the expired records of s that follow start. It stops at the
-// first record that has not expired, and at the high watermark.
+// firstUnexpired scans s from the offset start, and returns the offset at which the expired records end. It
+// stops at the first record that has not expired, or at the high watermark.
 func firstUnexpired(t *task.T, v *logview.Snapshot, s *segment.Segment, start, nowMs int64, remember func(logview.OldestRecord)) (int64, error) {
 	cutoff := nowMs - v.Settings.RetentionMs
 	if o := v.Oldest; cutoff <= 0 || o.Start == start && o.Generation == v.Generation && o.TimestampMs >= cutoff {

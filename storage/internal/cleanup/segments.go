@@ -12,8 +12,8 @@ func Describe(t *task.T, v *logview.Snapshot, i int) (policy.Segment, error) {
 	return describe(t, v, i, true)
 }
 
-// describe describes segment i of the view. Only with timed does it set NewestMs, which reads
-// the segment's indexes the first time.
+// describe is like Describe, but sets NewestMs only if timed is true, because that may require reading the
+// segment's indexes.
 func describe(t *task.T, v *logview.Snapshot, i int, timed bool) (d policy.Segment, err error) {
 	s := v.Segments[i]
 	d = policy.Segment{Base: s.Base, End: v.LogEnd, Size: s.Size()}

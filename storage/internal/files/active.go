@@ -5,9 +5,9 @@ import (
 	"seedlog/disk"
 )
 
-// Active is the .log of an active segment. It is pinned open while it is being appended to,
-// as long as pinned files use less than half of the cache's total. Otherwise it is cached
-// like any other file, so idle partitions hold no descriptor. Guarded by the log's Gate.
+// Active is the .log file of an active segment. It is pinned (kept open) while it receives appends, as long as
+// pinned files number less than half of Cache.total. Otherwise it is cached like any other file, so idle
+// partitions need not hold a descriptor. The log's Gate guards it.
 type Active struct {
 	cache   *Cache
 	handle  *Handle

@@ -13,9 +13,10 @@ import (
 // ErrClosed is the error for a file of a closed or deleted log.
 var ErrClosed = errors.New("log is closed")
 
-// Cache is an LRU cache of one directory's open files. It keeps up to limit idle files open. Files in use and
-// pinned active segments do not count toward the limit. Files that are being sent are never evicted: their
-// descriptors stay open anyway, and a truncation needs the same File to cut their ranges.
+// Cache is an LRU cache of one log directory's open files. It keeps up to limit idle files open. Files in use
+// and pinned active segments do not count toward the limit. A file that is being sent to a connection (as a
+// disk.Range) is never evicted. Its descriptor would stay open anyway, and a truncation can cut those ranges
+// only through the same disk.File.
 type Cache struct {
 	disk   disk.Disk
 	limit  int
@@ -58,7 +59,8 @@ func (h *Handle) addRefs(delta, least int64) bool {
 	return false
 }
 
-// Init prepares the cache for limit idle descriptors, and total in all.
+// Init sets the cache's limits: at most limit idle files, and at most total files that are pinned, idle or
+// being sent.
 func (c *Cache) Init(rt task.Runtime, d disk.Disk, limit, total int) {
 	c.disk, c.limit, c.total = d, limit, total
 	c.mu.Init(rt, "storage.fileCache")
@@ -191,7 +193,8 @@ func (c *Cache) Retire(h *Handle) string {
 	return h.path
 }
 
-// FolderRenamed notes the new paths of files. It calls handles under the cache's lock.
+// FolderRenamed replaces the path prefix from with to in each Handle that handles returns. It calls handles
+// under the cache's lock.
 func (c *Cache) FolderRenamed(from, to string, handles func() []*Handle) {
 	c.mu.Lock()
 	defer c.mu.Unlock()

@@ -106,7 +106,7 @@ type Chunk struct {
 	At  int64 // file position of Buf
 }
 
-// Flush writes the bytes and empties buf.
+// Flush writes Buf at position At and empties it.
 func (w *Chunk) Flush(t *task.T, f disk.File) error {
 	if len(w.Buf) == 0 {
 		return nil
@@ -116,7 +116,8 @@ func (w *Chunk) Flush(t *task.T, f disk.File) error {
 	return err
 }
 
-// WriteOnce is WriteAt, but does not retry on a full disk, and so takes nothing from the ballast.
+// WriteOnce is like WriteAt, but fails at once on a full disk. WriteAt may instead free reserved space (the
+// ballast) and retry.
 func WriteOnce(t *task.T, f disk.File, p []byte, off int64) (int, error) {
 	if o, ok := f.(onceWriter); ok {
 		return o.WriteOnce(t, p, off)

@@ -17,11 +17,14 @@ const (
 	truncatedEpochsMax = 64
 )
 
-// Epochs stores a log's leader epochs twice: in Kafka's checkpoint, and in a copy that an old backup of the folder
-// cannot overwrite. The copy shows which batches belong to the log, so it takes precedence.
+// Epochs stores a log's leader epochs twice: in Kafka's leader-epoch-checkpoint, and in a copy that gets a new
+// file name on each write (see generations). Restoring an old backup over the folder therefore overwrites the
+// checkpoint, but not the newest copy. That copy still shows which batches belong to the log, so it takes
+// precedence.
 //
-// The copy is not synced, and is ignored if it is torn. Writing the checkpoint syncs the directory, which also makes
-// the removal of the previous copy durable. A log that has only had epoch 0 needs no copy. All methods need the Gate.
+// The copy is not synced, and is ignored if it is torn. Each write removes the previous copy and then writes
+// the checkpoint, whose directory sync also makes that removal durable. A log that has only had epoch 0 needs
+// no copy. All methods require the log's Gate.
 type Epochs struct {
 	// NoCopy is set for the metadata log.
 	NoCopy bool
@@ -32,8 +35,9 @@ type Epochs struct {
 	truncated []epoch.Entry // epochs that the log has lost from its end, oldest loss first
 }
 
-// Read returns the stored epochs. found is false without an intact checkpoint, because operators remove it to have
-// the epochs rebuilt. rewrite is set if one of the files is old or damaged.
+// Read returns the stored epochs. found is false if the checkpoint is missing or damaged, even if the copy is
+// intact, because operators remove the checkpoint to have the epochs rebuilt. rewrite is set if one of the
+// files is outdated or damaged.
 func (e *Epochs) Read(t *task.T, infos []disk.Info) (c epoch.Cache, found, rewrite bool, err error) {
 	if slices.ContainsFunc(infos, func(in disk.Info) bool { return in.Name == checkpoint.LeaderEpochFile && in.Size > 0 }) {
 		c, err = readEpochs(t, e.files.f.Disk(), e.files.f.path)
@@ -71,7 +75,7 @@ func (e *Epochs) writeCopy(t *task.T, c *epoch.Cache, truncated []epoch.Entry) e
 		return nil
 	}
 	if len(e.files.numbers) == 0 && e.files.f.Space().Full() {
-		return nil // a first copy for each log would use up the space that the ballast releases
+		return nil // on a full disk, a new file for each log would use up the space reserved for deletions and restarts
 	}
 	if len(e.files.numbers) > 1 { // otherwise a power loss could leave only a copy from an old backup
 		if err := errors.Join(e.files.keepNewest(t, 1), e.files.f.Disk().SyncDir(t, e.files.f.path)); err != nil {
@@ -103,7 +107,9 @@ func (e *Epochs) decode(b []byte) bool {
 	return err == nil
 }
 
-// truncatedBy returns the truncated epochs after a change to next. An epoch that a leader sends again is not among them.
+// truncatedBy returns the new value of e.truncated for when next replaces e.stored. It adds the stored epochs
+// above next.Latest(), and removes that latest epoch itself, which a leader may have sent again after a
+// truncation.
 func (e *Epochs) truncatedBy(next *epoch.Cache) []epoch.Entry {
 	list := slices.DeleteFunc(slices.Clone(e.truncated), func(x epoch.Entry) bool { return x.Epoch == next.Latest() })
 	for _, x := range e.stored.Entries() {
@@ -114,7 +120,8 @@ func (e *Epochs) truncatedBy(next *epoch.Cache) []epoch.Entry {
 	return list[max(len(list)-truncatedEpochsMax, 0):]
 }
 
-// WasTruncated reports whether the log has given up the record that had a leader epoch at an offset.
+// WasTruncated reports whether the stored epochs prove that a record with this offset and leaderEpoch was
+// truncated from the log. It is always false without an intact copy.
 func (e *Epochs) WasTruncated(offset int64, leaderEpoch int32) bool {
 	listed := e.stored.EpochFor(offset)
 	if !e.copied || listed == epoch.None || leaderEpoch < 0 || leaderEpoch == listed {

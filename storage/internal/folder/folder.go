@@ -1,8 +1,9 @@
 // Package folder manages the files in one partition's folder. It creates, loads and discards segments, and
 // owns the producer snapshots, the segment summaries and the small checkpoints.
 //
-// The [Owner] decides which segments make up the log. Methods that change files require the log's Gate, unless
-// documented otherwise. Readers may call the other methods at any time.
+// The [Owner] decides which segments make up the log. Methods that change files require the log's Gate (the
+// task.Gate that serializes its writers), unless documented otherwise. Readers may call the other methods at any
+// time.
 package folder
 
 import (
@@ -91,7 +92,7 @@ func (f *Folder) Init(rt task.Runtime, path string, mu *task.Mutex, owner Owner)
 // Disk is the disk of the log directory that holds the folder now.
 func (f *Folder) Disk() disk.Disk { return f.owner.Directory().Disk }
 
-// Space is the guard of the folder's log directory.
+// Space returns the [space.Guard] that manages the free space of the folder's log directory.
 func (f *Folder) Space() *space.Guard { return f.owner.Directory().Space }
 
 // Segments returns the log's current segments. The caller must not change the slice.

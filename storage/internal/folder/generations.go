@@ -11,8 +11,9 @@ import (
 	"seedlog/storage/internal/layout"
 )
 
-// generations is a file that gets a new name each time it is written, so that an old copy of the folder
-// cannot overwrite it. See [layout.GenerationName]. All methods need the Gate.
+// generations is a file that gets a new, numbered name each time it is written (see [layout.GenerationName]).
+// Restoring an old backup over the folder therefore cannot overwrite the newest version. All methods require
+// the log's Gate.
 type generations struct {
 	f       *Folder
 	stem    string
@@ -44,10 +45,12 @@ func (g *generations) read(t *task.T, infos []disk.Info) (content []byte, ok boo
 	return nil, false, nil
 }
 
-// generationCRC is inverted, so that a file of zeros is invalid.
+// generationCRC returns the checksum of a generation with its bits inverted, so that a file of zeros is
+// invalid.
 func generationCRC(b []byte) uint32 { return ^crc32.ChecksumIEEE(b) }
 
-// add writes a new generation, without taking space from the ballast.
+// add writes content as a new generation. On a full disk it returns noRoom instead of using reserved space
+// (the ballast).
 func (g *generations) add(t *task.T, content []byte, sync bool) (noRoom bool, err error) {
 	number := max(t.UnixMilli(), 0) // the time also exceeds the numbers in earlier folders of this log
 	if n := len(g.numbers); n > 0 {

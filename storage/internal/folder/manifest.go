@@ -28,9 +28,10 @@ func Versions(segs []*segment.Segment, below int64) (list []Version) {
 	return list
 }
 
-// Manifest lists the valid versions of a compacted log's sealed segments. An older, unlisted version may hold
-// values whose tombstones have expired. Unlike a summary, the manifest is written before each swap, so it is
-// still correct after a crash. All methods require the log's Gate.
+// Manifest lists the valid [Version] values of a compacted log's sealed segments. A segment with an older,
+// unlisted version, such as one restored from a backup, may hold values whose tombstones have expired. Unlike
+// the segment summaries, the manifest is written before a compacted segment is swapped in, so it is still
+// correct after a crash. All methods require the log's Gate.
 type Manifest struct {
 	files      generations
 	exists     bool // one of the files is intact

@@ -12,10 +12,10 @@ import (
 	"seedlog/storage/record"
 )
 
-// LoadProducers restores the producer state at end from the newest intact snapshot and the batches after it.
-// It skips a snapshot above the high watermark if a transaction ended between them: the snapshot omits that
-// transaction, which still limits the last stable offset. Batches below the log start offset are replayed too,
-// because producers outlive their batches (KIP-360).
+// LoadProducers restores the producer state at the offset end from the newest intact producer snapshot and the
+// batches after it. It skips a snapshot if a transaction ended between the high watermark and the snapshot's
+// higher offset: the snapshot omits that transaction, which still limits the last stable offset. Batches below
+// the log start offset are replayed too, because a producer's state outlives its batches (KIP-360).
 func (f *Folder) LoadProducers(t *task.T, segs []*segment.Segment, end, hw int64) (*producer.State, error) {
 	offsets, err := f.Snapshots(t)
 	if err != nil {

@@ -20,7 +20,8 @@ type Eviction struct {
 	Below int64
 }
 
-// Holds reports whether the offsets below the first segment may be in the remote log of these settings.
+// Holds reports whether the offsets below the first local segment may be in the current remote log. That
+// requires s.Tiered, and that no segments were evicted under a generation other than s.TierGeneration.
 func (e Eviction) Holds(s Settings) bool {
 	return s.Tiered && (!e.Happened || e.Generation == s.TierGeneration)
 }

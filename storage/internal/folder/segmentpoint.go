@@ -102,8 +102,9 @@ func (f *Folder) StoreSegmentPoint(t *task.T, p *SegmentPoint, withdrawals int64
 	return true, nil
 }
 
-// WithdrawSegmentPoint invalidates segment points that were prepared but not yet stored. It durably removes
-// the stored one if its segment begins at or below the offset, because the batches there are about to change.
+// WithdrawSegmentPoint invalidates segment points that were prepared but not yet stored. It also durably
+// removes the stored point if its segment has a base offset of at most upTo, because the caller is about to
+// change such segments.
 func (f *Folder) WithdrawSegmentPoint(t *task.T, upTo int64) error {
 	f.summarizing.Enter(t)
 	defer f.summarizing.Leave(t)

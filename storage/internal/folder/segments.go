@@ -45,8 +45,8 @@ func (f *Folder) IndexedPosition(t *task.T, s *segment.Segment, offset int64, bu
 	return pos, f.Suspect(s, offset, err)
 }
 
-// Suspect examines the error of a read at offset. If it indicates damage, Suspect marks the segment for a
-// survey and returns the error wrapped with ErrCorrupt. Otherwise it returns err.
+// Suspect examines the error of a read at offset. If it indicates damage, Suspect marks the segment to be
+// scanned for damaged ranges, and returns the error wrapped with ErrCorrupt. Otherwise it returns err.
 func (f *Folder) Suspect(s *segment.Segment, offset int64, err error) error {
 	if err == nil || !segment.IsDamage(err) || errors.Is(err, segment.ErrCorrupt) {
 		return err

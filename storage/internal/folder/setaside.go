@@ -22,9 +22,10 @@ type setAside struct {
 	above int64 // segments with a higher base offset are moved there
 }
 
-// BeginSetAside durably creates the folder to, and copies into it the batches of s that start at offset and
-// position pos. Until EndSetAside, Discard moves the later segments there, so the extra space is at most one
-// segment. It returns the size of the whole tail. The caller holds the log's Gate.
+// BeginSetAside starts saving the tail that a truncation is about to remove. It durably creates a folder at
+// the path to, and copies the rest of s into it, from byte position pos, where the batch at offset begins.
+// Until EndSetAside, Discard moves later segments there instead of deleting them, so the extra space is at
+// most one segment. It returns the size of the whole tail. The caller holds the log's Gate.
 func (f *Folder) BeginSetAside(t *task.T, to string, topicID [16]byte, s *segment.Segment, offset, pos int64) (bytes int64, err error) {
 	bytes = s.Size() - pos
 	if err := f.AdmitTemporary(t, 0, bytes); err != nil {

@@ -24,8 +24,9 @@ func withDefaultTimeouts(r *harness.Run, fn func(s *script.Script, active *harne
 	})
 }
 
-// fastFailover kills a broker and then the active controller. Leadership moves within 1 and 2 s.
-// After a power loss, which closes no connection, it waits for the session timeout.
+// fastFailover kills a partition's leader twice. Leadership must move within 1 s the first time, and within 2
+// s the second time, when the leader is also the active controller. A third leader loses power, which closes
+// no connection, so that failover must wait for the broker's session to time out.
 func fastFailover(r *harness.Run) {
 	withDefaultTimeouts(r, func(s *script.Script, active *harness.Server) {
 		others := otherServers(s, active)

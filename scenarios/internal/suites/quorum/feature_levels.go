@@ -18,7 +18,8 @@ import (
 	"seedlog/scenarios/internal/script"
 )
 
-// finalize sets metadata.version through node 1. It tries an upgrade, and then a downgrade.
+// finalize asks node 1 to set metadata.version to level, as a downgrade if the current level is higher. The
+// response must have the error want and a message that contains words.
 func finalize(s *script.Script, level int16, want *kerr.Error, words string) bool {
 	return s.ClientAt(1, "finalize", func(t *task.T, p *client.Plain) {
 		req := kmsg.NewPtrUpdateFeaturesRequest()
@@ -43,8 +44,9 @@ func finalize(s *script.Script, level int16, want *kerr.Error, words string) boo
 	})
 }
 
-// mixedLevels checks a cluster of mixed builds. It finalizes only levels that all support, and writes only
-// records that all can read. A build that does not support a finalized level exits with a clear error.
+// mixedLevels checks a cluster whose nodes run different builds. The controller may finalize only feature
+// levels that all nodes support, and write only records that all can read. A node whose build does not support
+// a finalized level must exit with a clear error.
 func mixedLevels(r *harness.Run) {
 	older := harness.Build{MetadataVersion: meta.MetadataVersion40IV1 - 1}
 	sh := harness.Shape{Nodes: 4, Voters: 3, Builds: []harness.Build{harness.NewestBuild, harness.NewestBuild, older, older}}
@@ -235,8 +237,9 @@ func unknownVoter(s *script.Script) {
 	s.Wait(3 * time.Second)
 }
 
-// refusedLevel sends an update of several features that the quorum rejects. Nothing may be written, and later
-// ISR changes must not wait for leaders to read the update.
+// refusedLevel sends one UpdateFeatures request for kraft.version and metadata.version, which fails because a
+// voter's directory id is unknown. No record may be written, so the controller must not hold back later ISR
+// changes until partition leaders have read such a record.
 func refusedLevel(r *harness.Run) {
 	script.Cluster(r, script.SixNodes(1), func(s *script.Script) {
 		topic := s.ReplicatedTopic("asks", []int32{4, 5, 6}, [2]string{"min.insync.replicas", "3"})
@@ -269,7 +272,7 @@ func refusedLevel(r *harness.Run) {
 	})
 }
 
-// raisedAlone has an isolated leader append the upgrade and then lose power.
+// raisedAlone has an isolated quorum leader append the kraft.version upgrade and then lose power.
 func raisedAlone(s *script.Script) {
 	c := s.AwaitController(func(c *harness.Server) bool { return true })
 	if s.Failed {
@@ -324,7 +327,7 @@ func raisedAndKilled(s *script.Script) {
 	raise(s, false, nil, "")
 }
 
-// otherServers returns the ids of the three voters, except that of but.
+// otherServers returns the voter ids 1 to 3, without but.ID.
 func otherServers(s *script.Script, but *harness.Server) (ids []int32) {
 	for id := int32(1); id <= 3; id++ {
 		if id != but.ID {

@@ -61,8 +61,9 @@ func lateCreation(s *script.Script, name string) {
 	awaitDeleted(s, 5, name)
 }
 
-// lostResponse drops the response to a CreateTopics whose topic another client then deletes. The same
-// controller repeats its response to the retry. If the controller moves, the outcome is unknown.
+// lostResponse drops the controller's response to a forwarded CreateTopics, and has another client delete the
+// topic. If the controller stays, it must answer the broker's retry with the original success. If moves is
+// set, the controller changes first, and the client must get REQUEST_TIMED_OUT because the outcome is unknown.
 func lostResponse(s *script.Script, name string, moves bool) {
 	c := s.Cluster.Controller()
 	if !s.Must(c != nil, checker.StepsSucceed, "there is no active controller") {

@@ -55,7 +55,7 @@ func voterChanges(r *harness.Run) {
 		s.Start(old.ID)
 		s.CreateAnyTopic("one", "two", "three", "four", "five", "six", "seven", "eight")
 		s.Wait(2 * time.Second)
-		// Two changes, of which the first cannot be committed.
+		// Request two voter changes, of which the first cannot be committed.
 		if leader = s.Cluster.Controller(); s.Failed || !s.Must(leader != nil, checker.Liveness, "the quorum has no leader") {
 			return
 		}
@@ -76,8 +76,8 @@ func voterChanges(r *harness.Run) {
 	})
 }
 
-// snapshotVoters replaces the other voters while one is down. That voter learns of it only from a snapshot.
-// When it is the only electable node, it must request votes from the new set.
+// snapshotVoters replaces two of three voters while the third is down. The third learns the new voter set only
+// from a metadata snapshot. When it is the only electable node, it must request votes from that new set.
 func snapshotVoters(r *harness.Run) {
 	r.Set("metadata.log.max.record.bytes.between.snapshots", "4000")
 	sh := script.SixNodes(1)
@@ -157,8 +157,8 @@ func replaceDisk(s *script.Script, id int32) {
 	s.Failed = s.Failed || !s.Cluster.Format(n) || !n.Start()
 }
 
-// reelect kills quorum leaders until old leads again. It must not use the voter change that was truncated from
-// its log.
+// reelect kills and restarts up to six quorum leaders, until old leads again. This tests that old does not use
+// the voter change that was truncated from its log.
 func reelect(s *script.Script, old *harness.Server) {
 	for range 6 {
 		c := s.AwaitController(func(c *harness.Server) bool { return true })
@@ -225,8 +225,8 @@ func isMetadataSegment(path string) bool {
 	return strings.Contains(path, "/"+oracle.MetadataDir+"/") && strings.HasSuffix(path, ".log")
 }
 
-// removeVoter sends RemoveRaftVoter to a leader, and waits at most within. The request may fail if leadership
-// changes, but a success must be durable.
+// removeVoter asks leader to remove voter id, with within as the request timeout. The request may fail if
+// leadership changes. A success is reported to s.Monitor, because the removal must then be durable.
 func removeVoter(s *script.Script, leader *harness.Server, id int32, within time.Duration) {
 	e, group := s.Env(within)
 	done := false
@@ -286,8 +286,9 @@ func movedVoters(r *harness.Run) {
 	})
 }
 
-// neededByItsRemoval kills the leader when a voter's removal has reached only that voter (KIP-853). No other
-// node can win against its longer log, so it must lead until its removal is committed.
+// neededByItsRemoval kills the quorum leader when the record that removes a voter has reached only that voter
+// (KIP-853). The removed voter then has the longest log, so no other node can win an election. It must
+// therefore lead until its own removal is committed.
 func neededByItsRemoval(r *harness.Run) {
 	sh := script.SixNodes(1)
 	sh.Dynamic = true

@@ -152,9 +152,10 @@ func unknownDirectory(r *harness.Run) {
 	})
 }
 
-// lateProposal delays an ISR expansion in an abandoned connection. The leader's retry is rejected because the
-// replica is fenced, so the leader commits without it. The original request must then be rejected too, since
-// the replica lacks those records.
+// lateProposal delays an AlterPartition request that adds a replica to the ISR, until the leader abandons the
+// connection and retries. The retry is rejected because the replica is fenced, so the leader commits further
+// records without the replica. When the original request arrives, it must be rejected too, since the replica
+// lacks those records.
 func lateProposal(r *harness.Run) {
 	r.Set("broker.session.timeout.ms", "30000")
 	r.Set("replica.lag.time.max.ms", "6000")

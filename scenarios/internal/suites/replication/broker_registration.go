@@ -160,9 +160,9 @@ func registrations(r *harness.Run) {
 	})
 }
 
-// lateRegistration delivers a dead process's registration while the broker's current process has no session.
-// That process has lost nothing and must stay eligible, because only its replica survives the others' power
-// loss.
+// lateRegistration delays the registration request of a broker process that is then killed. The request
+// arrives after the broker's next process has stopped cleanly. The broker has lost no records and must stay an
+// eligible leader, because the other two replicas then lose power.
 func lateRegistration(r *harness.Run) {
 	script.Cluster(r, script.SixNodes(1), func(s *script.Script) {
 		topic := s.ReplicatedTopic("late", []int32{5, 6, 4}, [2]string{"min.insync.replicas", "3"})

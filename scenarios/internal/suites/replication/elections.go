@@ -137,7 +137,7 @@ func electedByHand(r *harness.Run) {
 		s.AwaitISR(topic, 1)
 		s.Kill(4)
 		s.Until("nobody leads", 20*time.Second, func() bool { return s.Partition(topic).Leader == -1 })
-		unregister(s, 4) // I3 would otherwise require waiting for node 4
+		unregister(s, 4) // otherwise invariant I3 (electable replicas have all committed records) requires waiting for node 4
 		s.Start(5)
 		s.Wait(time.Second)
 		p := s.Partition(topic)
@@ -150,8 +150,8 @@ func electedByHand(r *harness.Run) {
 	})
 }
 
-// elect asks for an election of a kind, 0 for the preferred leader or 1 for an unclean one, and
-// expects the code for the partition.
+// elect sends ElectLeaders for partition 0 of topic, and expects the error want for that partition. kind is 0
+// for a preferred leader election and 1 for an unclean one.
 func elect(s *script.Script, topic *client.Topic, kind int8, want *kerr.Error) {
 	s.ClientAt(1, "elect", func(t *task.T, p *client.Plain) {
 		req := kmsg.NewPtrElectLeadersRequest()

@@ -99,9 +99,10 @@ func eligibleLeaders(r *harness.Run) {
 	})
 }
 
-// unreadSetting checks that the controller postpones shrinking an ISR below min.insync.replicas until the
-// leader has read that setting, also after a controller failover. The ELR is safe only if the high watermark
-// stops, and a leader with the old, lower value would keep advancing it.
+// unreadSetting raises min.insync.replicas. The controller must not shrink the ISR below the new value until
+// the partition leader has read it from the metadata, even after a controller failover. Replicas in the ELR
+// keep all committed records only because the high watermark stops while the ISR is below the minimum. A
+// leader with the old, lower value would keep advancing it.
 func unreadSetting(r *harness.Run) {
 	r.Set("broker.heartbeat.interval.ms", "4000") // delays the brokers' reports of their metadata offsets
 	r.Set("broker.session.timeout.ms", "30000")

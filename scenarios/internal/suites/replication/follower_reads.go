@@ -98,7 +98,8 @@ func uncommittedTail(r *harness.Run) {
 			hw, n := s.HighWatermark(id, topic, 0)
 			s.Must(hw == 10 && n == 10, checker.ReadRecordsStay, "node %d returns the high watermark %d and %d records, but 10 are committed", id, hw, n)
 		}
-		// Node 6 leads and commits more than the others' tails; a consumer waits at the old leader.
+		// Node 6 becomes the leader and commits past the log ends of the other replicas. Meanwhile a consumer waits at
+		// the old leader.
 		s.Disconnect(4, 1, 2, 3, 5)
 		s.Kill(5)
 		s.AwaitLeader(topic, 6)

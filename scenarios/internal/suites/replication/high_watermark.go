@@ -191,7 +191,8 @@ func highWatermarkExample(r *harness.Run) {
 	})
 }
 
-// acksTable checks the five rows of acks × min.insync.replicas with three replicas.
+// acksTable checks Produce with acks=1 and acks=all under several values of min.insync.replicas, while the ISR
+// shrinks from three replicas to one.
 func acksTable(r *harness.Run) {
 	script.Cluster(r, script.SixNodes(1), func(s *script.Script) {
 		min := func(n string) [2]string { return [2]string{"min.insync.replicas", n} }
@@ -218,7 +219,7 @@ func acksTable(r *harness.Run) {
 		s.Produce(4, one, -1, 1, nil) // acks=all with an ISR of one
 		hw, _ := s.HighWatermark(4, one, 0)
 		s.Must(hw == 2, checker.AcksObeyed, "acks=all with min.insync.replicas=1: the high watermark is %d, want 2", hw)
-		// acks=1 below min.insync.replicas succeeds, and stays invisible (R1).
+		// With the ISR below min.insync.replicas, an acks=1 write succeeds, but consumers cannot see the record (R1).
 		s.Produce(4, two, 1, 1, nil)
 		hw, n := s.HighWatermark(4, two, 0)
 		s.Must(hw == 2 && n == 2, checker.HighWatermarkIsMinimum, "below min.insync.replicas, the high watermark is %d and %d records are readable, want 2 and 2", hw, n)

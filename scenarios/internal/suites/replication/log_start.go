@@ -8,9 +8,10 @@ import (
 	"seedlog/scenarios/internal/script"
 )
 
-// In retryAfterDeletion, node 4 returns with a stale high watermark and a log that ends at its leader's
-// start, or one record later. When it leads again, it recognizes the retry of a committed batch and
-// stores that of an uncommitted one.
+// retryAfterDeletion checks a producer's retries of batches whose offsets have been deleted. Node 4 restarts
+// with a stale high watermark and a log that ends at the new leader's log start offset, or one record later.
+// When node 4 leads again, it must treat the retry of a committed batch as a duplicate, and append the retry
+// of an uncommitted one.
 func retryAfterDeletion(r *harness.Run) {
 	r.Set("replica.high.watermark.checkpoint.interval.ms", "3600000")
 	r.Set("replica.lag.time.max.ms", "60000")

@@ -13,8 +13,9 @@ import (
 	"seedlog/scenarios/internal/wiretap"
 )
 
-// lateMarker delivers a commit marker of protocol version 1 again while the producer's next transaction is
-// open: first to the process that has written it, and then after a restart.
+// lateMarker delivers a duplicate commit marker (transaction protocol version 1) while the producer's next
+// transaction is open. It does so twice: before and after restarting the broker that wrote the original
+// marker.
 func lateMarker(r *harness.Run) {
 	r.Set("transaction.state.log.num.partitions", "1")
 	var marker []byte

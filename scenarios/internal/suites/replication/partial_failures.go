@@ -18,10 +18,11 @@ import (
 	"seedlog/sim/simdisk"
 )
 
-// resumeMax is how soon writes resume with default settings.
+// resumeMax is the longest that writes may take to resume after a failure, with default settings.
 const resumeMax = 15 * time.Second
 
-// withDefaultTimeouts undoes the short timeouts of scripts. Only the preferred leader is tried more often.
+// withDefaultTimeouts runs fn on a cluster with the production timeouts instead of the short ones that scripts
+// normally use. The exception is the check for preferred leaders, which runs every 10 s.
 func withDefaultTimeouts(r *harness.Run, sh harness.Shape, fn func(s *script.Script)) {
 	r.Set("fast.failover.enable", "true")
 	r.Set("partial.failure.timeout.ms", "5000")
@@ -93,7 +94,8 @@ func quorumDown(r *harness.Run) {
 	})
 }
 
-// cutFromControllers cuts a leader off from the voters alone. It learns from the other brokers that it is fenced.
+// cutFromControllers disconnects a partition leader from the controllers, but not from the other brokers. It
+// learns from those brokers that it is fenced.
 func cutFromControllers(r *harness.Run) {
 	withDefaultTimeouts(r, script.SixNodes(1), func(s *script.Script) {
 		topic, node := s.ReplicatedTopic("t", []int32{4, 5, 6}), s.Node(4).Incarnation().Node

@@ -25,7 +25,8 @@ func newSequencer(s *script.Script, replicas ...int32) sequencer {
 	return sequencer{s, s.ReplicatedTopic("t", replicas, [2]string{"internal.segment.bytes", "1200"}, [2]string{"retention.ms", "-1"})}
 }
 
-// send expects a code, and after a success the offset that equals the sequence.
+// send produces the batch with the given sequence number to node, and expects the error want. If want is nil,
+// the batch's offset must equal its sequence number.
 func (s sequencer) send(node int32, acks int16, sequence int32, want *kerr.Error) {
 	s.ClientAt(node, "produce", func(t *task.T, p *client.Plain) {
 		record := client.Record{Timestamp: 1000, Key: []byte{byte(sequence)}, Value: bytes.Repeat([]byte{byte(sequence)}, 299)}

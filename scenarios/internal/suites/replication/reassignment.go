@@ -138,7 +138,7 @@ func failedOverReassignment(r *harness.Run) {
 		s.Must(slices.Equal(p.Adding, []int32{6}) && slices.Equal(p.Removing, []int32{5}) && p.Leader == 4, checker.ReassignmentsWork,
 			"the controller failover changed the reassignment: adding %v, removing %v, leader %d", p.Adding, p.Removing, p.Leader)
 		s.Produce(4, topic, -1, 5, nil)
-		s.Wait(2 * time.Second) // what node 4 sends to the killed controller is in doubt (decision 0015)
+		s.Wait(2 * time.Second) // a request that node 4 forwarded to the killed controller would have an unknown outcome (decision 0015)
 		s.Reassign(topic, nil)
 		s.Until("the reassignment is cancelled", 20*time.Second, func() bool {
 			p := s.Partition(topic)
@@ -173,8 +173,8 @@ func waitingReassignment(r *harness.Run) {
 	})
 }
 
-// The load and the rate for throttledReplicas. The rate is measured over ten seconds, which allows an initial
-// burst of that size.
+// The amount of data and the throttle rate for throttledReplicas. Brokers measure the rate over ten seconds,
+// which allows an initial burst of 10*throttledRate bytes.
 const (
 	throttledRecords = 60
 	throttledBytes   = 1000
@@ -226,8 +226,9 @@ func checkThrottle(s *script.Script, name string, setting [2]string) {
 	s.AwaitEqualLogs(topic, 1+throttledRecords+10)
 }
 
-// ledReassignment checks I33 when the last ISR member is an added replica that is down. The unclean election
-// of another replica must not complete the reassignment, because the added one is then out of sync.
+// ledReassignment checks that a reassignment does not complete early (I33). The last ISR member is a replica
+// that the reassignment adds, and it is down. The unclean election of another replica must not complete the
+// reassignment, because the added one is then out of sync.
 func ledReassignment(r *harness.Run) {
 	r.Set("unclean.leader.election.interval.ms", "600000")
 	script.Cluster(r, script.SixNodes(0), func(s *script.Script) {

@@ -15,8 +15,9 @@ import (
 	"seedlog/scenarios/internal/script"
 )
 
-// In missedDeletion, node 5 is down while records are deleted, and is then elected. It is an eligible leader
-// of one topic. In the other it is elected uncleanly, with a log that ends below the deletion.
+// In missedDeletion, node 5 is down while records of two topics are deleted, and then becomes the leader of
+// both. In one topic it is an eligible leader. In the other it is elected uncleanly, with a log that ends
+// below the new log start offset.
 func missedDeletion(r *harness.Run) {
 	r.Set("metadata.log.max.record.bytes.between.snapshots", "500")
 	script.Cluster(r, script.SixNodes(1), func(s *script.Script) {
@@ -112,8 +113,9 @@ func damagedTombstone(r *harness.Run) {
 	})
 }
 
-// withDeletedKey writes two keys to nodes 4 and 5. fault deletes one, whose tombstone then expires on node 4.
-// Node 5 must not have that key afterwards.
+// withDeletedKey writes two keys to a compacted topic on nodes 4 and 5, and calls fault. fault must call
+// deleteKey, which writes a tombstone for one key and waits until the tombstone has expired on node 4. Node 5
+// must not have that key afterwards.
 func withDeletedKey(r *harness.Run, fault func(s *script.Script, topic *client.Topic, deleteKey func())) {
 	r.Set("log.cleaner.backoff.ms", "200")
 	script.Cluster(r, script.SixNodes(1), func(s *script.Script) {

@@ -36,8 +36,9 @@ func cutAfterFailover(r *harness.Run) {
 	})
 }
 
-// shortenedReplica checks that a follower only truncates, and applies nothing else, from a response with a
-// diverging epoch. It must then learn the high watermark without further writes, or its consumers would wait.
+// shortenedReplica checks how a follower handles a Fetch response with a diverging epoch: it must truncate its
+// log and ignore the rest of the response. It must then learn the high watermark without further writes, or
+// its consumers would wait.
 func shortenedReplica(r *harness.Run) {
 	r.Set("replica.lag.time.max.ms", "60000")
 	r.Set("replica.high.watermark.checkpoint.interval.ms", "3600000")
@@ -105,7 +106,7 @@ func demotedWhileWriting(r *harness.Run) {
 		s.Produce(4, topic, -1, 10, nil)
 		s.Node(4).Disk.HoldFor(simdisk.OpWrite, 10*time.Second, script.IsSegmentOf(topic))
 		startProduce(s, 4, topic)
-		startProduce(s, 4, topic) // waits for the Gate
+		startProduce(s, 4, topic) // waits for the log's write lock, which the slow write holds
 		s.Disconnect(4, 1, 2, 3)
 		s.Node(4).Disk.CalmDown()
 		s.AwaitLeader(topic, 5)

@@ -56,8 +56,8 @@ func unreadableDirectory(r *harness.Run) {
 	})
 }
 
-// fullBroker fills the disk of a leader's only directory (KIP-112). The process keeps running for its metadata
-// (decision 0005), and leadership moves to another complete replica.
+// fullBroker fills the disk of a leader's only log directory (KIP-112). The process keeps running, because it
+// can still write its metadata log (decision 0005). Leadership moves to another replica that has all records.
 func fullBroker(r *harness.Run) {
 	script.Cluster(r, script.SixNodes(1), func(s *script.Script) {
 		topic := s.ReplicatedTopic("full", []int32{4, 5})

@@ -35,8 +35,9 @@ func syncedTail(r *harness.Run) {
 	})
 }
 
-// sharedWrites checks batches that are staged for one write under flush.messages=1. They must wake a waiting
-// Fetch without a later append, and be indexed as if written one by one.
+// sharedWrites checks flush.messages=1, under which small batches are staged (buffered) and then written
+// together. Staged batches must wake a waiting Fetch without a later append, and be indexed as if written one
+// by one.
 func sharedWrites(r *harness.Run) {
 	rng := r.Rand("bursts")
 	script.Single(r, func(s *script.Script) {
@@ -58,7 +59,8 @@ func sharedWrites(r *harness.Run) {
 	})
 }
 
-// burst sends n records with acks=0, so that the following Fetch runs at once, and reads up to end.
+// burst produces n records and then fetches them, at the offsets [end-n, end). It uses acks=0, so that the
+// broker handles the Fetch without waiting for the writes.
 func burst(t *task.T, p *client.Plain, topic *client.Topic, n int, end int64) error {
 	for range n {
 		req := client.ProduceRequest(topic, 0, 9, 0, script.Batch(t.UnixMilli(), script.NoProducer, 1, 50, 0))
@@ -117,7 +119,8 @@ func stagedAtTheEnd(r *harness.Run) {
 	}
 }
 
-// leadAndStage begins an epoch and stages one producer's records of the sequences [from, to).
+// leadAndStage starts a leader epoch, and calls log.Stage with one batch for each producer sequence number in
+// [from, to).
 func leadAndStage(t *task.T, log *storage.Log, epoch, from, to int32) error {
 	_, err := log.AssignEpochStart(t, epoch)
 	for seq := from; seq < to && err == nil; seq++ {

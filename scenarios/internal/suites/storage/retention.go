@@ -43,8 +43,8 @@ func bytesOnDisk(s *script.Script, topic *client.Topic, suffix string) (n int64)
 	return n
 }
 
-// retentionByTime writes a record every 10 s with a retention of one minute. The figures of the
-// first two topics were measured on Kafka.
+// retentionByTime writes a record every 10 s with a retention of one minute, and checks how many records
+// remain. The expected counts for the topics "plain" and "rolled" were measured on Kafka.
 func retentionByTime(r *harness.Run) {
 	r.Set("log.retention.check.interval.ms", "1000")
 	r.Set("log.retention.hours", "1")

@@ -11,8 +11,8 @@ import (
 	"seedlog/sim/simdisk"
 )
 
-// selfRepair changes a byte of a different batch on each replica. No client reads, and the
-// settings are the defaults.
+// selfRepair corrupts one byte on each replica, each in a different batch. The brokers must find and repair
+// the damage with default settings, although no client reads.
 func selfRepair(r *harness.Run) {
 	rng := r.Rand("damage")
 	script.Cluster(r, script.SixNodes(1), func(s *script.Script) {
@@ -40,8 +40,9 @@ func selfRepair(r *harness.Run) {
 	})
 }
 
-// divergedDamage damages a leader's last committed records together with some that only it has.
-// As a follower it must keep the former. In half of the runs it restarts, so that its log is offline.
+// divergedDamage damages a range of a leader's log that covers both committed and unreplicated records. When
+// the node becomes a follower, it must repair the committed records, not truncate them. In half of the runs it
+// restarts first, so that its log is offline.
 func divergedDamage(r *harness.Run) {
 	restart := r.Rand("restart").IntN(2) == 0
 	script.Cluster(r, script.SixNodes(1), func(s *script.Script) {

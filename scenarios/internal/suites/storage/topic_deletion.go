@@ -56,7 +56,8 @@ type recreating struct {
 func (x *recreating) strike() {
 	rng := x.Rand("recreation/strikes")
 	p := fault.Alternate(x.Run, rng, "kill", "power-loss", "kill-in-recovery", "clean-restart", "kill-several")
-	// A snapshot has no record of earlier deletions, so they must be complete before it is written.
+	// A metadata snapshot does not mention deleted topics, so their directories must be deleted before it is
+	// written.
 	x.OnEvent = func(s *harness.Server, e event.Event) {
 		if e.Name() == "metadata-snapshot" && rng.IntN(8) == 0 {
 			p.After(0, func() {

@@ -19,8 +19,9 @@ import (
 	"seedlog/storage/checkpoint"
 )
 
-// lostMark checks I5 after a permitted loss. A restart must not apply a high watermark stored before the loss
-// to records appended after it.
+// lostMark cuts the power of the only in-sync replica, which loses records below its checkpointed high
+// watermark. A later restart must not apply that high watermark to the uncommitted records that reuse those
+// offsets (I5).
 func lostMark(r *harness.Run) {
 	markedLog(r, func(s *script.Script, topic *client.Topic) (leader, follower int32) {
 		s.Kill(5)

@@ -1,5 +1,5 @@
-// Package policy decides what retention and compaction remove from a log. It does no I/O:
-// package cleanup describes the segments, feeds it their batches and writes the result.
+// Package policy decides what retention and compaction remove from a log. It does no I/O: package cleanup passes
+// in descriptions of the segments and their batches, and writes the result.
 //
 //	| clean            | dirty              | uncleanable                  |
 //	first segment      cleaner offset       first segment that is active,

@@ -13,7 +13,7 @@ func TestOffsetMapIsAMapWithinItsMemory(t *testing.T) {
 		slots := rapid.Int64Range(2, 40).Draw(t, "slots")
 		m.Reset(1000, slots*SlotBytes, Million, rapid.Uint64().Draw(t, "seed"))
 		want := map[string]int64{}
-		// Keys of zero bytes differ only in their length.
+		// Keys that consist only of 0x00 bytes differ only in their length, and must not be confused.
 		for offset, n := range rapid.SliceOfN(rapid.IntRange(0, 40), 20, 100).Draw(t, "keys") {
 			key := make([]byte, n)
 			_, known := want[string(key)]

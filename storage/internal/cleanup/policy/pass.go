@@ -201,16 +201,18 @@ func (p *Pass) filterControl(h *record.Header, batch []byte, boundary bool) (Fil
 	return p.rewrite(h, batch, 1, true)
 }
 
-// expired reports whether the batch's delete horizon has passed. It is false above the cleaner offset, where a
-// batch copied from another replica may already have a horizon. Otherwise one pass could remove a value and
-// its tombstone, and a follower could read the value but miss the tombstone.
+// expired reports whether the batch's delete horizon has passed. It is always false with KeepExpired, and for
+// dirty batches (at or above Options.From), which may already have a horizon if they were copied from another
+// replica. If those could expire, one pass could remove both a value and its tombstone, and a follower that
+// had fetched the value would miss the tombstone.
 func (p *Pass) expired(h *record.Header) bool {
 	horizon, ok := h.DeleteHorizonMs()
 	return ok && horizon <= p.opts.NowMs && !p.opts.KeepExpired && h.LastOffset() < p.opts.From
 }
 
-// drop removes a batch. At the boundary of a segment or an epoch it leaves an empty one without a
-// producer, which keeps no marker alive.
+// drop removes a batch. If boundary is set, the batch ends a segment or starts a leader epoch, and an empty
+// batch takes its place. The empty batch has no producer ID, so it does not keep a transaction marker from
+// expiring.
 func (p *Pass) drop(h *record.Header, boundary bool) Filtered {
 	if !boundary {
 		return Filtered{Changed: true}
@@ -222,8 +224,8 @@ func (p *Pass) drop(h *record.Header, boundary bool) Filtered {
 	return Filtered{Changed: h.Count > 0 || h.HasProducerID(), Batch: p.out}
 }
 
-// rewrite builds a batch of the records that p.keep selects. With expires it gets a delete horizon
-// (KIP-534), unless it has one.
+// rewrite builds a batch of the records that p.keep selects. If expires is set, the batch gets a delete
+// horizon (KIP-534), unless it already has one.
 func (p *Pass) rewrite(h *record.Header, batch []byte, kept int32, expires bool) (f Filtered, err error) {
 	horizon, had := h.DeleteHorizonMs()
 	if expires && !had {
