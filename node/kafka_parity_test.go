@@ -1,6 +1,7 @@
 package node_test
 
-// The expected results are Kafka 4.4's; testdata/interop/go/differential sends it such requests.
+// The tests in this file expect the results that Kafka 4.4 gives. testdata/interop/go/differential sends
+// similar requests to a real Kafka.
 
 import (
 	"fmt"

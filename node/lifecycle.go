@@ -85,9 +85,9 @@ func newBrokerLifecycle(deps lifecycleDeps) *brokerLifecycle {
 			b.metadataEnd = log.LogEndOffset()
 		}
 		d.OnOffline(func(error) { b.dirFailed.Raise() })
-		// Report a failed data directory at once, unless it also holds the metadata log. In that case the node is
-		// about to stop or is freeing space on a full disk, so the metadata writes that the report causes can wait for
-		// the next regular heartbeat.
+		// Send a heartbeat at once to report a failed data directory, unless that directory also holds the metadata
+		// log. The report causes metadata writes, and in that case the node is about to stop or is freeing space on a
+		// full disk, so the report can wait for the next regular heartbeat.
 		if d.data && !d.metadata {
 			d.OnOffline(func(error) { b.due.Raise() })
 		}

@@ -58,7 +58,8 @@ func (l *listeners) kind(i int) listenerKind {
 	return brokerListener
 }
 
-// accept serves the listeners of one kind in g. Raising disconnect, which may be nil, disconnects their clients.
+// accept serves the listeners of one kind, with tasks in g. Their clients are disconnected whenever the signal
+// disconnect is raised. disconnect may be nil.
 func (l *listeners) accept(g *task.Group, kind listenerKind, svc *api.Service, disconnect *task.Signal) {
 	budget, nodeBudget := conn.NewBudget(l.env.RT, l.env.cfg.QueuedMaxRequestBytes), conn.NewBudget(l.env.RT, l.env.cfg.QueuedMaxRequestBytes)
 	l.handles.addBudgets(budget, nodeBudget)

@@ -8,7 +8,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// A string of the protocol has at most 32,767 bytes, also if it quotes a name of that length.
+// A protocol string has at most 32,767 bytes. An error message must fit even if it quotes a name of that
+// length.
 func TestErrorMessagesFitIntoAString(t *testing.T) {
 	r := start(t, t.TempDir(), nil, nil)
 	defer r.stop()

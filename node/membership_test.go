@@ -224,8 +224,8 @@ func TestDuplicateAndForeignNodesAreRefused(t *testing.T) {
 		m.settings["initial.broker.registration.timeout.ms"], m.settings["controller.quorum.fetch.timeout.ms"] = "500", "700"
 		return m
 	}
-	// A duplicate of the quorum's leader finds a leader with its own ID. The controller rejects the other
-	// duplicates.
+	// Start a second node with each member's node.id. The one with the quorum leader's ID notices the conflict
+	// itself. The controller rejects the others.
 	for _, m := range c.members {
 		c.refusedToStart(outsider(m.id), fmt.Sprint(m.id), "give each node a node.id of its own")
 	}

@@ -11,10 +11,10 @@ type listenerFunc func(t *task.T, d *meta.Delta)
 
 func (f listenerFunc) MetadataChanged(t *task.T, d *meta.Delta) { f(t, d) }
 
-// registeredListener holds the metadata back from a listener until it shows the broker's current
-// incarnation. Earlier images may be older than the broker's logs, for example after the disk with the
-// metadata log was replaced. Acting on one would set live replicas aside as strays, and create an
-// empty log for a replica that the controller counts on.
+// registeredListener wraps a listener, and passes on no metadata until the image contains the registration of
+// this broker process. Earlier images may be older than the broker's logs, for example after the disk with the
+// metadata log was replaced. Acting on such an image would take live replicas for strays and move them away,
+// and then create an empty log for a replica that the controller believes to have data.
 type registeredListener struct {
 	next       quorum.Listener
 	registered func(*meta.Image) bool

@@ -31,8 +31,8 @@ func fetchBeyond(ctx context.Context, t *testing.T, cl *kgo.Client, broker int32
 	return r.Topics[0].Partitions[0]
 }
 
-// A consumer may have read further on another replica than a follower has replicated. Only the leader may
-// conclude that an offset beyond its log end has diverged.
+// A consumer that has read from another replica may ask a follower for an offset that the follower does not
+// have yet. The follower must not report that as divergence; only the leader may.
 func TestALaggingFollowerReportsNoDivergence(t *testing.T) {
 	c := newCluster(t, 3, false, nil)
 	c.start()

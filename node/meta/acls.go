@@ -64,7 +64,8 @@ func compareACLs(a, b *AccessControlEntryRecord) int {
 		cmp.Compare(a.Operation, b.Operation), cmp.Compare(a.PermissionType, b.PermissionType), bytes.Compare(a.ID[:], b.ID[:]))
 }
 
-// ownACLs prepares the ACLs for changes in place, once per Apply: a batch can have thousands.
+// ownACLs gives the builder private copies of the ACL maps, so that it can change them in place. It copies
+// only once per Apply, because a batch can have thousands of ACL records.
 func (b *builder) ownACLs() {
 	switch b.aclIndex {
 	case nil:

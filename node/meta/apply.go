@@ -14,9 +14,9 @@ var ErrInconsistent = errors.New("metadata record contradicts the log before it"
 // which bounds the memory that a damaged ID can cost.
 const MaxPartitions = 1 << 20
 
-// Apply returns the image after records, whose last offset is offset in leader epoch
-// epoch, and the delta from i. i is not changed. The records are kept: the caller must not
-// change them afterwards. On an error there is no new image.
+// Apply applies records to a copy of i, and returns the new image and the delta from i. offset and epoch are
+// the log offset and leader epoch of the last record. The new image retains the records, so the caller must
+// not change them afterwards. On an error there is no new image.
 func (i *Image) Apply(records []Record, offset int64, epoch int32) (*Image, *Delta, error) {
 	next := *i
 	next.Offset, next.Epoch = offset, epoch

@@ -22,9 +22,9 @@ type UUID = [16]byte
 // FrameVersion is the version of the frame around every metadata record.
 const FrameVersion = 1
 
-// codec walks a record's fields once, in either direction, so that each schema is written
-// down in one place. Decoding is bounded by the input: an array takes at least a byte of
-// input per element.
+// codec either encodes or decodes a record's fields. The same walk method serves both, so each schema is
+// written down only once. The input's size bounds what decoding allocates, because each array element takes at
+// least one byte.
 type codec struct {
 	decoding bool
 	version  int16
@@ -218,15 +218,16 @@ func (c *codec) uuids(p *[]UUID)           { array(c, p, false, 16, c.uuid) }
 func (c *codec) nullableUUIDs(p *[]UUID)   { array(c, p, true, 16, c.uuid) }
 func (c *codec) strings(p *[]string)       { array(c, p, false, 1, c.string) }
 
-// tag is one tagged field: written when set, in the order of tags.
+// tag describes one tagged field. The encoder writes the fields that are set, in the order of their tag
+// numbers.
 type tag struct {
 	tag  uint64
 	set  bool
 	walk func()
 }
 
-// since returns f if the record's version is at least version, and otherwise a tag that is skipped. Appending
-// to a list of fields instead would move their closures to the heap.
+// since returns f if the record's version is at least version, and otherwise a zero tag, which is skipped. It
+// lets callers pass a fixed list of tags; building the list with append would move their closures to the heap.
 func (c *codec) since(version int16, f tag) tag {
 	if c.version < version {
 		return tag{}

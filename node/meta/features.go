@@ -129,8 +129,8 @@ func (i *Image) CheckServed(served Levels) error {
 	return nil
 }
 
-// initialLevels gives a new cluster's feature levels, each with the lowest metadata.version that gets it. Each
-// feature's highest level comes first.
+// initialLevels lists the default feature levels of a new cluster. An entry applies if the cluster's
+// metadata.version is at least since. Each feature's highest level comes first.
 var initialLevels = [...]struct {
 	feature      string
 	level, since int16

@@ -5,19 +5,20 @@ import "slices"
 // OffsetsTopic is the topic that stores groups and their offsets.
 const OffsetsTopic = "__consumer_offsets"
 
-// The first release of Seedlog mapped groups to partitions of OffsetsTopic with another hash than
-// Kafka's. A topic that was written that way keeps this legacy hash for as long as it exists.
+// The first release of Seedlog mapped groups to partitions of OffsetsTopic with a different hash from Kafka's.
+// A topic that was written that way keeps this legacy hash for as long as it exists.
 //
-// The record that says so is a setting of broker -1, whose value is the topic's id. No such broker
-// can register, so no client can change the setting, and Kafka and the first release keep it in
+// The metadata marks such a topic with a config setting on broker ID -1, whose value is the topic's ID. No
+// broker can register with ID -1, so no client can change the setting. Kafka and the first release keep it in
 // their snapshots without acting on it.
 const (
 	legacyHashBroker  = "-1"
 	legacyHashSetting = "seedlog.legacy.group.hash.topic.id"
 )
 
-// OnlyLegacyGroupHash reports whether the features of a registration are those of the first
-// release. Every Kafka that knows streams.version supports group.version 1.
+// OnlyLegacyGroupHash reports whether a node's registered features identify it as Seedlog's first release,
+// which has only the legacy hash. That release lists streams.version without supporting group.version 1, which
+// no Kafka does.
 func OnlyLegacyGroupHash(features []FeatureRange) bool {
 	return slices.Contains(features, FeatureRange{GroupVersionFeature, 0, 0}) &&
 		slices.Contains(features, FeatureRange{StreamsVersionFeature, 0, 0})

@@ -8,7 +8,7 @@ const ShareStateTopic = "__share_group_state"
 // them. It is never finalized, and is hidden from clients.
 const GroupTypesFeature = "seedlog.group.types.version"
 
-// WithGroupTypes is the same levels with GroupTypesFeature.
+// WithGroupTypes returns the levels with GroupTypesFeature added.
 func (l Levels) WithGroupTypes() Levels { return l.with(FeatureRange{GroupTypesFeature, 0, 1}) }
 
 // ServesGroupTypes reports whether a broker really serves the levels of share.version and streams.version that

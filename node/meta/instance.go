@@ -1,7 +1,8 @@
 package meta
 
-// Cluster IDs are chosen by operators, who reuse them. To know its own objects in an object store, a
-// cluster has an instance ID too. These IDs are settings of broker -1, as the legacy group hash is.
+// Operators choose cluster IDs and may reuse them, so a cluster also has a random instance ID by which it
+// recognizes its own objects in an object store. The instance ID and the restore ID are stored as config
+// settings of the nonexistent broker -1; grouphash.go explains why.
 const (
 	instanceIDSetting = "seedlog.instance.id"
 	restoreIDSetting  = "seedlog.restore.id"

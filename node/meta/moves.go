@@ -1,7 +1,8 @@
 package meta
 
-// MovesFeature is listed in the registration of a broker on which the replicas that a reassignment adds
-// do not raise the required ISR size. It is never finalized, and clients are not told of it.
+// MovesFeature marks a broker that keeps partitions writable during a reassignment: as leader, it does not
+// count the replicas being added when it computes the ISR size that acks=all requires. The feature appears
+// only in broker registrations. It is never finalized, and is hidden from clients.
 const MovesFeature = "seedlog.moves.version"
 
 // WritableMovesTag is an empty tagged field of ListPartitionReassignments. A client sends it to learn whether
@@ -9,11 +10,12 @@ const MovesFeature = "seedlog.moves.version"
 // true.
 const WritableMovesTag = 10050
 
-// WithMoves is the same levels with MovesFeature.
+// WithMoves returns the levels with MovesFeature added.
 func (l Levels) WithMoves() Levels { return l.with(FeatureRange{MovesFeature, 0, 1}) }
 
-// MovesPauseWrites reports whether a broker of Kafka or of an earlier release is registered. Such a leader
-// refuses acks=all writes while a partition with fewer replicas than min.insync.replicas is copied.
+// MovesPauseWrites reports whether any registered broker lacks MovesFeature, as Kafka and earlier releases do.
+// If a partition has fewer replicas than min.insync.replicas, such a broker refuses acks=all writes while a
+// reassignment copies it.
 func (i *Image) MovesPauseWrites() bool {
 	for b := range i.Brokers() {
 		if Levels(b.Features).Newest(MovesFeature) == 0 {

@@ -7,7 +7,8 @@ import (
 	"strings"
 )
 
-// A quorum recovery is recorded in settings of broker -1, as the instance ID is.
+// A recovery of the metadata quorum is recorded in config settings of the nonexistent broker -1; grouphash.go
+// explains why.
 const (
 	recoveryIDSetting         = "seedlog.recovery.id"
 	recoveryGenerationSetting = "seedlog.recovery.generation"
@@ -17,8 +18,8 @@ const (
 	formerInstancesSetting    = "seedlog.recovery.former.instance.ids"
 )
 
-// RecoveryEpochGap is how far a recovery raises an epoch, to get above those of the lost records: by
-// 100,000, or by half of the epochs that are left.
+// RecoveryEpochGap returns how much a quorum recovery adds to epoch, so that it exceeds any epoch in the lost
+// metadata records. That is 100,000, or half the distance to math.MaxInt32 if that is less.
 func RecoveryEpochGap(epoch int32) int32 { return min(100_000, (math.MaxInt32-max(epoch, 0))/2) }
 
 // Recovery identifies the last recovery of the metadata quorum. It is zero if there was none.
@@ -41,7 +42,8 @@ func (i *Image) Recovery() Recovery {
 	return Recovery{id, int32(generation), offset}
 }
 
-// Continues reports whether this metadata descends from a recovery. All metadata descends from the empty ID.
+// Continues reports whether the recovery with the ID recoveryID is part of this metadata's history. It is
+// always true for an empty ID.
 func (i *Image) Continues(recoveryID string) bool {
 	return recoveryID == "" || recoveryID == i.Recovery().ID || slices.Contains(i.hiddenList(formerRecoveriesSetting), recoveryID)
 }
@@ -54,7 +56,8 @@ func (i *Image) LostInRecovery(broker int32) bool {
 // FormerInstanceIDs are the values that [Image.InstanceID] had before recoveries.
 func (i *Image) FormerInstanceIDs() []string { return i.hiddenList(formerInstancesSetting) }
 
-// RecoveryRecords record a recovery. A cluster with an instance ID gets the recovery's ID in its place.
+// RecoveryRecords returns the metadata records that note a quorum recovery. If the cluster has an instance ID,
+// they replace it with the recovery's ID.
 func (i *Image) RecoveryRecords(r Recovery, lostBrokers []int32) []Record {
 	var lost []string
 	for _, id := range lostBrokers {

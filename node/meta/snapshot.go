@@ -5,9 +5,9 @@ import (
 	"slices"
 )
 
-// Records visits the records that recreate the image from nothing, in a fixed order and in
-// the schema versions of the finalized metadata.version, which comes first: a reader has to
-// know it before the rest. The image must not be within a metadata transaction.
+// Records visits, in a fixed order, the records that recreate the image from nothing. They use the schema
+// versions of the finalized metadata.version. The record that sets metadata.version comes first, because a
+// reader needs it for the rest. The image must not be within a metadata transaction.
 func (i *Image) Records() iter.Seq[Record] {
 	if i.inTxn {
 		panic("meta: snapshot within a metadata transaction")

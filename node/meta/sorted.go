@@ -73,7 +73,8 @@ func (m sorted[K, V]) owned() sorted[K, V] {
 
 func (m sorted[K, V]) set(k K, v V) sorted[K, V] { return m.owned().setOwned(k, v) }
 
-// setOwned changes the list of chunks in place, so only the result may be used afterwards.
+// setOwned sets a key in a map that came from owned. It changes the list of chunks in place, so only the
+// returned map may be used afterwards.
 func (m sorted[K, V]) setOwned(k K, v V) sorted[K, V] {
 	c, i, found := m.find(k)
 	switch {

@@ -10,7 +10,7 @@ import (
 // be finalized: the controller admits only such nodes while a topic is tiered.
 const TieringFeature = "seedlog.tiering.version"
 
-// WithTiering is the same levels with TieringFeature.
+// WithTiering returns the levels with TieringFeature added.
 func (l Levels) WithTiering() Levels { return l.with(FeatureRange{TieringFeature, 0, 1}) }
 
 func (l Levels) with(f FeatureRange) Levels {
@@ -55,8 +55,9 @@ func (i *Image) NodeWithoutTiering() (id int32, found bool) {
 	return -1, false
 }
 
-// tieringObstacles lists the tiered topics that a node cannot serve. While a node without tiering is
-// registered, only Kafka can have tiered a topic, and its remote segments have another format.
+// tieringObstacles returns an error for each tiered topic if a node with the levels served cannot read them.
+// That is so if served lacks TieringFeature. It is also so if any registered node lacks it: only Kafka can
+// then have tiered the topics, and its remote segments have a different format.
 func (i *Image) tieringObstacles(served Levels) (list []error) {
 	why := ", which this version does not serve: copy its records to a topic without tiered storage, and delete it"
 	if _, foreign := i.NodeWithoutTiering(); !foreign {

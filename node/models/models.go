@@ -1,4 +1,5 @@
-// Package models lists the models of the cores below node, for the simulator. The broker does not import it.
+// Package models lists, for the simulator, the randomized model tests of the state machines under node/. The
+// broker does not import it.
 package models
 
 import (

@@ -37,9 +37,10 @@ type Answer struct {
 	ChecksStart bool
 }
 
-// ChecksStartTag is an empty tagged field of a partition in a replica's Fetch response. It says that
-// the leader reports a diverging epoch unless it can confirm the follower's last record, even if that
-// lies just below its log start. Kafka and earlier releases accept such a follower unchecked.
+// ChecksStartTag is an empty tagged field of a partition in the Fetch response to a follower. By sending it,
+// the leader promises to check for divergence even if the follower's log ends exactly at the leader's log
+// start: it reports a diverging epoch unless it can confirm the follower's last record. Kafka and earlier
+// releases accept such a follower unchecked.
 const ChecksStartTag = 10000
 
 // Step is what a follower does next.
@@ -98,9 +99,9 @@ func AfterAnswer(local Replica, a Answer, epochs EpochCache) Decision {
 		}
 		return Decision{Step: Truncate, Offset: at}
 	case !a.ChecksStart && local.LogEnd <= a.LogStart && local.HighWatermark < local.LogEnd && local.LastEpoch < a.LeaderEpoch:
-		// The log ends with an earlier leader's records that may never have been committed, and the
-		// leader has deleted what they could be compared with. Their producers must be forgotten, or
-		// a retry would be acknowledged as a duplicate of a record that nobody could read.
+		// The log ends with an earlier leader's records that may never have been committed. The leader has deleted
+		// those offsets, so it cannot confirm them. Discard the log along with its producer state. Otherwise a
+		// producer's retry could be acknowledged as a duplicate of a record that nobody could ever read.
 		return Decision{Step: RestartAt, Offset: a.LogStart}
 	}
 	return Decision{Step: Append}

@@ -64,8 +64,8 @@ func (l *Leader) FollowerCaughtUp(id int32, at clock.Instant) {
 	}
 }
 
-// Excuse notes that the leader did not serve a follower for a period. If the follower was in sync
-// when the period began, its lag counts from the end.
+// Excuse notes that the leader did not serve follower id between from and to, so that this time does not count
+// as the follower's lag. If the follower was within lagMax at from, it counts as caught up at to.
 func (l *Leader) Excuse(id int32, from, to clock.Instant, lagMax time.Duration) {
 	if f := l.find(id); f != nil && f.caughtUpAt >= from.Add(-lagMax) {
 		f.caughtUpAt = max(f.caughtUpAt, to)

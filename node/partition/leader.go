@@ -28,9 +28,10 @@ type Registration struct {
 	ISR            []int32
 	// Recovering is set after an unclean election, until the leader reports that it has recovered.
 	Recovering bool
-	// Adding is the number of Replicas that a reassignment adds. They do not raise the required ISR size. It must
-	// be 0 unless the ELR is known to be empty: Kafka's controller and earlier releases count all replicas, and
-	// rely on the high watermark not advancing while the ELR has members.
+	// Adding is how many of Replicas a reassignment is adding. They are left out when the required ISR size is
+	// computed; see MinInSync. Adding must be 0 unless the ELR is known to be empty. The controllers of Kafka and
+	// of earlier releases compute that size from all replicas, and assume that the high watermark stands still
+	// while the ELR has members.
 	Adding int
 }
 
@@ -86,9 +87,9 @@ func (l *Leader) setFollowers(now clock.Instant) {
 }
 
 // Update applies newer replicas or a newer ISR within the same leader epoch, and clears the pending proposal.
-// It returns false if reg is not newer. The same state arrives twice, by response and by metadata, and the
-// second must not clear a proposal that was made in between. Only the metadata has Adding, so that field is
-// also updated within a partition epoch.
+// It returns false and keeps the proposal if reg is not newer: each change arrives twice, in the
+// AlterPartition response and in the metadata, and a new proposal may have been made in between. reg.Adding is
+// applied even if the partition epoch is unchanged, because only the metadata carries it.
 func (l *Leader) Update(reg Registration, now clock.Instant) bool {
 	if reg.LeaderEpoch == l.reg.LeaderEpoch && reg.PartitionEpoch == l.reg.PartitionEpoch && reg.Adding != l.reg.Adding {
 		l.reg.Adding = reg.Adding
@@ -182,8 +183,8 @@ func (l *Leader) minInSync(configured int) int {
 	return MinInSync(configured, len(l.reg.Replicas), l.reg.Adding)
 }
 
-// MinInSync is the ISR size that acks=all requires: min.insync.replicas, but at most the replication factor.
-// Unlike in Kafka, the replicas that a reassignment adds count only once it completes, so it stops no writes.
+// MinInSync is the ISR size that acks=all requires: min(min.insync.replicas, len(Replicas) - Adding). Kafka
+// does not subtract the replicas being added, so there a reassignment can block writes.
 func MinInSync(configured, replicas, adding int) int { return min(configured, max(replicas-adding, 1)) }
 
 // CheckEpoch checks a request's leader epoch against this leader's. An epoch of -1 always passes.

@@ -49,8 +49,8 @@ type Copied struct {
 // Original is a snapshot of the source log. It must not be older than the Copied that it is compared with.
 type Original struct {
 	LogStart, LogEnd int64
-	// Epoch is the log's largest epoch at or below the copy's last one, and EpochEnd where it
-	// ended; -1 for none.
+	// Epoch is the source log's largest leader epoch at or below Copied.LatestEpoch, and EpochEnd is its end
+	// offset. Both are -1 if there is none.
 	Epoch    int32
 	EpochEnd int64
 }
@@ -131,8 +131,9 @@ type Held struct {
 	Damaged          bool // the log's contents are unknown
 }
 
-// Newer reports whether a should be used rather than b. The logs were equal at the swap, and only the live one
-// has changed since. It compares their records first, then the assignment, then the log start.
+// Newer reports whether a should be used rather than b, when a crash during a move has left both logs. They
+// were equal when the copy replaced the source, and only the one in use has changed since. Newer compares
+// their records first, then Assigned, then the log start.
 func Newer(a, b Held) bool {
 	switch {
 	case a.Damaged || b.Damaged: // the damage may hide that the log is the longer one

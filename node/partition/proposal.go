@@ -29,7 +29,8 @@ type Member struct {
 	BrokerEpoch int64
 }
 
-// Proposal is an ISR that a leader asks the controller to write. It is fenced by both epochs.
+// Proposal is an ISR that a leader asks the controller to write. The controller rejects it if its leader epoch
+// or partition epoch is stale.
 type Proposal struct {
 	ISR            []Member
 	LeaderEpoch    int32
@@ -140,7 +141,8 @@ func (l *Leader) Answered(to Proposal, code int16, now Registration, at clock.In
 	case 0:
 		// Only the metadata changes the replicas.
 		now.Replicas = l.reg.Replicas
-		// A replica that left may be an eligible leader now, which the response does not say.
+		// Keep Adding only if no replica left the ISR. One that left may now be in the ELR, which the response does
+		// not show; see Registration.Adding.
 		if !slices.ContainsFunc(l.reg.ISR, func(id int32) bool { return !slices.Contains(now.ISR, id) }) {
 			now.Adding = l.reg.Adding
 		}

@@ -262,7 +262,8 @@ func TestAFollowerJoinsOnlyWithTheLeadersLogStart(t *testing.T) {
 	if p, _ := l.Propose(8, lag, c, 10, 0); len(p.ISR) != 3 {
 		t.Fatalf("proposes %v", ids(p))
 	}
-	// The controller may accept the proposal, whatever this leader's metadata says.
+	// A proposed follower counts towards the low watermark even if this leader sees it as fenced, because the
+	// controller may still accept the proposal.
 	c.change(3, func(s *Standing) { s.Fenced = true })
 	l.FollowerFetched(FollowerFetch{Replica: 2, BrokerEpoch: 20, Offset: 8, LogStart: 7, LeaderEnd: 8})
 	if low := l.LowWatermark(7, c); low != 5 {

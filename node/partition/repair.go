@@ -4,13 +4,14 @@ import "encoding/binary"
 
 // Seedlog's additions to the protocol for self-repair. Other brokers and clients ignore or refuse them.
 const (
-	// RepairEpoch, as the current leader epoch in a replica's Fetch, asks any replica for verified
-	// batches without counting as replication. A broker that does not know it answers
-	// UNKNOWN_LEADER_EPOCH.
+	// RepairEpoch is a special value for the current leader epoch in a replica's Fetch. It asks the receiver,
+	// leader or not, for verified batches, and the fetch does not count as replication progress. A broker that
+	// does not know the value answers UNKNOWN_LEADER_EPOCH.
 	RepairEpoch = 0x7fff5eed
 	// DamageTag is a tagged field of a partition in DescribeLogDirs. It lists damaged offsets.
 	DamageTag = 10000
-	// FullTag is an empty tagged field of a directory in DescribeLogDirs that refuses producers.
+	// FullTag is an empty tagged field in DescribeLogDirs. It marks a directory that is too full to accept produce
+	// requests.
 	FullTag = 10000
 )
 

@@ -46,9 +46,9 @@ func (c *Client) encrypt(conn net.Conn, addr string) net.Conn {
 	return conn
 }
 
-// authenticate prepares a new connection for requests. If the session has a lifetime (KIP-368),
-// the connection is replaced after three quarters of it: no request is in flight between two
-// calls, so that loses nothing.
+// authenticate prepares a new connection for requests. If the SASL session has a lifetime (KIP-368), the
+// client reconnects after three quarters of that time instead of reauthenticating. It does so between two
+// calls, when no request is in flight.
 func (c *Client) authenticate(t *task.T, conn net.Conn, until clock.Instant) error {
 	c.replaceAt = clock.Never
 	if c.env.Credentials == nil {

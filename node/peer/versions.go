@@ -15,9 +15,10 @@ import (
 // ErrVersion means that the other node serves no version that can express the request.
 var ErrVersion = errors.New("no common API version: upgrade the other node")
 
-// fallback reports whether req is newer than Kafka 3.9, which has the oldest supported
-// metadata.version. If so, older is a copy in Kafka 3.9's version, or nil if that would change
-// its meaning. A request that nodes start to send in a newer version needs a case here.
+// fallback downgrades req for Kafka 3.9, the oldest release that another node may run. newer reports whether
+// req's version is too new for that release. If so, older is a copy in the older version, or nil if
+// downgrading would change its meaning. Add a case here whenever nodes start to send a request in a newer
+// version.
 func fallback(req kmsg.Request) (older kmsg.Request, newer bool) {
 	switch r := req.(type) {
 	case *kmsg.FetchRequest:

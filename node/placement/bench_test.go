@@ -29,7 +29,7 @@ func largeCluster(brokers []Broker, n int) []Partition {
 	return out
 }
 
-// shortfall is a lower bound of what must be copied to make the loads differ by at most one.
+// shortfall sums what each broker has gained from before to after. At least that much must be copied.
 func shortfall(before, after []int64) (total int64) {
 	for b := range before {
 		total += max(0, after[b]-before[b])
@@ -37,8 +37,8 @@ func shortfall(before, after []int64) (total int64) {
 	return total
 }
 
-// BenchmarkCompute also reports the copies and bytes against a lower bound, which is the net gain of the
-// brokers, and the bytes of the heaviest broker against the mean.
+// BenchmarkCompute also reports the quality of the plan: the replicas and bytes that it copies relative to
+// their lower bound (see shortfall), and the bytes on the fullest broker relative to the mean.
 func BenchmarkCompute(b *testing.B) {
 	for _, c := range []struct {
 		name                         string

@@ -6,8 +6,9 @@ import (
 	"sort"
 )
 
-// Bytes are balanced by swapping a large replica of a heavy broker for a small one of a light broker,
-// which keeps the numbers of replicas. Free swaps only change which replicas the plan copies.
+// Bytes are balanced by swapping a large replica on a heavy broker (one with many bytes) for a small replica
+// on a light broker, which keeps each broker's replica count. A swap is free if it does not increase the
+// number of replicas that the plan copies, and paid if it does.
 const (
 	freeSwapPercent = 5  // free swaps are tried if two brokers differ by this share of the heavier one's bytes
 	paidSwapPercent = 20 // the same threshold for swaps that add copies
@@ -75,8 +76,8 @@ func (s *swapper) uneven(heavy, light int32) bool {
 	return gap > max(s.slack, s.bytes[heavy]/100*paidSwapPercent)
 }
 
-// exchange swaps replicas of two brokers, the cheapest first, until they are even or one has reached
-// the mean.
+// exchange swaps replicas between the brokers heavy and light until their bytes are even or one has reached
+// the mean. It prefers swaps that add the fewest copies, and reports whether heavy got lighter.
 func (s *swapper) exchange(heavy, light int32) bool {
 	before := s.bytes[heavy]
 	goal := (before - s.bytes[light]) / 2
@@ -92,7 +93,8 @@ func (s *swapper) exchange(heavy, light int32) bool {
 	return s.bytes[heavy] < before
 }
 
-// offers returns the partitions that may move, indexed by cost+1 and sorted by ascending size.
+// offers returns the partitions that may move between the brokers from and to. byCost[c+1] lists those whose
+// move has the layout.cost c, smallest first.
 func (s *swapper) offers(from, to int32) (byCost [3][]int) {
 	for _, p := range s.held[from] {
 		if cost := s.cost(p, from, to); cost != forbidden {
@@ -107,8 +109,8 @@ func (s *swapper) offers(from, to int32) (byCost [3][]int) {
 
 func (s *swapper) size(p int) int64 { return s.sizes[p] }
 
-// swap exchanges large partitions in give for small ones in take, until the heavy broker is down to floor. No
-// exchange makes it lighter than the light broker.
+// swap exchanges large partitions in give, on the broker heavy, for small ones in take, on the broker light,
+// until heavy has at most floor bytes. No exchange leaves heavy with fewer bytes than light.
 func (s *swapper) swap(heavy, light int32, give, take []int, floor int64) {
 	take = slices.DeleteFunc(slices.Clone(take), func(q int) bool { return !s.movable(q, light) })
 	for _, p := range slices.Backward(slices.Compact(slices.Clone(give))) {
@@ -129,7 +131,8 @@ func (s *swapper) swap(heavy, light int32, give, take []int, floor int64) {
 	}
 }
 
-// worthwhile keeps a plan from copying two replicas for little gain.
+// worthwhile reports whether swapping heavy's partition p for q gains enough. Any smaller q will do if swaps
+// may add no copies. Otherwise q must be under half the size of p, and p at least half of heavy's average.
 func (s *swapper) worthwhile(heavy int32, p, q int) bool {
 	if s.budget == 0 {
 		return s.size(q) < s.size(p)

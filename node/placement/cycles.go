@@ -2,12 +2,15 @@ package placement
 
 import "slices"
 
-// A layout is optimal if and only if its graph has no cycle of negative weight. A cycle of brokers
-// saves copies and changes no load. A cycle through the hub is a chain of moves that takes one holding
-// from its first broker and gives one to its last. The hub's edges weigh the change in the sum of the
-// squared loads, scaled so that balance outweighs the copies of any chain.
+// This file optimizes a [layout] by cancelling negative cycles, as in a minimum-cost flow problem. A layout is
+// optimal if and only if its [graph] of possible moves has no cycle of negative weight.
+//
+// A negative cycle of brokers is a set of moves that copies fewer replicas and changes no broker's load. The
+// graph also has one extra node, the hub. A cycle through the hub is a chain of moves that lowers its first
+// broker's load by one and raises its last broker's by one. The weight of a hub edge is the resulting change
+// in the sum of the squared loads, scaled so that better balance outweighs the copies of any chain.
 
-// hub is the extra node of the graph.
+// hub is the one node of the graph that is not a broker; see the comment above.
 func (g *graph) hub() int32 { return int32(len(g.brokers)) }
 
 // weight returns the weight of an edge, or false if there is none.
@@ -90,8 +93,9 @@ func cycleOf(parent []int32) []int32 {
 	return nil
 }
 
-// withoutChords returns a shortest section of the cycle that is a negative cycle itself. Two moves of
-// one partition can exclude each other only in a cycle that has a shorter one.
+// withoutChords shrinks a negative cycle to a shortest run of its nodes that still forms a negative cycle.
+// This avoids conflicts between two moves of the same partition, which occur only in a cycle that can be
+// shrunk.
 func (g *graph) withoutChords(cycle []int32) []int32 {
 	twice := slices.Concat(cycle, cycle)
 	for n := 2; n < len(cycle); n++ {

@@ -54,7 +54,8 @@ func (t *topology) racksWithout(b int32) (racks [][]int32) {
 	return racks
 }
 
-// addEdge reports whether the move is permitted.
+// addEdge lowers the cost of the edge between the brokers from and to, if moving partition p along it is
+// cheaper. It reports whether that move is permitted.
 func (g *graph) addEdge(p int, from, to int32) bool {
 	cost := g.cost(p, from, to)
 	g.edges[from][to] = min(g.edges[from][to], int8(cost))
@@ -77,7 +78,8 @@ func (g *graph) addEdgesToRacks(p int, from int32, racks [][]int32) [][]int32 {
 	return rest
 }
 
-// follow makes a move that costs no more than its edge, and returns the partition, or -1.
+// follow moves one partition along the edge between the brokers from and to, at no more than the edge's cost.
+// It returns the partition, or -1 if none qualifies.
 func (g *graph) follow(from, to int32) int {
 	held := g.held[from]
 	for range held {

@@ -2,11 +2,11 @@ package placement
 
 import "slices"
 
-// topology numbers the brokers and racks from 0. Below, a broker or a partition is such an index.
+// topology numbers the brokers and racks from 0. Layouts refer to brokers and partitions by index, not by ID.
 type topology struct {
 	brokers []Broker
 	rack    []int32   // by broker
-	open    []int32   // the open brokers
+	open    []int32   // the brokers that may receive replicas
 	racks   [][]int32 // the open brokers of each rack
 	byID    map[int32]int32
 	byRack  map[string]int32
@@ -84,7 +84,8 @@ func replicaLayout(brokers []Broker, partitions []Partition, balance bool) *layo
 	return l
 }
 
-// leaderLayout makes the first of each partition's planned replicas its leader.
+// leaderLayout returns the layout for balancing preferred leaders. In it each partition has one holder, its
+// leader, chosen among the brokers that hold the partition in replicas.
 func leaderLayout(replicas *layout) *layout {
 	n := len(replicas.partitions)
 	l := &layout{topology: replicas.topology, partitions: replicas.partitions, fixed: replicas.fixed, maxCost: replicas.maxCost}
@@ -154,8 +155,8 @@ func (l *layout) cost(p int, from, to int32) int {
 	return cost
 }
 
-// candidates returns the brokers to try for a move that costs at most maxCost. These are the
-// given ones, unless the partition has a shorter list.
+// candidates returns the destinations to try when moving partition p off the broker from at a cost of at most
+// maxCost. It returns brokers, unless only certain brokers can take p.
 func (l *layout) candidates(p int, from int32, maxCost int, brokers []int32) []int32 {
 	switch {
 	case l.fixed[p]:

@@ -5,7 +5,8 @@ import (
 	"slices"
 )
 
-// greedyPasses bounds each greedy step. Cancelling cycles finishes what they leave.
+// greedyPasses bounds the passes over the partitions in each greedy step. cancelCycles removes any imbalance
+// that remains.
 const greedyPasses = 8
 
 // level makes the load of the open brokers as even as possible, at the lowest cost.
@@ -63,7 +64,8 @@ type greedyStep struct {
 	below []int32
 }
 
-// approach moves at most one holding of each partition from a broker above its quota to one below.
+// approach makes one pass over the partitions. For each, it moves at most one replica or leadership from a
+// broker above its target load in quota to a broker below it.
 func (l *layout) approach(quota []int, step greedyStep) (moved bool) {
 	ofTopic := make([]int, len(l.brokers))
 	step.below = slices.DeleteFunc(slices.Clone(l.open), func(b int32) bool { return l.load[b] >= quota[b] })
@@ -81,7 +83,8 @@ func (l *layout) approach(quota []int, step greedyStep) (moved bool) {
 	return moved
 }
 
-// countTopic counts each broker's holdings of the topic that begins at a partition.
+// countTopic sets counts[b] to the number of one topic's partitions that broker b holds. first is the index of
+// that topic's first partition.
 func (l *layout) countTopic(counts []int, first int) {
 	clear(counts)
 	for p := first; p < len(l.partitions) && l.partitions[p].Topic == l.partitions[first].Topic; p++ {

@@ -6,8 +6,8 @@ import (
 	"slices"
 )
 
-// Set is a set of partitions or tasks. In a member's current assignment each has the epoch in which
-// the member received it (KIP-1251).
+// Set is a set of partitions or stream tasks. In a member's current assignment, each element maps to the epoch
+// in which the member received it (KIP-1251).
 type Set[K comparable] map[K]int32
 
 // Has reports whether k is in the set.
@@ -48,7 +48,7 @@ func (s Set[K]) At(epoch int32) Set[K] {
 	return out
 }
 
-// With returns the union. The epochs of other win.
+// With returns the union of s and other. An element that is in both keeps its epoch from other.
 func (s Set[K]) With(other Set[K]) Set[K] {
 	out := Set[K]{}
 	maps.Copy(out, s)
@@ -61,8 +61,8 @@ func (s Set[K]) Sorted(compare func(a, b K) int) []K {
 	return slices.SortedFunc(maps.Keys(s), compare) //order: sorted
 }
 
-// Counts is a multiset. Indexes need counts, because a partly loaded compacted log can show two holders of a
-// partition.
+// Counts is a multiset. A group's in-memory indexes use it instead of a set because, partway through the
+// replay of a compacted log, two members can appear to hold the same partition.
 type Counts[K comparable] map[K]int
 
 // Add changes the count of each key.

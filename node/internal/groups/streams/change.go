@@ -10,7 +10,7 @@ import (
 	"seedlog/node/meta"
 )
 
-// Env is what a decision depends on besides the group.
+// Env holds the inputs of a [Change] other than the group itself.
 type Env struct {
 	Image    *meta.Image
 	Settings config.StreamsGroups // with the group's own overrides
@@ -19,7 +19,8 @@ type Env struct {
 	Delayed bool
 }
 
-// Change is one decision about a group.
+// Change collects the records that one request or timer produces for a group. Each record is applied to the
+// group provisionally, until End.
 type Change struct {
 	*Group
 	*membership.Change[*member, task]
@@ -30,14 +31,15 @@ type Change struct {
 	reported taskOffsets
 }
 
-// Begin starts a decision. The caller must call End.
+// Begin starts a [Change] of the group. The caller must call End.
 func (g *Group) Begin(env Env) *Change {
 	c := &Change{Group: g, env: env}
 	c.Change = membership.NewChange(g.Group, env.NowMs, func() { c.raiseEpoch(g.metadata) })
 	return c
 }
 
-// End undoes the change's records in the group, and returns the outcome.
+// End rolls the group back to its state before Begin, and returns the outcome, which holds the records to
+// append.
 func (c *Change) End() membership.Outcome {
 	growth := c.reported.bytes() - c.hints.offsets[c.reporter].bytes()
 	out := c.Change.End()
@@ -66,7 +68,8 @@ func (c *Change) raiseEpoch(v metadataValue) {
 	c.Put(typeEpoch, "", &v)
 }
 
-// refresh raises the group epoch if members have changed, or the topics or the settings of the assignor have.
+// refresh raises the group epoch if a new assignment is needed: the members have changed (changed is true),
+// the topics or the assignor's settings have changed, or part of the target assignment was lost.
 func (c *Change) refresh(changed bool) {
 	old, next, l := c.metadata, c.metadata, c.currentLayout()
 	next.MetadataHash, next.ValidatedTopologyEpoch = l.hash, noEpoch

@@ -55,7 +55,7 @@ func (h *hints) forget(member string) {
 	delete(h.offsets, member)
 }
 
-// Remember keeps the hints of a heartbeat that has succeeded.
+// Remember stores the unpersisted data of a successful heartbeat in the group; see [hints].
 func (g *Group) Remember(req *kmsg.StreamsGroupHeartbeatRequest) {
 	h := &g.hints
 	if req.ShutdownApplication && h.shutdownBy == "" {

@@ -110,9 +110,10 @@ func (p planner) findSources() {
 	}
 }
 
-// sizeRepartitionTopics gives each repartition topic without a fixed size as many partitions as the
-// widest known input of its writer. Foreign-key joins form loops, so not all inputs can be known.
-// The result depends on the order, which is Kafka's: it makes passes over all subtopologies.
+// sizeRepartitionTopics sets the partition count of each repartition topic that has no fixed count. The topic
+// gets the largest known count among the inputs of the subtopology that writes it. Foreign-key joins form
+// loops, so some input counts may still be unknown, and the result depends on the order of visits. To match
+// Kafka, subtopologies are visited as if in repeated passes over p.order.
 func (p planner) sizeRepartitionTopics() {
 	n := len(p.order)
 	turns := make([]int, n) // the pending visits in ascending order, each encoded as pass*n + index in p.order
@@ -203,8 +204,9 @@ func (p planner) copartition() {
 	}
 }
 
-// equalize gives the flexible topics the partition count of the fixed topics. Without fixed topics, it uses
-// the largest count of a flexible one.
+// equalize gives copartitioned topics the same partition count. The topics in flexible get the count of those
+// in fixed, or the largest count in flexible if fixed is empty. If the fixed topics disagree, it sets
+// p.problem.
 func (p planner) equalize(fixed, flexible []string) {
 	var size int32
 	for _, name := range flexible {
@@ -222,8 +224,8 @@ func (p planner) equalize(fixed, flexible []string) {
 	}
 }
 
-// countTasks gives each subtopology a task for each partition of its widest input. A changelog topic has
-// a partition for each task.
+// countTasks sets each subtopology's task count to the largest partition count among its input topics. A
+// changelog topic has a partition for each task.
 func (p planner) countTasks() {
 	for _, s := range p.topology.Subtopologies {
 		for _, name := range s.inputs() {

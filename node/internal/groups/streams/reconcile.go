@@ -6,8 +6,9 @@ import (
 	"seedlog/node/internal/groups/membership"
 )
 
-// advance moves a member one step towards its target. A task that only changes its role at this member
-// never leaves its assignment in between, so the member keeps the task's state.
+// advance moves member id one step towards its target assignment. A task that stays with this member in
+// another role (active, standby or warm-up) remains assigned throughout, so the member keeps the task's local
+// state.
 func (c *Change) advance(id string, owned tasks) {
 	if c.Reconciled(id) {
 		return

@@ -150,7 +150,7 @@ func (v *targetValue) Walk(c *codec) {
 
 func (v *targetValue) Set() tasks { return tasksOf(0, v.ActiveTasks, v.StandbyTasks, v.WarmupTasks) }
 
-// stateBase is the number of the state membership.Stable in these records.
+// stateBase is the number that encodes membership.Stable, the first member state, in streams group records.
 const stateBase = 1
 
 type currentValue struct {

@@ -12,7 +12,7 @@ import (
 	"seedlog/node/meta"
 )
 
-// routes says which endpoint answers interactive queries for which input partitions. It is not changed,
+// routes says which endpoint answers interactive queries for which input partitions. It must not be modified,
 // because responses share it.
 type routes struct {
 	byMember []endpointPartitions
@@ -59,7 +59,8 @@ type route struct {
 	sum        uint32
 }
 
-// routeOf is cached, because the routes change with nearly every heartbeat of a rebalance.
+// routeOf returns one member's route. It caches the result, because the group's routes are rebuilt on nearly
+// every heartbeat of a rebalance.
 func (g *Group) routeOf(id string, inputs map[string][]*meta.Topic) route {
 	r, ok := g.layout.routeByMember[id]
 	if ok {

@@ -18,7 +18,8 @@ const (
 	roles
 )
 
-// taskID names the same partition of all inputs of a subtopology.
+// taskID identifies a stream task by subtopology and partition number. The task reads that partition of each
+// of the subtopology's input topics.
 type taskID struct {
 	subtopology string
 	partition   int32
@@ -28,7 +29,7 @@ func (id taskID) compare(other taskID) int {
 	return cmp.Or(cmp.Compare(id.subtopology, other.subtopology), cmp.Compare(id.partition, other.partition))
 }
 
-// task is what a streams group assigns.
+// task is the unit that a streams group assigns: a taskID in one role.
 type task struct {
 	taskID
 	role role

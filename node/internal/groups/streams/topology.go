@@ -73,7 +73,7 @@ func (t *topology) requiredTopics() (names []string) {
 	return membership.SortedSet(names)
 }
 
-// entries estimates the memory of the topology and its layout, in set entries.
+// entries estimates the memory of the topology and its layout. The unit is one element of a membership.Set.
 func (t *topology) entries() (n int) {
 	for _, s := range t.Subtopologies {
 		n += 6 + 2*len(s.SourceTopics) + len(s.RepartitionSinkTopics) + 2*len(s.CopartitionGroups)

@@ -16,7 +16,7 @@ import (
 
 var errEntityType = errors.New("the entity type must be user, client-id or ip")
 
-// EntityOf returns the entity of an alteration.
+// EntityOf returns the quota entity that an entry of an AlterClientQuotas request names.
 func EntityOf(e kmsg.AlterClientQuotasRequestEntry) (entity []meta.QuotaEntity) {
 	for _, part := range e.Entity {
 		entity = append(entity, meta.QuotaEntity{Type: part.Type, Name: part.Name})
@@ -24,7 +24,7 @@ func EntityOf(e kmsg.AlterClientQuotasRequestEntry) (entity []meta.QuotaEntity) 
 	return entity
 }
 
-// Result returns the response to one alteration.
+// Result returns the response to one entry of an AlterClientQuotas request.
 func Result(e kmsg.AlterClientQuotasRequestEntry, code int16, message *string) kmsg.AlterClientQuotasResponseEntry {
 	out := kmsg.AlterClientQuotasResponseEntry{ErrorCode: code, ErrorMessage: message}
 	for _, part := range e.Entity {
@@ -33,7 +33,8 @@ func Result(e kmsg.AlterClientQuotasRequestEntry, code int16, message *string) k
 	return out
 }
 
-// Alter returns the records that an alteration needs: none if the quotas are already as requested.
+// Alter returns the metadata records for one entry of an AlterClientQuotas request. It returns none if the
+// quotas are already as requested.
 func Alter(quotas *meta.Quotas, e kmsg.AlterClientQuotasRequestEntry) (records []meta.Record, err error) {
 	entity := EntityOf(e)
 	if err := checkEntity(entity); err != nil {
@@ -85,7 +86,8 @@ func checkEntity(entity []meta.QuotaEntity) error {
 	return checkTypes(entity)
 }
 
-// checkAddress refuses to set a quota for a host name. One that Kafka stored can still be removed.
+// checkAddress refuses to set an IP quota on a host name. If Kafka has stored such a quota, it can still be
+// removed.
 func checkAddress(part meta.QuotaEntity) error {
 	if part.Type == IP && part.Name != nil && !config.ParseIP(*part.Name).IsValid() {
 		return fmt.Errorf("%q is not an IP address", *part.Name)

@@ -67,7 +67,8 @@ func NewBucket(l Limit, w config.QuotaWindow, now clock.Instant) *Bucket {
 	return b
 }
 
-// Refill adds the time since the last call. A higher rate pays a debt off sooner.
+// Refill credits the time since the last call to the balance, and sets the rate. If the rate has risen, any
+// debt shrinks in proportion.
 func (b *Bucket) Refill(rate Rate, now clock.Instant) {
 	if now > b.at {
 		b.balance, b.at = min(b.balance+now.Sub(b.at), b.capacity), now
@@ -78,7 +79,7 @@ func (b *Bucket) Refill(rate Rate, now clock.Instant) {
 	b.rate = rate
 }
 
-// Take subtracts bytes, nanoseconds, partitions or connections.
+// Take charges usage to the bucket, in the quota's unit: bytes, nanoseconds, partitions or connections.
 func (b *Bucket) Take(amount int64) {
 	b.balance = max(b.balance-scale(b.unitCost*rateScale, amount, int64(b.rate)), -b.debtMax)
 }

@@ -41,7 +41,8 @@ func TestABucketSavesUpToItsBurst(t *testing.T) {
 	}
 }
 
-// At 50 percent, 600 ms of work use up 1.2 s, of which the first window is free.
+// At a quota of 50 percent, 600 ms of work costs 1.2 s. A new bucket holds one window of 1 s, which leaves a
+// debt of 200 ms.
 func TestRequestTimeIsAPercentageOfOneThread(t *testing.T) {
 	b := NewBucket(Limit{Key{Kind: RequestTime}, RateOf(50)}, config.QuotaWindow{Count: 11, Size: time.Second}, 0)
 	if b.Take(int64(600 * time.Millisecond)); b.Debt() != 200*time.Millisecond {

@@ -108,8 +108,9 @@ func (c *Connections) AcceptDelay(listener string, now clock.Instant) time.Durat
 	return max(charge(listener), charge(""))
 }
 
-// onlyForNodes reports whether a listener is a controller listener, or the inter-broker listener of a broker
-// that has another for clients. It is exempt from the broker-wide rate, which clients could use up.
+// onlyForNodes reports whether a listener is meant only for other nodes: it is a controller listener, or it is
+// the inter-broker listener and clients have a separate one. Such a listener is exempt from the broker-wide
+// connection rate, which clients could use up.
 func onlyForNodes(cfg *config.Config, listener string) bool {
 	forClients := func(l config.Listener) bool { return l.Name != listener && !cfg.IsControllerListener(l.Name) }
 	return cfg.IsControllerListener(listener) || listener == cfg.InterBrokerListener && slices.ContainsFunc(cfg.Listeners, forClients)

@@ -1,5 +1,5 @@
-// Package throttle holds how much of their quotas the clients of a node have used, and limits new
-// connections. The rules are in package quota.
+// Package throttle tracks each client's quota usage on a node, and limits new connections. The rules are in
+// package quota.
 package throttle
 
 import (
@@ -13,8 +13,8 @@ import (
 )
 
 const (
-	// memoryMax bounds the buckets, because clients choose their ids. Beyond it, new clients
-	// share one bucket per kind.
+	// memoryMax bounds the memory of all buckets, because clients can invent any number of client IDs. Beyond it,
+	// new clients share one bucket per kind of quota.
 	memoryMax   = 32 << 20
 	bucketBytes = 280
 	// keepUnused is how long an unused bucket keeps its balance while memory is available.
@@ -62,7 +62,7 @@ func (u *Usage) Charge(l quota.Limit, amount int64, now clock.Instant) time.Dura
 	return u.charge(new(Memo), l, amount, now, false)
 }
 
-// ChargeAgain is Charge for a caller that usually charges the same bucket.
+// ChargeAgain is like Charge, but caches the bucket in memo to skip the lookup next time.
 func (u *Usage) ChargeAgain(memo *Memo, l quota.Limit, amount int64, now clock.Instant) time.Duration {
 	return u.charge(memo, l, amount, now, false)
 }
@@ -112,7 +112,8 @@ func (u *Usage) lock(memo *Memo, l quota.Limit, now clock.Instant) *account {
 	return memo.account
 }
 
-// account finds or creates a client's account, or else the shared one; mu is held.
+// account finds or creates a client's account. Once memoryMax is reached, a new client gets the account shared
+// by its kind of quota. The caller holds u.mu.
 func (u *Usage) account(l quota.Limit, now clock.Instant) Memo {
 	if a := u.accounts[l.Key]; a != nil {
 		return Memo{l.Key, a}

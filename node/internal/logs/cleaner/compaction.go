@@ -108,7 +108,7 @@ func (c *Cleaner) check(t *task.T, r Replica) (need storage.CompactionNeed, due 
 	return need, need.Due || need.Expired && r.FullyReplicated()
 }
 
-// take returns a worker's next job. Without one the worker must end.
+// take returns a worker's next job. If ok is false, the worker must exit.
 func (c *Cleaner) take(t *task.T) (j job, ok bool) {
 	threads := c.env.Config().CleanerThreads
 	c.mu.Lock()
@@ -212,8 +212,8 @@ func (c *Cleaner) forgetFailure(r Replica) {
 // count as extra waiting.
 const throttleBurst = 100 * time.Millisecond
 
-// throttle keeps all workers together below log.cleaner.io.max.bytes.per.second. A new rate ends
-// the wait.
+// throttle charges bytes of I/O, and sleeps as needed to keep all workers together below
+// log.cleaner.io.max.bytes.per.second. It returns early if that setting changes.
 func (c *Cleaner) throttle(t *task.T, bytes int64) {
 	rate, now := c.env.Config().CleanerBytesPerSecond, t.Now()
 	if rate == math.MaxInt64 {

@@ -1,6 +1,6 @@
 package dirmove
 
-// This file fills the future log.
+// This file fills the future log: the copy of a replica's log in the directory that it is moving to.
 
 import (
 	"errors"
@@ -12,7 +12,7 @@ import (
 	"seedlog/storage/record"
 )
 
-// completeChunks bounds how much is copied while appends wait.
+// completeChunks is the most chunks that move.complete copies while appends are blocked.
 const completeChunks = 8
 
 // copyEpochs adapts a future log to partition.EpochCache.
@@ -22,8 +22,9 @@ func (e copyEpochs) EndOffsetForEpoch(epoch int32) (int32, int64) {
 	return e.log.ReplicaEpochEnd(epoch)
 }
 
-// admit returns storage.ErrFull unless the rest of the log fits into the target directory. If that directory
-// already rejects producers, admit empties an unannounced future log to free its space.
+// admit returns storage.ErrFull unless the uncopied part of the log fits into the target directory. If that
+// directory is so full that it rejects producers, and the move is not yet announced to the controller, admit
+// also empties the future log to free its space.
 func (x *move) admit(t *task.T, source storage.Standing) error {
 	d, copied := x.target.Dir, x.future.Size()
 	err := d.AdmitCopy(t, max(x.r.log.Size()-copied, 0))
@@ -43,7 +44,8 @@ func (x *move) positions(t *task.T) (storage.Standing, partition.Copied) {
 	return s, partition.Copied{LogStart: o.LogStart, LogEnd: o.LogEnd, LatestEpoch: o.LatestEpoch}
 }
 
-// epochlessTailDiffers reports whether the copy may have messages of magic 0 or 1 that the log has replaced.
+// epochlessTailDiffers reports whether the future log may end with messages of magic 0 or 1 that the current
+// log has since replaced. Such messages have no leader epoch to compare.
 func (x *move) epochlessTailDiffers(t *task.T, copied storage.Offsets) bool {
 	if copied.LatestEpoch >= 0 || x.future.Size() == 0 {
 		return false
@@ -109,8 +111,9 @@ func (x *move) copy(t *task.T, source storage.Standing) error {
 
 var errNothingCopied = errors.New("the log has no complete batch at the future replica's end offset")
 
-// appendStraddling handles a batch that straddles the log start offset, by restarting the future log at the
-// batch's base offset. For any other batch it returns why.
+// appendStraddling retries an append of b that failed with the error why. If b's first batch straddles the log
+// start offset, it restarts the future log at that batch's base offset and appends again. Otherwise it returns
+// why unchanged.
 func (x *move) appendStraddling(t *task.T, source storage.Standing, b []byte, why error) (storage.AppendInfo, error) {
 	h, err := record.ParseHeader(b)
 	if err != nil {

@@ -144,9 +144,9 @@ func (x *move) stall() {
 	}
 }
 
-// end cancels the move. If the move was announced, the future log stays until the controller has assigned the
-// replica back. Otherwise a broker that restarted without the source directory would have no evidence that the
-// replica never reached the target.
+// end cancels the move. If the controller was told of the target directory, the future log is kept until the
+// controller has assigned the replica back to the source. Should the broker restart without the source
+// directory before then, the future log is its only evidence that the move never completed.
 func (x *move) end(t *task.T) {
 	if !x.ending {
 		x.ending, x.exposed, x.resendAt = true, x.state.Abandon(), 0

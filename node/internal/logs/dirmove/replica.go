@@ -52,12 +52,13 @@ type Replica struct {
 	mu        *task.Mutex // shared with the host
 	closed    bool
 	move      *move // the move in progress, or nil
-	announced bool  // the wanted assignment is the move's target directory
-	confirmed bool  // the controller has accepted the wanted assignment
+	announced bool  // the controller should assign the replica to the move's target directory
+	confirmed bool  // the controller has accepted the directory that announced selects
 }
 
-// Init prepares a replica. mu is the lock of the host's own state, so that no move can start once
-// the host is closed. A method takes it unless its name ends in Locked.
+// Init prepares r for use. mu is the lock that guards the Host's own state; sharing it ensures that no move
+// can start once the Host is closed. Replica's methods lock mu themselves, except those whose names end in
+// Locked.
 func (r *Replica) Init(m *Manager, host Host, log *storage.Log, mu *task.Mutex) {
 	r.m, r.host, r.log, r.mu = m, host, log, mu
 	r.steps.Init(m.rt, "dirmove.Replica.steps")
@@ -197,7 +198,7 @@ func (r *Replica) AnnouncedLocked() (dir meta.UUID, ok bool) {
 	return r.move.target.ID, true
 }
 
-// PlaceTold records that the controller has accepted the wanted assignment.
+// PlaceTold records that the controller has accepted the directory assignment that Host.TellPlace queued.
 func (r *Replica) PlaceTold() {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -210,7 +211,8 @@ func (r *Replica) isConfirmed() bool {
 	return r.confirmed
 }
 
-// setAnnounced sets the wanted assignment. A change needs a new confirmation from the controller.
+// setAnnounced sets whether the controller should assign the replica to the move's target directory. A change
+// clears r.confirmed.
 func (r *Replica) setAnnounced(is bool) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -224,8 +226,8 @@ func (r *Replica) metadata() *meta.Partition {
 	return r.m.env.Image().Partition(r.log.TopicID(), r.log.Partition())
 }
 
-// AssignedTo reports whether the metadata has a broker's replica in the directory. known is false
-// if it names no directories.
+// AssignedTo reports whether p assigns broker's replica to dir. known is false if p records no directory for
+// that replica.
 func AssignedTo(p *meta.Partition, broker int32, dir meta.UUID) (is, known bool) {
 	in, known := p.Dir(broker)
 	return known && in == dir, known

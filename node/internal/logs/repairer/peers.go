@@ -66,9 +66,10 @@ func (r *Repairer) peer(p Replica, broker int32) storage.Peer {
 	}
 }
 
-// dropDiverged truncates a follower at its first damage if the leader's log has diverged there, and
-// reports whether it did. Damaged records below the divergence may be committed, so it repairs those
-// and leaves the rest to the next attempt.
+// dropDiverged handles a follower whose log diverges from the leader's before the end of its first damaged
+// range. It truncates the log at that range, and reports whether it did. Damaged records below the divergence
+// may be committed, so it first tries to repair those; if that succeeds, it leaves the truncation to the next
+// attempt.
 func (r *Repairer) dropDiverged(t *task.T, p Replica, peers []storage.Peer) bool {
 	reg, damage := p.Registration(), p.Log().Damage()
 	if len(damage) == 0 || reg.Leader == r.env.Self {
@@ -89,7 +90,8 @@ func (r *Repairer) dropDiverged(t *task.T, p Replica, peers []storage.Peer) bool
 	return p.DropDamaged(t, reg.LeaderEpoch, first.To-1)
 }
 
-// commonEnd asks the leader up to which offset of the damage both logs have the same history.
+// commonEnd returns the offset, at most d.To, below which p's log and the leader's have the same history. It
+// asks the leader with OffsetForLeaderEpoch. ok is false if there is no usable answer.
 func (r *Repairer) commonEnd(t *task.T, p Replica, reg partition.Registration, d storage.Damage) (end int64, ok bool) {
 	for end = d.To; end > d.From; {
 		epoch := p.Log().EpochAt(end - 1)

@@ -35,8 +35,8 @@ type Replica interface {
 	ExpiredBelow() int64
 	// HandOver asks for another leader, if this replica leads.
 	HandOver(t *task.T)
-	// DropDamaged cuts the log at the damage that holds an offset, and reports whether it did. It does
-	// nothing unless the replica follows in the leader epoch.
+	// DropDamaged truncates the log at the damaged range that contains offset, and reports whether it did. It does
+	// nothing unless the replica is a follower in leaderEpoch.
 	DropDamaged(t *task.T, leaderEpoch int32, offset int64) bool
 	// Reload puts a repaired log that was unloaded into service.
 	Reload(t *task.T) error
@@ -58,9 +58,10 @@ type Env struct {
 	Replicas    iter.Seq[Replica]
 	// Address returns where another broker is reached.
 	Address func(broker int32) (addr string, ok bool)
-	// Dial is nil on a broker that reaches no other.
+	// Dial may be nil if the broker never connects to other brokers.
 	Dial func() Remote
-	// Store may be nil. It returns a tiered replica's remote log as a last peer, and otherwise nil.
+	// Store returns a replica's remote log as the repair source of last resort, or nil if the replica is not
+	// tiered. The field itself may be nil.
 	Store func(Replica) storage.Peer
 }
 

@@ -1,5 +1,5 @@
-// Package setaside keeps track of the data that a node has set aside in its log directories, and removes
-// it at an operator's request. It never removes anything by itself.
+// Package setaside keeps track of set-aside data: files that a node no longer serves, but has kept in its log
+// directories instead of deleting them. It removes them only at an operator's request.
 package setaside
 
 import (
@@ -105,7 +105,8 @@ func (k *Keeper) remove(t *task.T, r health.Removal) (kept int, err error) {
 	return 0, storage.ErrNotSetAside
 }
 
-// publish updates Items, and reports the directories in which they take more space than is left.
+// publish updates the list that Items returns. It emits an event for each directory whose set-aside data
+// exceeds its free space.
 func (k *Keeper) publish(t *task.T) []health.SetAsideItem {
 	var items []health.SetAsideItem
 	for i, d := range k.env.Dirs {

@@ -1,8 +1,10 @@
-// Package backup stores a cluster's metadata and group offsets in the object store, for package restore.
+// Package backup stores a cluster's metadata and group offsets in the object store, so that package restore
+// can rebuild the cluster.
 //
-// One broker stores the metadata, and each group coordinator the offsets of its partitions. Each object is
-// read before it is replaced. It is left alone if it has the same records, or is of newer metadata than
-// the writer's. A broker whose logs have not changed sends no request.
+// One broker stores the metadata. Each group coordinator stores the offsets in its partitions of
+// __consumer_offsets. A broker reads each object before replacing it, and skips the write if the object
+// already has the same records or was written from newer metadata than the broker has. A broker whose logs
+// have not changed sends no request.
 package backup
 
 import (
@@ -124,7 +126,7 @@ func (w *Writer) note(began clock.Instant, err error) {
 
 var errCoordinator = errors.New("the group coordinator is not ready")
 
-// pass returns the first error, after it has tried all objects.
+// pass updates all of this broker's backup objects. It continues after a failure, and returns the first error.
 func (w *Writer) pass(t *task.T, self bucket.Owner) (err error) {
 	image := w.env.Image()
 	stamp := bucket.Stamp{Owner: self, MetadataOffset: image.Offset}
@@ -180,7 +182,8 @@ func digest(records []bucket.Record) (sum [sha256.Size]byte) {
 	return [sha256.Size]byte(h.Sum(nil))
 }
 
-// update brings one object up to date, unless its log is still at the same position.
+// update brings the object at key up to date with the backup that current returns. It does nothing if the
+// source log's position, at, is the same as at the last update.
 func (w *Writer) update(t *task.T, key string, at position, stamp bucket.Stamp, current func(old *bucket.Backup) (bucket.Backup, error)) error {
 	if last, ok := w.stored[key]; ok && last == at {
 		return nil

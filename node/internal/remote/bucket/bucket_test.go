@@ -72,7 +72,8 @@ func (w *world) put(g *bucket.Guard) error {
 	return err
 }
 
-// refuses checks that no request of the guard changes anything or succeeds, and that the log says why.
+// refuses checks that every kind of request through g fails with ErrNotReady and leaves the store unchanged,
+// and that the last logged event contains why.
 func (w *world) refuses(g *bucket.Guard, why string) {
 	w.Helper()
 	before, s, until := w.store.Counts(simstore.All), g.Store(), w.task.Now().Add(time.Minute)
@@ -155,7 +156,7 @@ func TestAPrefixWithoutAnOwner(t *testing.T) {
 	})
 }
 
-// lenient is a store that drops conditions.
+// lenient is a store that ignores the conditions of conditional writes.
 type lenient struct {
 	objstore.Store
 	keep func(objstore.Condition) objstore.Condition

@@ -23,11 +23,12 @@ var (
 	errEmpty   = errors.New("the prefix in the object store is empty, but this cluster has stored objects")
 )
 
-// MarkerFile exists on a broker that has used an object store. Such a broker does not claim an empty
-// prefix, which is more likely a wrong setting or an unmounted directory.
+// MarkerFile is a local file that exists on a broker that has used an object store. If such a broker finds the
+// store's prefix empty, it does not claim it: the likely cause is a wrong setting or an unmounted directory.
 const MarkerFile = "remote-storage-used"
 
-// Writer is the broker that writes for the whole cluster: the active one with the lowest ID, or -1.
+// Writer returns the broker that writes the cluster-wide objects: the active broker with the lowest ID, or -1
+// if there is none.
 func Writer(image *meta.Image) int32 {
 	for b := range image.Brokers() {
 		if b.Active() {

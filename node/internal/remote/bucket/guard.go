@@ -42,11 +42,12 @@ const (
 
 var errUnchecked = errors.New("it has not been checked yet")
 
-// Guard lets a broker use the object store while its cluster owns the prefix.
+// Guard lets a broker use the object store only while its cluster owns the store's key prefix.
 //
-// It reads the owner before each write and deletion. A restore changes the owner first, and then rewrites
-// each object that is replaced conditionally. So a write of the old cluster either sees the new owner, or
-// is conditional on a version that the restore replaces. No clock takes part in that.
+// It reads the [Owner] object before each write and deletion. That fences the old cluster after a restore,
+// without relying on clocks. The restore first changes the Owner, and then rewrites every object that brokers
+// update by conditional writes. A broker of the old cluster therefore either sees the new Owner, or makes its
+// write conditional on an object version that the restore replaces.
 type Guard struct {
 	env     Env
 	changed task.Signal // err has changed
@@ -148,7 +149,8 @@ func (g *Guard) acquire(t *task.T) bool {
 	return false
 }
 
-// allow is Fenced.Allow. Right after the start it waits for the first result of Run.
+// allow implements Fenced.Allow by checking that this cluster still owns the prefix. At startup it waits for
+// Run's first check of the store.
 func (g *Guard) allow(t *task.T, changes bool, until clock.Instant) error {
 	g.wait(t, until, func(err error) bool { return err != errUnchecked })
 	g.mu.Lock()

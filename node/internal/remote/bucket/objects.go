@@ -133,7 +133,7 @@ func Decode(data []byte, v any) error {
 	return nil
 }
 
-// Read reads and decodes an object. With an error of Decode it still returns the version.
+// Read reads and decodes an object. It returns the object's version even if decoding fails.
 func Read(t *task.T, s objstore.Store, key string, v any) (objstore.Version, error) {
 	for size := int64(64 << 10); ; {
 		data := make([]byte, size)

@@ -14,7 +14,8 @@ import (
 
 var errRolledBack = errors.New("the object store is newer than this cluster's metadata, as after putting back a copy of the disks")
 
-// rollbackFile keeps errRolledBack in force after a restart, when the metadata no longer shows it.
+// rollbackFile is a local file that keeps errRolledBack in force across restarts. After a restart, comparing
+// the metadata with the backup may no longer reveal the rollback.
 const rollbackFile = "remote-storage-newer"
 
 // Registration identifies one process of a broker.
@@ -32,9 +33,10 @@ func RegistrationOf(image *meta.Image, broker int32) *Registration {
 	return &Registration{broker, meta.UUIDString(b.IncarnationID)}
 }
 
-// contradicts reports whether a backup comes from a different metadata history than the image. That is so if
-// they disagree on which incarnation of the writer was registered at the backup's offset. If the writer is
-// self, the image need not have reached that offset, because the running incarnation is the latest.
+// contradicts reports whether b comes from a different metadata history than image. It does if they disagree
+// on which incarnation of b.Writer's broker was registered at b.MetadataOffset. Normally image must have
+// reached that offset to tell. That is unnecessary if the broker is self, which knows that its running
+// incarnation is its latest.
 func (b *Backup) contradicts(image *meta.Image, self int32) bool {
 	if b.Writer == nil {
 		return false

@@ -42,7 +42,6 @@ const (
 	txnBytes    = 32
 )
 
-// castagnoli is a constant table.
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
 func begin(magic string, id ID) []byte { return appendID(kbin.AppendInt16([]byte(magic), version), id) }

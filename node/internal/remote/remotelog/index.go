@@ -42,7 +42,8 @@ func (x *Index) From(offset int64) []Chunk {
 	return x.Chunks[sort.Search(len(x.Chunks), func(i int) bool { return x.Chunks[i].End > offset }):]
 }
 
-// AddBatch adds the segment's next batch, which ends below the offset next. A chunk is full at chunkBytes.
+// AddBatch adds the segment's next batch to the last chunk, or to a new chunk if the last has reached
+// chunkBytes. next is the first offset after the batch.
 func (x *Index) AddBatch(batch []byte, next, maxTimestamp, chunkBytes int64) {
 	if n := len(x.Chunks); n == 0 {
 		x.Chunks = append(x.Chunks, Chunk{MaxTimestamp: -1})
@@ -54,7 +55,8 @@ func (x *Index) AddBatch(batch []byte, next, maxTimestamp, chunkBytes int64) {
 	c.MaxTimestamp, c.CRC = max(c.MaxTimestamp, maxTimestamp), crc32.Update(c.CRC, castagnoli, batch)
 }
 
-// Finish completes the index of a segment with the offsets [base, end). It returns its entry and its object.
+// Finish completes the index of a segment with the offsets [base, end). It returns the segment's manifest
+// entry and the encoded index.
 func (x *Index) Finish(id ID, base, end, nowMs int64) (Entry, []byte) {
 	if len(x.Chunks) == 0 { // compaction has removed every batch
 		x.Chunks = []Chunk{{MaxTimestamp: -1}}

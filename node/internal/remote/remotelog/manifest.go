@@ -34,8 +34,8 @@ type Page struct {
 	Base, End int64
 }
 
-// Manifest lists the remote segments of a partition. Values share their slices, which are never changed.
-// The zero Manifest stands for one that was not written yet.
+// Manifest lists the remote segments of a partition. Copies of a Manifest share its slices, so their elements
+// must not be modified. The zero Manifest stands for one that was not written yet.
 type Manifest struct {
 	// ID identifies the write of this manifest. Its Sequence begins at 1 and grows by one.
 	ID          ID
@@ -47,8 +47,8 @@ type Manifest struct {
 	// Epochs are the leader epochs of the offsets [Start-1, End), as far as they are known.
 	Epochs []epoch.Entry
 	Pages  []Page
-	// Entries are contiguous and end at End. The first one contains Start. After DecodeManifest, those
-	// of Pages are missing until AddPages.
+	// Entries are contiguous and end at End. The first one contains Start. DecodeManifest omits the entries that
+	// are stored in Pages; AddPages fills them in.
 	Entries []Entry
 }
 
@@ -158,8 +158,8 @@ func (m *Manifest) CutPage(size int) (key string, body []byte) {
 	return m.Location.Key(PageObject, p.Base, p.ID), encodePage(p, entries)
 }
 
-// AddPages completes a decoded manifest. It takes what it can from known, an earlier complete manifest of
-// the partition, and reads the other pages.
+// AddPages completes a decoded manifest with the entries that its pages hold. It reuses entries from known, an
+// earlier complete manifest of the partition, and reads only the pages that known lacks.
 func (m *Manifest) AddPages(known *Manifest, read func(key string) ([]byte, error)) error {
 	var entries []Entry
 	for _, p := range m.Pages {

@@ -12,7 +12,7 @@ import (
 const (
 	// markInterval is the minimum distance in bytes between the marks of a batchTable.
 	markInterval = 4096
-	// inflatedMaxBytes bounds the work that one batch may cost a look-up by time.
+	// inflatedMaxBytes bounds the decompressed size of one batch during a look-up by timestamp.
 	inflatedMaxBytes = 1 << 30
 )
 
@@ -49,8 +49,9 @@ func parseSpan(b []byte) (span, error) {
 	return s, nil
 }
 
-// visibleBatches removes the empty batches that compaction has left, in place, except a last one. Some
-// clients cannot get past them. base is the chunk's first offset.
+// visibleBatches removes, in place, the empty batches that compaction has left in a chunk, because some
+// clients cannot get past them. It keeps the last batch even if that is empty. base is the chunk's first
+// offset.
 func visibleBatches(b []byte, base int64) (visible []byte, table batchTable, err error) {
 	for pos := int64(0); pos < int64(len(b)); {
 		s, err := parseSpan(b[pos:])

@@ -23,7 +23,7 @@ const (
 	chunkSuffix = ".chunk"
 	// memoryCacheBytes bounds the chunks that are kept in memory while they cannot be written to any disk.
 	memoryCacheBytes = 64 << 20
-	// diskPause is how long new chunks are cached in memory after such a failure.
+	// diskPause is how long new chunks are cached in memory after a chunk could not be written to any disk.
 	diskPause = time.Minute
 )
 
@@ -44,8 +44,8 @@ type chunk struct {
 	memory []byte // if there is no path
 }
 
-// chunkCache keeps chunks as files, so that they are sent as segments are. A failure of those files
-// never takes a log directory offline.
+// chunkCache keeps downloaded chunks in files, so that they can be sent to consumers in the same way as local
+// segments. An I/O error on those files never takes a log directory offline.
 type chunkCache struct {
 	m             *Manager
 	files, memory *cache.Cache[chunkKey, *chunk]

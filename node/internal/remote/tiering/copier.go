@@ -90,7 +90,8 @@ func (p *Partition) rollIdle(t *task.T) error {
 	return log.RollIfExpired(t)
 }
 
-// lead does a leader's pass, and returns the time at which more work is due.
+// lead is the leader's part of maintain: it applies retention, uploads a segment, commits the manifest and
+// deletes obsolete objects, as needed. It returns the time at which more work is due.
 func (p *Partition) lead(t *task.T, v view) (again clock.Instant, err error) {
 	c, s := &p.copier, p.known(v.at)
 	if s == nil || s.readInEpoch < v.LeaderEpoch {
@@ -102,8 +103,9 @@ func (p *Partition) lead(t *task.T, v view) (again clock.Instant, err error) {
 	if err != nil {
 		return 0, err
 	}
-	// Another replica may have uploaded records that this replica has not synced. A reassignment may make this the
-	// only replica, and an only replica does not consult the store after a crash.
+	// Sync the local log up to the manifest's end: another replica may have uploaded records that are not yet
+	// durable here. A reassignment may make this the sole replica, and a sole replica does not consult the store
+	// after a crash.
 	if err := p.replica.Log().SyncTo(t, s.End); err != nil {
 		return 0, err
 	}
@@ -125,8 +127,8 @@ func (p *Partition) lead(t *task.T, v view) (again clock.Instant, err error) {
 	return again, err
 }
 
-// applyRetention durably raises the log start offset before a manifest drops anything. It returns the
-// resulting log.
+// applyRetention raises the log start offset as retention.ms and retention.bytes require. The new offset is
+// durable before any manifest drops the segments below it. It returns the log's resulting state.
 func (p *Partition) applyRetention(t *task.T, v view, s *stored) (plan.Log, error) {
 	l, retention := p.describe(t), plan.Limits{Ms: -1, Bytes: -1}
 	switch {
@@ -174,7 +176,7 @@ func (p *Partition) sharesEpoch(v view, s *stored) bool {
 	return !s.Empty() && s.LeaderEpoch == v.LeaderEpoch && p.wroteIn != v.LeaderEpoch
 }
 
-// newChange begins the manifest that follows s.
+// newChange starts an attempt to replace the manifest s with its successor.
 func (p *Partition) newChange(v view, s *stored) *change {
 	p.mu.Lock()
 	p.wroteIn = v.LeaderEpoch
@@ -286,7 +288,7 @@ func (p *Partition) sweep(t *task.T, v view, s *stored) error {
 	return nil
 }
 
-// evict applies the local retention, as far as the manifest covers the segments.
+// evict removes the local segments that local retention no longer keeps, provided that they are uploaded.
 func (p *Partition) evict(t *task.T, v view) error {
 	c, log, topic := &p.copier, p.replica.Log(), p.replica.Settings()
 	checkEvery := millis(p.m.env.Config().RetentionCheckMs)
@@ -309,7 +311,7 @@ func (p *Partition) evict(t *task.T, v view) error {
 	return nil
 }
 
-// evictSegments removes those of the unwanted segments that are in the store.
+// evictSegments removes the local copies of the segments in unwanted that are already in the object store.
 func (p *Partition) evictSegments(t *task.T, v view, l plan.Log, unwanted []plan.Segment) (err error) {
 	if unwanted = unwanted[:min(len(unwanted), len(l.Segments)-1)]; len(unwanted) == 0 {
 		return nil

@@ -14,7 +14,8 @@ const (
 	// lostAfter is how often in a row an object has to be missing or damaged before it counts as lost.
 	// A single response may be wrong.
 	lostAfter = 10
-	// suspectTTL is how long after its last failure a suspect that is not yet lost may be replaced by another.
+	// suspectTTL is how long a suspect is kept after its last failure, unless it counts as lost. A partition
+	// tracks only one suspect, so this makes room for another.
 	suspectTTL = 10 * time.Second
 )
 
@@ -23,7 +24,7 @@ func isLoss(err error) bool {
 	return errors.Is(err, objstore.ErrNotExist) || errors.Is(err, remotelog.ErrDamaged)
 }
 
-// suspect is a download that keeps failing because of its object.
+// suspect is a chunk or index whose downloads fail because its object is missing or damaged.
 type suspect struct {
 	key         chunkKey
 	from, to    int64 // the offsets that depend on it
@@ -33,7 +34,9 @@ type suspect struct {
 	lost        error   // set once it counts as lost
 }
 
-// noteDownload keeps track of a lost object, and reports it when the manifest has been read again and still lists it.
+// noteDownload updates p.suspect with the result of downloading the offsets [from, to). It emits ObjectLost
+// once the object has been missing or damaged lostAfter times, and a manifest read since the first failure
+// still lists it.
 func (p *Partition) noteDownload(now clock.Instant, key chunkKey, from, to int64, err error) {
 	start := p.replica.Log().LogStartOffset()
 	p.mu.Lock()

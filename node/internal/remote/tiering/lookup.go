@@ -21,7 +21,8 @@ func noRecord() storage.TimeOffset {
 	return storage.TimeOffset{Timestamp: -1, Offset: -1, LeaderEpoch: -1}
 }
 
-// await repeats try until it succeeds. If offset is not negative, it gives up once that offset is deleted.
+// await calls try until it succeeds or the deadline until passes. If offset is not negative and falls below
+// the log start meanwhile, await returns errLogChanged.
 func (p *Partition) await(t *task.T, until clock.Instant, offset int64, try func() error) error {
 	for {
 		seen := p.loaded.Generation()
@@ -133,7 +134,8 @@ func (p *Partition) firstAtTime(t *task.T, until clock.Instant, s *stored, remot
 	return found, err
 }
 
-// walk is walkRecords for a remote segment. It downloads only chunks that reach *since, which visit keeps current.
+// walk calls walkRecords on the chunks of the remote segment e, from the offset start on. It skips chunks
+// whose MaxTimestamp is below *since, which visit may update.
 func (p *Partition) walk(t *task.T, until clock.Instant, s *stored, e remotelog.Entry, start int64, since *int64, visit func(*record.Record, int32) int64) error {
 	if e.MaxTimestamp < *since {
 		return nil

@@ -1,13 +1,18 @@
 // Package tiering keeps the older segments of tiered partitions in an object store, and reads them back.
-// Package plan decides, and package remotelog is the format.
+// Package plan decides what to upload and delete. Package remotelog defines the stored objects, including the
+// manifest that lists a partition's remote segments.
 //
-//	every task interval ──> copiers ──> leader: expire, upload, commit, sweep; every replica: evict
-//	election, error 109, a read ──> followers ──> recover, restart from the store, or read the manifest
-//	Fetch, ListOffsets ──> caches ──> download indexes and chunks
-//	deleted topic, disabled tiering ──> sweeper
+// A [Manager] has four kinds of background workers:
 //
-// Both pools and the caches have a bounded number of tasks, which end when there is no work. No Gate is
-// held across a request to the store, and no request of a client waits for one unless it needs its answer.
+//   - The copiers pool runs periodically. On a leader it applies retention, uploads segments, commits the
+//     manifest and deletes obsolete objects. On every replica it evicts uploaded segments from the disk.
+//   - The followers pool recovers a newly elected leader from the store, restarts a follower's log after
+//     OFFSET_MOVED_TO_TIERED_STORAGE, and reads the manifest for a waiting consumer.
+//   - The caches download indexes and records for Fetch and ListOffsets.
+//   - The sweeper deletes the objects of topics that were deleted or are no longer tiered.
+//
+// The pools and caches have a bounded number of tasks, which end when there is no work. No task.Gate is held
+// across a request to the store, and a client waits for such a request only if it needs the result.
 package tiering
 
 import (
@@ -136,7 +141,8 @@ func (m *Manager) backoff(failures int) time.Duration {
 	return plan.Backoff(millis(cfg.BackoffMs), millis(cfg.BackoffMaxMs), failures, cfg.JitterPPM, m.random())
 }
 
-// delay returns how long a transfer has to wait for a quota. If it need not, its bytes are counted.
+// delay returns how long a transfer has to wait for a quota. If the result is 0, the transfer's bytes have
+// been charged to the quota.
 func (m *Manager) delay(q *plan.Quota, rate, bytes int64, now clock.Instant) time.Duration {
 	m.mu.Lock()
 	defer m.mu.Unlock()

@@ -14,7 +14,7 @@ import (
 	"seedlog/storage"
 )
 
-// Replica is a hosted replica. Only the methods that take a task may wait.
+// Replica is a partition replica on this broker. Only the methods with a *task.T parameter may block.
 type Replica interface {
 	Log() *storage.Log
 	Settings() *config.Topic
@@ -86,7 +86,8 @@ type view struct {
 	at remotelog.Location
 }
 
-// view reports false unless the replica is tiered and in service.
+// view returns the replica's current role and remote location. The bool is false unless the replica is tiered
+// and in service.
 func (p *Partition) view() (view, bool) {
 	log := p.replica.Log()
 	cfg := log.Config()
@@ -94,7 +95,7 @@ func (p *Partition) view() (view, bool) {
 	return v, cfg.Tiered && !v.Gone && log.Err() == nil
 }
 
-// isCurrent reports whether a view is current.
+// isCurrent reports whether the replica's role and remote location still match the view.
 func (p *Partition) isCurrent(v view) bool {
 	now, ok := p.view()
 	return ok && now == v

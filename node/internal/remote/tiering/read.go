@@ -78,8 +78,9 @@ func readError(err error) error {
 // errGap makes a consumer go back to the leader, which may have the records.
 var errGap = errors.New("the offset is neither in this replica nor in the remote log")
 
-// covering returns a manifest that covers offset, which is below the local start. On a leader, the manifest
-// may end earlier if the offsets in between are lost.
+// covering returns a manifest that covers offset, which is below local, the local log start. On a leader it
+// may return a manifest that ends at or before offset, if the offsets from there to local were lost before
+// their upload.
 func (p *Partition) covering(t *task.T, offset, local int64) (*stored, error) {
 	v, ok := p.view()
 	if !ok {

@@ -17,7 +17,7 @@ import (
 // catchUpDoublings limits the growth of catchUp's back-off, because a replica or a client is waiting.
 const catchUpDoublings = 3
 
-// restartRequest is a follower whose log ends below its leader's local start.
+// restartRequest asks to restart a follower's log, because it ends below the leader's local log start.
 type restartRequest struct {
 	leaderEpoch      int32
 	logEnd           int64
@@ -130,8 +130,9 @@ func (p *Partition) restartAfter(t *task.T, s *stored, end int64, producers []by
 	return err
 }
 
-// recover prepares a leader that may lack committed records. It fences earlier leaders out of the manifest,
-// lets the log continue it, and ends the transactions whose outcome only the store knows.
+// recover prepares a newly elected leader that may lack committed records. It stops earlier leaders from
+// changing the manifest, makes the local log continue the remote log, and ends the transactions whose outcome
+// only the store knows.
 func (p *Partition) recover(t *task.T, v view) error {
 	s, err := p.fence(t, v)
 	if err != nil {
@@ -157,7 +158,8 @@ func (p *Partition) recover(t *task.T, v view) error {
 	return nil
 }
 
-// fence returns a manifest that has the replica's leader epoch, so that no earlier leader can change it.
+// fence writes the replica's leader epoch into the stored manifest, so that no earlier leader can change it.
+// It returns that manifest.
 func (p *Partition) fence(t *task.T, v view) (*stored, error) {
 	s, err := p.refresh(t, v)
 	for err == nil && (!s.Exists() || s.LeaderEpoch < v.LeaderEpoch) {

@@ -20,10 +20,12 @@ import (
 // allGenerations is above every generation of a topic.
 const allGenerations = math.MaxInt64
 
-// sweeper deletes the objects of deleted topics, and of generations that ended when tiering was disabled.
+// sweeper deletes the objects of deleted topics, and those of a topic's earlier generations. A generation ends
+// when tiering is disabled for the topic; see remotelog.Location.
 //
-// The unfenced broker with the lowest ID deletes them when it sees the change. To find objects that were
-// missed or arrived late, it also lists the whole store when it takes over this duty, and at an interval.
+// Only the unfenced broker with the lowest ID sweeps. It deletes the objects when it sees the change in the
+// metadata. To find objects that were missed or arrived late, it also lists the whole store when it takes over
+// this duty, and periodically after that.
 type sweeper struct {
 	m       *Manager
 	changed task.Signal
@@ -141,9 +143,10 @@ func (s *sweeper) run(t *task.T) {
 	}
 }
 
-// scan searches the whole store for dead objects. A topic that is not in the metadata may be newer than this
-// broker's image, or belong to another cluster. It counts as deleted only if the ID of one of its objects
-// rules out both.
+// scan lists the whole store, and queues the objects of deleted topics and ended generations for deletion. A
+// topic that is missing from this broker's metadata may just be newer, or belong to another cluster. It counts
+// as deleted only if an object's remotelog.ID shows that this cluster wrote it, at a metadata offset that this
+// broker has reached.
 func (s *sweeper) scan(t *task.T) error {
 	image, cluster := s.m.env.Image(), remotelog.ClusterTag(s.m.env.ClusterID)
 	found := map[meta.UUID]bool{}

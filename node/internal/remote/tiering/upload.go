@@ -17,7 +17,8 @@ import (
 // first attempt gets a sixteenth of that, so that a hung upload does not block the partition for an hour.
 const fullTimeoutAfter = 4
 
-// upload writes the objects of the local segment that continues x.next, and adds them to x.
+// upload writes the local segment that contains the offset x.next.End to the store, from that offset on, along
+// with its index. It adds the new entry to the manifest x.next.
 func (p *Partition) upload(t *task.T, x *change, l plan.Log) error {
 	var index remotelog.Index
 	next := x.next

@@ -40,8 +40,8 @@ type Report struct {
 	History
 }
 
-// History tells whether a log with a later epoch continues another log or has diverged from it. The zero
-// value shows neither.
+// History holds the epochs by which [Report.Supersedes] tells whether a log continues an older log or has
+// diverged from it. The zero value proves neither.
 type History struct {
 	// CommittedEpoch is the leader epoch of the last record below the high watermark.
 	CommittedEpoch int32
@@ -50,7 +50,8 @@ type History struct {
 	LastEpochStart int64
 }
 
-// Supersedes reports whether a log with a later epoch is known to have all committed records of another.
+// Supersedes reports whether r's log is known to have all committed records of older's. r must have the later
+// LastEpoch.
 func (r Report) Supersedes(older Report) bool {
 	continues := r.PreviousEpoch == older.LastEpoch && r.LastEpochStart >= older.LogEnd
 	return continues || r.CommittedEpoch > max(older.LastEpoch, 0)

@@ -30,7 +30,7 @@ const (
 // ErrNotReady says that the other replica cannot export its state yet.
 var ErrNotReady = errors.New("the other replica cannot send its producer state yet")
 
-// Query asks for the producers below an offset.
+// Query asks for a partition's producer state that results from the batches below an offset.
 type Query struct {
 	Topic                  string
 	TopicID                [16]byte
@@ -73,7 +73,8 @@ func Asked(p *kmsg.ListOffsetsRequestTopicPartition) (q Query, ok bool) {
 	return Query{TopicID: [16]byte(b), Partition: p.Partition, LeaderEpoch: p.CurrentLeaderEpoch, Offset: int64(binary.BigEndian.Uint64(b[16:]))}, true
 }
 
-// Only reports whether a topic of a request has queries and nothing else.
+// Only reports whether topic has partitions and each carries a [Query], so that none is an ordinary
+// ListOffsets lookup.
 func Only(topic *kmsg.ListOffsetsRequestTopic) bool {
 	for i := range topic.Partitions {
 		if _, ok := Asked(&topic.Partitions[i]); !ok {

@@ -84,8 +84,9 @@ func SetCodes(resp *kmsg.AlterPartitionResponse, codes []int16) {
 	resp.UnknownTags.Set(tag, b)
 }
 
-// Code returns the error code of entry i. A controller that records no removals refuses none, so that
-// deletions and compaction work under it as they do in Kafka.
+// Code returns the error code of entry i. If the controller does not support removals and so omits the tagged
+// field, Code returns the top-level code, normally 0. Deletions and compaction then proceed as they do in
+// Kafka.
 func Code(resp *kmsg.AlterPartitionResponse, i int) int16 {
 	switch b := field(&resp.UnknownTags); {
 	case resp.ErrorCode != 0 || len(b) == 0:

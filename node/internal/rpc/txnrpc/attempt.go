@@ -6,10 +6,13 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// attemptTag is a tagged field of a topic in WriteTxnMarkers. It lets a leader recognize a delayed marker
-// under transaction protocol version 1. It holds the request's int64 serial number, and each partition's int32
-// leader epoch. If a retry of the marker has succeeded in that epoch, the leader has seen a higher serial
-// number. If it succeeded later, that epoch is over. Kafka and earlier releases ignore the field.
+// attemptTag is a tagged field of a topic in WriteTxnMarkers. Under transaction protocol version 1, it lets a
+// leader reject a delayed marker that arrives after its retry has succeeded. It holds the request's int64
+// serial number, and each partition's int32 leader epoch at the time of sending.
+//
+// If the retry succeeded in that same leader epoch, the leader has seen a higher serial number. If it
+// succeeded in a later one, the delayed marker's leader epoch is stale. Kafka and earlier releases ignore the
+// field.
 const attemptTag = 10020
 
 // stamp sets attemptTag on the topics of a marker.

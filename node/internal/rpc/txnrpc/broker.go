@@ -45,10 +45,10 @@ type Broker struct {
 
 	env  Env
 	self int32
-	// An enlistment may wait for markers, so the two must not share connections.
+	// An AddPartitionsToTxn request may wait for a WriteTxnMarkers request, so the two must not share connections.
 	enlistments, markers *peerpool.Pool
-	// serial numbers the requests for attemptTag. It need not survive a restart, which raises the coordinator
-	// epoch, because leaders compare that epoch first.
+	// serial numbers the WriteTxnMarkers requests; see attemptTag. It need not be persisted: a restart raises the
+	// coordinator epoch, which leaders compare before the serial number.
 	serial task.Int64
 }
 

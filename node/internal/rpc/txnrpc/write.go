@@ -104,7 +104,8 @@ func (w *markerWrite) append(t *task.T) int16 {
 	return partitionCode(err)
 }
 
-// writeToGroups has the group coordinator write the marker, which ends its pending offsets.
+// writeToGroups passes a marker for __consumer_offsets to the group coordinator, which writes it and commits
+// or drops the transaction's pending offsets.
 func (b *Broker) writeToGroups(t *task.T, w *markerWrite, until clock.Instant) int16 {
 	if t.Now() >= until {
 		return kerr.RequestTimedOut.Code

@@ -57,7 +57,8 @@ const everything Operations = -1
 // Has reports whether op is in the set.
 func (o Operations) Has(op Operation) bool { return o&(1<<op) != 0 }
 
-// covered returns the operations that an ACL allows or denies. Only an ALLOW implies others.
+// covered returns the operations that an ACL allows or denies. An ALLOW also covers implied operations, as
+// Read implies Describe; a DENY does not.
 func covered(e *Entry) Operations {
 	op := Operation(e.Operation)
 	switch {

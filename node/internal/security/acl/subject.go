@@ -136,7 +136,8 @@ func (s *Subject) addPattern(v *verdict, pattern int8, r Resource) {
 	}
 }
 
-// isAt reports whether the host of an ACL matches. An IPv6 address has several spellings.
+// isAt reports whether an ACL's host matches the client's address. Comparing text is not enough, because an
+// IPv6 address has several spellings.
 func (s *Subject) isAt(host string) bool {
 	switch {
 	case host == wildcard, host == s.Host:
@@ -148,8 +149,8 @@ func (s *Subject) isAt(host string) bool {
 	return s.addr.Is6() && config.ParseIP(host) == s.addr
 }
 
-// CanWriteSomeTopic reports whether the subject may write to any topic name. That is enough for
-// an idempotent producer's id (KIP-679).
+// CanWriteSomeTopic reports whether there is at least one topic name that the subject may write to. That is
+// enough to get an idempotent producer ID (KIP-679).
 func (s *Subject) CanWriteSomeTopic() bool {
 	if s.Can(Write, Topic("")) { // only wildcard ACLs and allow.everyone.if.no.acl.found apply to the empty name
 		return true

@@ -1,7 +1,7 @@
 package authn
 
-// Limits on dynamic TLS settings. They apply where the settings are used, because a change that is
-// sent to a controller reaches the metadata without the broker's check.
+// This file keeps dynamic settings from weakening TLS. The limits are enforced when the settings are loaded,
+// because a config request sent directly to a controller reaches the metadata without the broker's validation.
 
 import (
 	"errors"
@@ -45,7 +45,8 @@ func checkClientAuth(listener string, cfg *config.Config) error {
 		listener, clientAuth, set, used)
 }
 
-// limitTLS returns next, but keeps each TLS setting of started that next would weaken. started may be nil.
+// limitTLS returns the settings next, changed where necessary so that TLS is no weaker than under started, the
+// settings with which the node began to serve. If started is nil, it returns next unchanged.
 func limitTLS(next, started config.Security) config.Security {
 	if started == nil {
 		return next
@@ -82,8 +83,9 @@ func limitList(next, started string) string {
 	return strings.Join(both, ",")
 }
 
-// checkTrustStore refuses a request that adds a trust store to a running listener, as Kafka does. One
-// that the metadata already has waits for a restart, and must not block other changes until then.
+// checkTrustStore refuses a request that adds a trust store to a running listener, as Kafka does. A trust
+// store that is already in the metadata passes: it takes effect at the next restart, and must not block other
+// changes until then.
 func (l *listener) checkTrustStore(old *state, cfg *config.Config) error {
 	if old.started == nil || old.server.TLS == nil || hasTrustStore(old.started) ||
 		hasTrustStore(old.cfg.ListenerSecurity(l.name)) || !hasTrustStore(cfg.ListenerSecurity(l.name)) {

@@ -86,7 +86,8 @@ func (p *javaPattern) template(replacement string) (template string, err error) 
 	return template, err
 }
 
-// replaceAll also replaces an empty match directly after another match, which package regexp skips.
+// replaceAll replaces every match, as Java does. Unlike package regexp, it includes an empty match directly
+// after another match.
 func (p *javaPattern) replaceAll(text, template string) string {
 	var out []byte
 	copied := 0

@@ -1,8 +1,8 @@
 package authn
 
-// Nodes connect to each other with the stores of the inter-broker listener and of the first
-// controller listener. A node cannot see the stores of the others, so it checks its own against
-// themselves, as Kafka does.
+// Nodes connect to each other with the key and trust stores of the inter-broker listener and of the first
+// controller listener. A node cannot see the other nodes' stores. As in Kafka, it therefore tests its own in a
+// TLS handshake in which it is both client and server.
 
 import (
 	"errors"
@@ -16,8 +16,8 @@ import (
 // peerRole says how nodes use a listener among themselves. The zero value is a listener for clients.
 type peerRole struct {
 	connects bool
-	// strict is set if a node must be able to connect to itself. Controllers may have other
-	// certificates and authorities than the brokers that connect to them.
+	// strict is set if the node's stores must pass a TLS handshake with themselves. That cannot always be
+	// required: controllers may use different certificates and authorities from the brokers that connect to them.
 	strict bool
 	// needsCertificate is set if controllers may ask this broker for a certificate.
 	needsCertificate bool
@@ -57,13 +57,14 @@ func unusableBetweenNodes(err error) error {
 		"be accepted by the trust store, and allow serverAuth and, with ssl.client.auth, clientAuth", err)
 }
 
-// refuses reports whether Kafka would also reject stores that fail a handshake with themselves with this
-// error.
+// refuses reports whether failure, the result of a node's TLS handshake with itself, is a reason to reject its
+// stores. It is only where Kafka would reject them too.
 func (r peerRole) refuses(failure error) bool {
 	return r.strict && failure != nil && !errors.Is(failure, net.ErrUnsupportedCertificate)
 }
 
-// checkReplacement refuses stores that fail a check which the old ones pass.
+// checkReplacement returns an error if next fails a check for connections between nodes that old passes, or
+// fails in a way that r.refuses rejects.
 func (r peerRole) checkReplacement(old, next net.TLS) error {
 	if !r.connects {
 		return nil
@@ -106,9 +107,9 @@ func hasTrustStore(s config.Security) bool {
 	return s["ssl.truststore.location"] != "" || s["ssl.truststore.certificates"] != ""
 }
 
-// CheckStart checks the listeners under cfg, which includes the dynamic settings on disk. obstacles
-// lists what works in Kafka and not here, although the node can run. err means that brokers could not
-// connect to each other, which Kafka refuses too.
+// CheckStart checks the listeners under cfg, which includes the dynamic settings on disk. obstacles lists the
+// settings that work in Kafka but not in Seedlog; the node can still run with them. err means that brokers
+// could not connect to each other, a setup that Kafka also refuses to start with.
 func (m *Manager) CheckStart(t *task.T, cfg *config.Config) (obstacles []error, err error) {
 	for _, l := range m.listeners {
 		if err := checkClientAuth(l.name, cfg); err != nil {

@@ -48,8 +48,8 @@ func (m *Manager) checkRestart(t *task.T, l *listener, cfg *config.Config) error
 	return l.role.checkReplacement(l.TLS(), next.server.TLS)
 }
 
-// Started makes the present TLS settings the weakest that the listeners will use. Until then,
-// Reconfigure applies the dynamic settings that the metadata already had.
+// Started fixes the current TLS settings as a minimum that later changes cannot weaken. Before it is called,
+// Reconfigure can still apply the dynamic settings that were in the metadata at startup.
 func (m *Manager) Started(t *task.T) {
 	if !m.Secures() {
 		return

@@ -9,8 +9,8 @@ import (
 // tokenCredentialsMax bounds a tokenCache.
 const tokenCredentialsMax = 10_000
 
-// tokenCache keeps the derived credentials of one mechanism's delegation tokens. It grants nothing:
-// each login first finds its token in the metadata.
+// tokenCache caches the SCRAM credentials derived from delegation tokens, for one mechanism. A stale entry
+// cannot grant access, because each login first looks its token up in the metadata.
 type tokenCache struct {
 	scram  sasl.Scram
 	secret string

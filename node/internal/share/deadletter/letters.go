@@ -17,9 +17,10 @@ import (
 )
 
 const (
-	// pollInterval is how often a write looks for a topic that it has created, or for a download.
+	// pollInterval is how often a write checks whether a topic that it has created exists, or a download from
+	// tiered storage has finished.
 	pollInterval = 20 * time.Millisecond
-	// inflatedMaxBytes is the limit that Produce has applied to the batch.
+	// inflatedMaxBytes bounds the decompressed size of a source batch. Produce has applied the same limit.
 	inflatedMaxBytes = 1 << 30
 	// fieldBytes bounds the encoding of a record's or a header's lengths and deltas.
 	fieldBytes = 32
@@ -100,7 +101,8 @@ type source struct {
 	bytes   int
 }
 
-// copyRecord returns nothing for a record that has been deleted or compacted, or cannot be decompressed.
+// copyRecord returns the source record's key and value. It returns neither if the record has been deleted or
+// compacted, or cannot be decompressed.
 func (w *Writer) copyRecord(t *task.T, s *source, offset int64) (key, value []byte, err error) {
 	if offset >= s.end {
 		w.copying.Enter(t)

@@ -68,7 +68,8 @@ func New(env Env) *Writer {
 	return w
 }
 
-// Write commits the dead letters of the job's first offsets, up to last. The error says what an operator has to change.
+// Write produces as many of job's dead letters as fit into one batch, and waits until they are committed. last
+// is the highest source offset written. An error's text tells an operator what to fix.
 func (w *Writer) Write(t *task.T, job Job) (last int64, err error) {
 	topic, settings, err := w.destination(t, job.Topic)
 	if err != nil {

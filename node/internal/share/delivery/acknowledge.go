@@ -76,9 +76,9 @@ func runs(acks []Ack) iter.Seq[run] {
 // Outcome counts acknowledged offsets by type.
 type Outcome [Renew + 1]int64
 
-// Acknowledge applies all of the acknowledgements or none. They must have passed Validate. Offsets below the
-// start offset succeed. Renewed locks get the deadline. Success may be reported to the client only once the
-// returned write has completed.
+// Acknowledge applies all of the acknowledgements or none. They must have passed Validate. Acknowledging an
+// offset below the start offset succeeds. Renewed locks expire at the given deadline. The caller may report
+// success to the client only once [Window.Stored] is true for the returned WriteID.
 func (w *Window) Acknowledge(h Holder, acks []Ack, deadline clock.Instant) (WriteID, Outcome, error) {
 	var outcome Outcome
 	for r := range runs(acks) {

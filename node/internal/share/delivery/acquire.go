@@ -30,12 +30,12 @@ func (w *Window) Next() (offset int64, ok bool) {
 	return offset, offset < w.end || w.room() > 0
 }
 
-// offsetsMax bounds how far a batch may take the window beyond the lock limit. Each offset can become a range of its own,
-// and the share coordinator stores at most 40,000.
+// offsetsMax bounds how far the window may grow beyond Rules.MaxLocks in order to deliver a whole batch. Each
+// offset can become a range of its own, and the share coordinator stores at most 40,000 ranges.
 const offsetsMax = 32_000
 
-// room is how many new offsets the lock limit allows. An acknowledgement makes room only once it is stored, because a
-// failed write makes its records available again.
+// room is how many more offsets the window may cover under Rules.MaxLocks. An acknowledgement makes room only
+// once it is stored, because a failed write makes its records available again.
 func (w *Window) room() int64 { return w.Rules.MaxLocks - (w.end - w.storedStart) }
 
 // Reach returns the last offset needed to acquire the given number of records, if every offset has a record.
@@ -83,8 +83,8 @@ func (w *Window) setWidth(r Range) {
 
 func widthOf(r Range) int32 { return int32(min(r.size(), math.MaxInt32)) }
 
-// SkipDeleted archives the available offsets below the log start offset. Acquired ones can still be acknowledged, and
-// dead letters are still due.
+// SkipDeleted archives the Available offsets below the log start offset. It leaves Acquired offsets, which can
+// still be acknowledged, and Archiving ones, whose dead letters must still be written.
 func (w *Window) SkipDeleted(logStart int64) {
 	if logStart > w.summary.firstAcquirable {
 		w.skip(w.start, logStart-1)
@@ -106,12 +106,12 @@ func (w *Window) skip(first, last int64) {
 	w.advance()
 }
 
-// acquisition is a call of Acquire. MaxRecords counts down.
+// acquisition is the state of one call of Acquire. Its MaxRecords decreases as records are acquired.
 type acquisition struct {
 	Request
 	w   *Window
 	out []Range
-	// suspects is the delivery count of the records to which the acquisition is restricted, or 0.
+	// suspects, if not 0, restricts the acquisition to records with this delivery count; see admit.
 	suspects int16
 }
 

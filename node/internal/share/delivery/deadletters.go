@@ -4,14 +4,15 @@ package delivery
 type DeadLetters struct {
 	First, Last int64
 	Count       int16
-	// Rejected is false if they have reached the delivery limit.
+	// Rejected is true if a consumer rejected the records, and false if they reached the delivery limit.
 	Rejected bool
 }
 
 // PendingDeadLetters counts the offsets whose dead letters are not written yet.
 func (w *Window) PendingDeadLetters() int64 { return w.summary.archiving }
 
-// DueDeadLetters returns the lowest offsets whose Archiving state is stored. most limits their number.
+// DueDeadLetters returns the offsets whose dead letters may be written now, because the share coordinator has
+// stored them as Archiving. It returns the lowest ones, up to a count of most.
 func (w *Window) DueDeadLetters(most int64) (due []DeadLetters) {
 	for i := 0; i < len(w.spans) && most > 0 && w.summary.archiving > 0; i++ {
 		if s := &w.spans[i]; s.State == Archiving && s.storage == stored {
@@ -23,7 +24,7 @@ func (w *Window) DueDeadLetters(most int64) (due []DeadLetters) {
 	return due
 }
 
-// Archive finishes the offsets of due, up to last, because their dead letters are written.
+// Archive marks the offsets in due, up to last, as Archived. Call it once their dead letters are written.
 func (w *Window) Archive(due []DeadLetters, last int64) {
 	for _, d := range due {
 		spans := w.cut(d.First, min(d.Last, last, w.end-1))

@@ -45,8 +45,9 @@ func Load(rules Rules, start int64, ranges []Range) *Window {
 	return w
 }
 
-// KeepLocks takes over the locks of the window that w replaces, so that a failed write does not give a record a second
-// holder. It leaves out records that the stored state shows as further along.
+// KeepLocks copies the locks of old, the window that w replaces after a failed write, so that a locked record
+// is not delivered to a second member. It skips a record unless w has it as Available with a lower delivery
+// count.
 func (w *Window) KeepLocks(old *Window) {
 	for _, held := range old.spans {
 		if held.State != Acquired {

@@ -59,7 +59,7 @@ type Rules struct {
 type span struct {
 	Range
 	storage  storage
-	rejected bool // an Archiving span was rejected, and did not reach the delivery limit
+	rejected bool // why the span is Archiving: a consumer's rejection if true, else the delivery limit
 	// width is the size of the range in which the offsets were first delivered; see redeliverySize.
 	width    int32
 	holder   Holder

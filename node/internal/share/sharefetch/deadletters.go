@@ -18,8 +18,9 @@ func (p *partition) startDeadLetters() {
 	}
 }
 
-// writeDeadLetters never gives up: a record stays Archiving, and holds the start offset back, until its dead letter is
-// committed or the group has no dead-letter topic any more.
+// writeDeadLetters writes the partition's pending dead letters, and retries without limit. A record stays
+// Archiving, and holds the start offset back, until its dead letter is committed or the group no longer has a
+// dead-letter topic.
 func (p *partition) writeDeadLetters(t *task.T) {
 	var failures backoff
 	for !t.Stopping() {
@@ -51,7 +52,8 @@ func (p *partition) writeDeadLetters(t *task.T) {
 	}
 }
 
-// nextDeadLetters returns a job and the window that it is from. Without a window, the task must end.
+// nextDeadLetters returns the next dead letters to write, and the window that they are from. The window is nil
+// if none are due, and writeDeadLetters must then return.
 func (p *partition) nextDeadLetters() (deadletter.Job, *delivery.Window) {
 	p.mu.Lock()
 	defer p.mu.Unlock()

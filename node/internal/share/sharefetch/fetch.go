@@ -24,7 +24,8 @@ type Limits struct {
 	ErrorCode func(error) int16
 }
 
-// fetch is a call of Operation.Fetch. MaxBytes and MaxRecords count down.
+// fetch is the state of one call of Operation.Fetch. Its MaxBytes and MaxRecords decrease as the response
+// fills.
 type fetch struct {
 	*Operation
 	Limits
@@ -87,7 +88,8 @@ func (f *fetch) visitReady(t *task.T) {
 	f.s.putBack(append(append(ready, f.s.takeReady()...), served...))
 }
 
-// hasMinBytes reports whether the ready entries have enough records, or none at all.
+// hasMinBytes reports whether the fetch should visit its ready entries now. It is false only if they have some
+// records but fewer than min(MinBytes, MaxBytes) bytes, and there is no error to report.
 func (f *fetch) hasMinBytes(t *task.T) bool {
 	want, found := min(f.MinBytes, f.MaxBytes), int64(0)
 	f.s.putBack(slices.DeleteFunc(f.s.takeReady(), func(e *entry) bool {
@@ -103,7 +105,7 @@ func (f *fetch) hasMinBytes(t *task.T) bool {
 	return found >= want || found == 0 || f.failed
 }
 
-// verdict is what a visit does with a ready entry.
+// verdict says what a fetch does next with an entry from session.ready.
 type verdict uint8
 
 const (

@@ -15,18 +15,19 @@ import (
 )
 
 const (
-	// storeTimeout bounds a call of the share coordinator. An acknowledgement waits for two at most, which is less than
-	// the 30 s after which clients give up.
+	// storeTimeout bounds a call to the share coordinator. An acknowledgement waits for at most two calls, which
+	// together take less than the 30 s after which clients give up.
 	storeTimeout = 10 * time.Second
 	backoffMin   = 20 * time.Millisecond
 	backoffMax   = 2 * time.Second
-	// trustTime is how long after a call to the share coordinator the state may be written without reading it
-	// first. It is far below a session timeout, after which the group of a silent member can be deleted and
-	// created again with the same state epoch.
+	// trustTime is how long after a call to the share coordinator the keeper may write the state without rereading
+	// it first. It must be far below the session timeout: once a silent member has timed out, its group can be
+	// deleted and recreated with the same state epoch, which would not fence a stale write.
 	trustTime = 10 * time.Second
 )
 
-// keeper is the task of a partition. It reads and writes the state, and expires locks.
+// keeper is a partition's background task. It reads and writes the delivery state at the share coordinator,
+// and expires locks.
 type keeper struct {
 	*partition
 	stateEpoch  int32
@@ -237,9 +238,9 @@ func (k *keeper) read(t *task.T) {
 	k.startDeadLetters()
 }
 
-// replacedBy reports whether s differs from the state that the keeper has stored. A recreated group can have
-// the same state epoch and start offset. It is recognized by its stamp or, since Kafka writes no stamps, by
-// its missing ranges.
+// replacedBy reports whether s, read from the share coordinator, differs from the state that the keeper last
+// stored. A deleted and recreated group can have the same state epoch and start offset, so it also compares
+// the sharestate.Stamp. Kafka writes no stamps; there, missing ranges reveal the new group.
 func (k *keeper) replacedBy(s sharestate.State) bool {
 	return s.Stamp != k.stamp || s.StateEpoch != k.stateEpoch || s.StartOffset != k.storedStart || k.storedEnd > max(s.StartOffset, endOf(s.Batches))
 }

@@ -1,12 +1,13 @@
-// Package sharefetch serves share consumers on the leaders of partitions (KIP-932).
+// Package sharefetch serves ShareFetch and ShareAcknowledge on the leaders of partitions (KIP-932). Its main
+// types are:
 //
-//	ShareFetch, ShareAcknowledge ──> session ──> entry ──> partition ──> delivery.Window
-//	                                 one per     one per   one per          │ one task reads and writes it
-//	                                 member      both      group            v
-//	                                                                     share coordinator
+//   - session: one group member's share session on this broker.
+//   - partition: one group's delivery state for one topic partition, held in a delivery.Window.
+//   - entry: the link between a session and a partition that it fetches from.
 //
-// Requests change a window in their own tasks. The partition's task stores the changes, with one write in flight, so
-// concurrent acknowledgements share a write. After a failed write it reads the state again.
+// A request changes the Window directly, in its own task. Each partition has a background task, its keeper,
+// that writes the changes to the share coordinator. Only one write is in flight at a time, so concurrent
+// acknowledgements share a write. After a failed write, the keeper reads the stored state again.
 //
 // Lock order: replica.Watchers or Manager, then partition, then session.
 package sharefetch
@@ -107,7 +108,7 @@ func (m *Manager) memoryMessage() string {
 	return fmt.Sprintf("The broker's share sessions and delivery state have reached share.delivery.memory.max.bytes (%d).", m.env.Config().ShareDelivery.MemoryMaxBytes)
 }
 
-// refuse reports a limit to the operator, and returns the client's error.
+// refuse emits LimitReached for the operator, and returns the error to send to the client.
 func (m *Manager) refuse(group string, code int16, message string) Failure {
 	m.totals.refused.Add(1)
 	now := m.env.RT.Now()

@@ -198,8 +198,9 @@ func (p *partition) nextTimer() clock.Instant {
 	return next
 }
 
-// offer wakes waiting entries in order until it finds one with a parked fetch. The others stay asleep, and newcomers
-// queue behind them, until that fetch has had its turn. mu is held.
+// offer hands the available records to one waiting fetch. It wakes the entries in p.waiting in order until it
+// finds one whose session has a fetch blocked in park, and stores it in p.offered. The remaining entries keep
+// waiting, and new ones queue behind them, until that fetch has visited the partition. mu is held.
 func (p *partition) offer() {
 	if p.offered != nil || len(p.waiting) == 0 || p.retryAt != 0 || !p.hasRecords() {
 		return
@@ -223,8 +224,8 @@ func (p *partition) endOffer(e *entry) {
 	}
 }
 
-// admit lets an entry read, queues it, or returns why the partition is closed. If impatient is set, the entry
-// does not queue behind others.
+// admit reports whether e may read records now. If not, it queues e to be woken later, or returns why the
+// partition is closed. With impatient set, e may read available records ahead of the waiting entries.
 func (p *partition) admit(e *entry, impatient bool) (admitted bool, closed Failure) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -283,7 +284,8 @@ func (p *partition) confirmStored() {
 	p.confirmations = slices.Delete(p.confirmations, 0, n)
 }
 
-// discard gives up the changes that are not stored. The window remains only for its locks. mu is held.
+// discard abandons the changes that the share coordinator has not stored. p.window is kept only so that its
+// replacement can take over its locks. mu is held.
 func (p *partition) discard(why Failure) {
 	for _, c := range p.confirmations {
 		c.session.confirm(c.result, why)

@@ -204,8 +204,8 @@ func (r *reader) scan(t *task.T, pl plan) error {
 	return nil
 }
 
-// fill returns the bytes from pos on. Unless ahead already holds a header, it reads one, or scanBytes if more
-// is set.
+// fill returns bytes of in from pos on. It returns ahead, the bytes already read there, if they hold a whole
+// batch header. Otherwise it reads one header, or scanBytes bytes if more is set.
 func (r *reader) fill(t *task.T, in *disk.Range, pos int64, ahead []byte, more bool) ([]byte, error) {
 	if len(ahead) >= record.HeaderSize {
 		return ahead, nil
@@ -222,7 +222,8 @@ func (r *reader) fill(t *task.T, in *disk.Range, pos int64, ahead []byte, more b
 	return r.buf, nil
 }
 
-// parseHeader also accepts a message of magic 0 or 1. That has only its last offset, so it is taken to begin at next.
+// parseHeader parses a batch header, or builds one for a message of magic 0 or 1. Such a message states only
+// its last offset, so next is used as its first.
 func parseHeader(b []byte, next int64) (record.Header, error) {
 	last, size, magic, err := record.Peek(b)
 	if err != nil {

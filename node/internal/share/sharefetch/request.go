@@ -53,8 +53,8 @@ type Operation struct {
 	LockMs int32
 }
 
-// Begin updates the session and applies the acknowledgements, without waiting for their write. It keeps nothing of
-// r.Partitions and r.Forgotten.
+// Begin updates the session and applies the acknowledgements, without waiting for them to be stored. It does
+// not retain r.Partitions or r.Forgotten.
 func (m *Manager) Begin(t *task.T, r *Request) (*Operation, Failure) {
 	s, failure := m.sessionFor(t, r)
 	if s == nil {
@@ -91,7 +91,8 @@ func (m *Manager) sessionFor(t *task.T, r *Request) (*session, Failure) {
 	return m.open(t, key, r.Connection)
 }
 
-// joinRepeated gives each partition one list of acknowledgements, since it has one outcome.
+// joinRepeated merges the acknowledgements of a partition that a request lists more than once, because the
+// response has one result per partition.
 func joinRepeated(list []PartitionAcks) []PartitionAcks {
 	slices.SortStableFunc(list, func(a, b PartitionAcks) int { return a.Key.Compare(b.Key) })
 	joined := list[:0]

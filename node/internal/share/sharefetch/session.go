@@ -144,8 +144,8 @@ func (m *Manager) open(t *task.T, key sessionKey, c *Connection) (*session, Fail
 	}
 }
 
-// insert adds a session, unless another request has just added it or a limit is reached. limit describes that
-// limit.
+// insert adds s, unless another request has just added the same session or the broker is at its session or
+// memory limit. In the latter case, limit is a message that names the limit.
 func (m *Manager) insert(s *session) (added bool, limit string) {
 	most := m.env.Config().ShareGroups.MaxSessions
 	m.mu.Lock()
@@ -268,7 +268,7 @@ func (s *session) takeReady() []*entry {
 	return ready
 }
 
-// putBack returns entries that were taken, ahead of those that have become ready since.
+// putBack returns entries from takeReady to s.ready, ahead of those that have become ready since.
 func (s *session) putBack(entries []*entry) {
 	s.mu.Lock()
 	s.ready = append(entries, s.ready...)

@@ -1,7 +1,7 @@
 // Package sharegroup is the state machine of one share group (KIP-932): its members, their assignment,
 // and the partitions for which the share coordinator has state. Package node/group hosts it.
 //
-// Membership is that of package membership without revocation, for a partition may have several members.
+// Package membership tracks the members. They never have to revoke a partition, because several can share it.
 //
 // A partition is assigned only after its state is initialized. The group records each change of state
 // before it asks the share coordinator for it, so the next group coordinator can finish the change:
@@ -13,7 +13,7 @@
 //	   │ Delete succeeded          v                       │ the offsets or the group are deleted
 //	   └─────────────────────── deleting <─────────────────┘
 //
-// A deleted topic leaves from any stage, because the share coordinator drops its state by itself.
+// A deleted topic is forgotten at any stage, because the share coordinator drops its state by itself.
 //
 // The share coordinator's log can lose records, for example in an unclean election. While a group has
 // members it therefore checks now and then that its state exists.
@@ -132,28 +132,28 @@ func (g *Group) Describe(image *meta.Image) kmsg.ShareGroupDescribeResponseGroup
 	return d
 }
 
-// Env is what a decision depends on besides the group.
+// Env holds the inputs of a [Change] other than the group itself.
 type Env struct {
 	Image    *meta.Image
 	Settings config.ShareGroups // with the group's own overrides
 	NowMs    int64
 }
 
-// Change is one decision about a group.
+// Change collects the records that one request or timer produces for a group; see membership.Change.
 type Change struct {
 	*Group
 	*membership.Change[*Member, partition]
 	env Env
 }
 
-// Begin starts a decision. The caller must call End.
+// Begin starts a [Change] of the group. The caller must call End.
 func (g *Group) Begin(env Env) *Change {
 	c := &Change{Group: g, env: env}
 	c.Change = membership.NewChange(g.Group, env.NowMs, func() { c.raiseEpochAbove(0) })
 	return c
 }
 
-// raiseEpochAbove begins a new group epoch that is higher than the given one too.
+// raiseEpochAbove raises the group epoch above both its current value and epoch.
 func (c *Change) raiseEpochAbove(epoch int32) {
 	c.Put(typeEpoch, "", &groupEpochValue{max(c.Epoch(), firstEpoch, epoch) + 1, membership.MetadataHash(c.subscribedTopics())})
 }

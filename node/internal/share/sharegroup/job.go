@@ -66,9 +66,12 @@ func (g *Group) keys(topic meta.UUID, partitions []int32) (keys []sharestate.Key
 	return keys
 }
 
-// NextJob returns the recorded work, deletions first. The leader chooses the start offset of a new topic
-// by share.auto.offset.reset. Partitions that are added to a known topic start at 0. State that exists
-// already is kept: the group has lost its records, and a reset could skip records.
+// NextJob returns the group's pending deletions or, if there are none, its pending initializations.
+//
+// A topic that is new to the group gets start offset -1, so that each partition leader applies
+// share.auto.offset.reset. Partitions added to a known topic start at 0. If the share coordinator already has
+// state for a partition, it keeps it: the group has merely lost its record of that state, and a reset could
+// make consumers skip data.
 func (g *Group) NextJob(image *meta.Image) Job {
 	var job Job
 	for _, id := range g.topics.ids() {
@@ -96,8 +99,9 @@ func (g *Group) NextJob(image *meta.Image) Job {
 // DropDeletedTopics forgets the topics that no longer exist.
 func (c *Change) DropDeletedTopics() { c.editTopics(func(topicStates) {}) }
 
-// Alter returns the job that gives existing partitions of an empty group new start offsets. None may be
-// deleting. The job has a new state epoch, which fences the leaders that hold the former state.
+// Alter returns the job that sets new start offsets for a group without members. The partitions must exist,
+// and [Group.Deleting] must be false for their topics. The job has a new state epoch, which fences the
+// partition leaders that hold the old state.
 func (c *Change) Alter(starts []Start) (job Job) {
 	c.raiseEpochAbove(0)
 	c.Assigned()
@@ -132,9 +136,9 @@ func (c *Change) Forget(topics []meta.UUID) {
 	})
 }
 
-// Finish records a job's results. A fenced result carries the stored state epoch, left by a delayed request
-// for an earlier group of the same name. Finish raises the group epoch above it, so that the next attempt
-// succeeds.
+// Finish records a job's results. A job can fail with FENCED_STATE_EPOCH if a delayed request for an earlier
+// group of the same name has stored a higher state epoch. The result then carries that epoch, and Finish
+// raises the group epoch above it so that the next attempt succeeds.
 func (c *Change) Finish(job Job, results []sharestate.Result) {
 	done, incomplete := map[meta.UUID][]int32{}, map[meta.UUID]bool{}
 	for i, k := range job.Deletes {
@@ -177,8 +181,8 @@ func Restore(id string, starts []Start, env Env) ([]membership.Record, []sharest
 	return c.End().Records, job.Inits
 }
 
-// Outdated reports whether a result was fenced by a state epoch that the group can overtake without
-// running out of epochs.
+// Outdated reports whether r failed with FENCED_STATE_EPOCH, and r.StateEpoch is low enough for the group to
+// raise its own epoch above it without risking overflow.
 func Outdated(r sharestate.Result) bool {
 	return r.Code == kerr.FencedStateEpoch.Code && r.StateEpoch < 1<<30
 }

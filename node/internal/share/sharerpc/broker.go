@@ -1,8 +1,9 @@
-// Package sharerpc reaches the share coordinator of a share-partition, wherever it is, and answers the
-// requests that other brokers send to this one.
+// Package sharerpc routes operations on a share-partition's state to the broker that is its share coordinator,
+// and serves such requests from other brokers.
 //
-// Between brokers the operations are Kafka's requests 83 to 87. Within a broker they are function calls.
-// An operation is repeated until its deadline while the coordinator moves or loads; that is safe for all kinds.
+// Between brokers, the operations are Kafka's share state requests (API keys 83 to 87). Within a broker they
+// are function calls. While the coordinator moves or loads, an operation is retried until its deadline. Every
+// operation is safe to retry.
 package sharerpc
 
 import (
@@ -62,8 +63,8 @@ func New(env Env) *Broker {
 // Close closes the connections to other brokers and fails the requests on them.
 func (b *Broker) Close() { b.peers.Close() }
 
-// Read returns the state of a share-partition and fences the leaders of earlier epochs.
-// Completed is -1, for the response has no such field.
+// Read returns the state of a share-partition, and fences the leaders of earlier epochs. The result's
+// Completed is -1, because the ReadShareGroupState response has no such field.
 func (b *Broker) Read(t *task.T, key sharestate.Key, leaderEpoch int32, until clock.Instant) sharestate.Result {
 	r := b.do(t, []sharestate.Op{{Kind: sharestate.Read, Key: key, State: sharestate.State{LeaderEpoch: leaderEpoch}}}, until)[0]
 	r.LeaderEpoch, r.Completed = leaderEpoch, -1

@@ -9,7 +9,8 @@ import (
 	"seedlog/node/meta"
 )
 
-// byTopic yields the runs of calls with the same topic, each call converted to a partition of a message.
+// byTopic groups consecutive calls with the same topic. For each group it yields the topic ID and the results
+// of convert.
 func byTopic[P any](calls []call, convert func(call) P) iter.Seq2[meta.UUID, []P] {
 	return func(yield func(meta.UUID, []P) bool) {
 		var run []P
@@ -107,7 +108,8 @@ type opList struct {
 	incomplete bool
 }
 
-// addTopic adds an operation for each partition, which parse returns with its arguments and tags.
+// addTopic appends an operation to l for each of partitions. parse extracts a partition's index, state and
+// tagged fields.
 func addTopic[P any](l *opList, kind sharestate.Kind, group string, topic meta.UUID, partitions []P, parse func(P) (int32, sharestate.State, kmsg.Tags)) {
 	l.incomplete = l.incomplete || group == "" || len(partitions) == 0
 	for _, p := range partitions {
@@ -118,8 +120,8 @@ func addTopic[P any](l *opList, kind sharestate.Kind, group string, topic meta.U
 	}
 }
 
-// decodeRequest lists the operations of a request. It is complete if it names a group, and partitions
-// for every topic.
+// decodeRequest lists the operations of a request. complete is false if a topic comes without a group ID or
+// without partitions.
 func decodeRequest(request kmsg.Request) (ops []sharestate.Op, complete bool) {
 	var l opList
 	switch req := request.(type) {

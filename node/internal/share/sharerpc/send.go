@@ -41,7 +41,8 @@ func newCalls(ops []sharestate.Op) ([]call, []sharestate.Result) {
 	return calls, results
 }
 
-// finish records the outcome of an attempt. Once an attempt is in doubt, only a success clears InDoubt.
+// finish records the outcome of an attempt. Once a failed attempt may have been stored (Result.InDoubt), later
+// failures keep that flag; only a success clears it.
 func (c call) finish(r sharestate.Result) {
 	r.InDoubt = r.Code != 0 && c.Kind != sharestate.Summarize && (r.InDoubt || c.result.InDoubt)
 	*c.result = r

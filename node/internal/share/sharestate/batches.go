@@ -9,7 +9,7 @@ func (b Batch) valid() bool {
 	return 0 <= b.First && b.First <= b.Last && b.Last < math.MaxInt64 && Available <= b.State && b.State <= Archived && b.Count >= 0
 }
 
-// A rule decides the state and count of offsets that two batches cover.
+// A rule decides the delivery state and delivery count of the offsets where two batches overlap.
 type rule func(a, b Batch) Batch
 
 // higherCount is Kafka's rule, by which the log is replayed: the higher count wins, then the higher state.
@@ -20,8 +20,9 @@ func higherCount(a, b Batch) Batch {
 	return b
 }
 
-// furthest is the rule for writes. Under higherCount, a delayed release with a high count would undo a
-// later acceptance. Its result wins under higherCount, so Kafka replays our records to the same state.
+// furthest is the rule for merging a leader's write: it takes the higher state and the higher count
+// independently. Under higherCount, a delayed release with a high count would undo a later acceptance. The
+// result of furthest never loses to a or b under higherCount, so Kafka replays our records to the same state.
 func furthest(a, b Batch) Batch {
 	return Batch{State: max(a.State, b.State), Count: max(a.Count, b.Count)}
 }

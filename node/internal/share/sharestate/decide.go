@@ -8,15 +8,15 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 )
 
-// batchesMax keeps a snapshot within the default size of a record batch. A leader's window has at most
-// 10,000 offsets, apart from batch alignment.
+// batchesMax limits the state batches of one share-partition, so that its snapshot fits into a record batch of
+// the default maximum size. A leader tracks at most 10,000 offsets, plus those that complete a record batch.
 const batchesMax = 40_000
 
 func invalid(format string, args ...any) Result {
 	return Result{Code: kerr.InvalidRequest.Code, Message: fmt.Sprintf(format, args...)}
 }
 
-// decide returns the record that carries out an operation, or else its result.
+// decide returns the record to append for op. If op fails or needs no record, it returns nil and op's result.
 func (s *Shard) decide(op *Op) (*Record, Result) {
 	e := s.entries[op.Key]
 	if r := op.validate(); r.Code != 0 {
@@ -80,8 +80,9 @@ func (e *entry) fence(op *Op) Result {
 	return Result{}
 }
 
-// needsHigherEpoch reports whether an initialization cannot replace the state. A group that has lost
-// its records can repeat the epoch of the state in a new request.
+// needsHigherEpoch reports whether the Initialize operation op must be retried with a higher state epoch to
+// replace e. That is so if op's epoch is lower than e's. It is also so if the epochs are equal, a leader has
+// changed e, and op has a newer stamp: a group that has lost its records can reuse an epoch in a new request.
 func (e *entry) needsHigherEpoch(op *Op) bool {
 	return !op.Keep && (op.StateEpoch < e.StateEpoch || op.StateEpoch == e.StateEpoch && e.advanced && e.Stamp.before(op.Stamp))
 }

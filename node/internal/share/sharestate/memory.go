@@ -78,8 +78,9 @@ func (s *Shard) charge(bytes, deletedBytes int64) {
 // Unloaded returns the shard's memory to the broker.
 func (s *Shard) Unloaded() { s.charge(-s.memory.bytes, -s.memory.deletedBytes) }
 
-// checkMemory refuses new share-partitions at the limit. Existing ones get a quarter more, so that
-// their consumers can go on. Loading is never refused.
+// checkMemory returns a failure if replacing old with next would grow the share state beyond MemoryMaxBytes.
+// Existing share-partitions may exceed that limit by a quarter, so that their consumers can go on. Replaying
+// the log is not subject to the limit.
 func (s *Shard) checkMemory(k Key, old *entry, next State) Result {
 	growth := (&entry{State: next}).bytes(k) - old.bytes(k)
 	used, limit := s.cfg.Memory.Add(0), s.cfg.MemoryMaxBytes

@@ -30,7 +30,8 @@ type Now struct {
 	UnixMs int64
 }
 
-// Effects is what the host does after a step.
+// Effects lists what the caller must do after a step, which is one call of a Shard method such as
+// [Shard.Handle].
 type Effects struct {
 	// Records are appended as one batch. [Shard.Appended] or [Shard.Refused] must follow.
 	Records []Encoded

@@ -158,7 +158,7 @@ func TestAtTheMemoryLimitOnlyExistingStateGrows(t *testing.T) {
 	w.want(nil, Initialize, k, State{})
 	w.want(kerr.PolicyViolation, Initialize, Key{"g", topicA, 1}, State{})
 	single := func(offset int64) State { return State{Batches: []Batch{{offset, offset, Acknowledged, 1}}} }
-	for i := range int64(7) { // 257 + 7*32 bytes are within the extra quarter
+	for i := range int64(7) { // 257 + 7*32 bytes exceed the limit by less than the 25% allowed to existing state
 		w.want(nil, Write, k, single(2*i))
 	}
 	w.want(kerr.PolicyViolation, Write, k, single(20))

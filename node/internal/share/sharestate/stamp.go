@@ -49,8 +49,9 @@ func (s *Shard) stamped(k Key) *entry { return cmp.Or(s.entries[k], s.deleted[k]
 // age is for how long this shard has known an entry's stamp.
 func (s *Shard) age(e *entry) time.Duration { return s.now.Mono.Sub(max(e.stampedAt, s.loadedAt)) }
 
-// overtaken reports whether a later initialization or deletion has been stored. A stamp that stays ahead
-// of the metadata is from a metadata log that was replaced, and would otherwise fence all requests.
+// overtaken reports whether an initialization or deletion with a later stamp than op's has been stored. It
+// ignores a stored stamp whose MetadataOffset this broker has still not reached after metadataLagMax. Such a
+// stamp comes from a metadata log that was since replaced, and would otherwise fence all requests.
 func (s *Shard) overtaken(op *Op) bool {
 	e := s.stamped(op.Key)
 	if e == nil || !op.Stamp.before(e.Stamp) {

@@ -7,10 +7,10 @@ import (
 	"seedlog/clock"
 )
 
-// rewriteBytes is the size at which a batch of upkeep ends, so that requests get their turn.
+// rewriteBytes limits the batch that one run of the rewrite job appends, so that requests can run in between.
 const rewriteBytes = 16 << 10
 
-// Job is a kind of upkeep.
+// Job is a kind of background work that keeps a shard's log short.
 type Job uint8
 
 const (
@@ -76,8 +76,9 @@ func (s *Shard) firstNeeded() int64 {
 	return first
 }
 
-// findCold queues the entries of deleted topics, and the entries without a snapshot since its last run. It
-// skips the latter while the log has at most twice the records that it needs, so an idle shard writes nothing.
+// findCold queues entries for the rewrite job: those of deleted topics, and cold ones, which have had no
+// snapshot since findCold last ran. It skips cold entries while the log has at most twice the records that the
+// current state needs, so an idle shard writes nothing.
 func (s *Shard) findCold() {
 	u := &s.upkeep
 	s.forgetDeletions(func(k Key, e *entry) bool { return s.age(e) >= deletedFor || !s.exists(k) })

@@ -46,7 +46,8 @@ func (m *machine) staleHeartbeat() {
 	}
 }
 
-// allocateProducerIDs requires the current broker epoch, and blocks that never overlap.
+// allocateProducerIDs requests a block of producer IDs. It checks that the request succeeds only with the
+// current broker epoch, and that blocks never overlap.
 func (m *machine) allocateProducerIDs() {
 	b := m.image.Broker(m.broker())
 	if b == nil {
@@ -75,8 +76,9 @@ func (m *machine) registerClone() {
 	}
 }
 
-// checkOldDisk follows the registration of a disk from an earlier clean shutdown. Where the broker was the only
-// eligible replica, any other may now have more records, so the election must compare all of them.
+// checkOldDisk runs after broker id has registered with an outdated disk, one from an earlier clean shutdown.
+// In a partition where id was the only ISR or ELR member, any other replica may now have more records. All of
+// them must therefore be in LastKnownELR, so that the election compares their logs.
 func (m *machine) checkOldDisk(id int32, before *meta.Image) {
 	for t := range before.Topics() {
 		for i, was := range t.Partitions {

@@ -18,8 +18,8 @@ type oracle struct {
 	logs  map[partitionKey]*trueLog
 	// joined is the broker epoch with which each ISR member joined.
 	joined map[memberKey]int64
-	// proposed means that the current command is an AlterPartition, whose leader sees the response before the
-	// metadata.
+	// proposed means that the current command is an AlterPartition. The leader learns its result from the
+	// response, before the metadata shows it.
 	proposed bool
 	// forced means that the current command is an operator's unclean election.
 	forced bool
@@ -169,7 +169,8 @@ func (g *oracle) judge(records []meta.Record) {
 	g.before = g.image
 }
 
-// judgeEpochs checks invariant I10, and that an epoch rises exactly when it must.
+// judgeEpochs checks that the partition epoch rises by one per change, and that the leader epoch rises exactly
+// when the leader changes or a replica is removed. Neither may decrease (I10 in docs/invariants.md).
 func (g *oracle) judgeEpochs(k partitionKey, old, now *meta.Partition, changes []*meta.PartitionChangeRecord) {
 	if int(now.PartitionEpoch) != int(old.PartitionEpoch)+len(changes) {
 		g.t.Fatalf("%v: partition epoch %d after %d and %d changes", k, now.PartitionEpoch, old.PartitionEpoch, len(changes))
@@ -182,7 +183,8 @@ func (g *oracle) judgeEpochs(k partitionKey, old, now *meta.Partition, changes [
 	}
 }
 
-// judgeReassignment checks invariant I33.
+// judgeReassignment checks that a reassignment completes only once enough of its target replicas, including
+// all added ones, are in sync (I33 in docs/invariants.md).
 func (g *oracle) judgeReassignment(k partitionKey, topic string, old, now *meta.Partition) {
 	if k == g.voluntary || !reassigning(old) {
 		return
@@ -274,7 +276,8 @@ func (g *oracle) logReports(b int32) (reports []logreport.Report) {
 	return reports
 }
 
-// judgeMembers checks invariant I3, and that no broker stays in an ISR across a restart.
+// judgeMembers checks that every ISR and ELR member has all committed records (I3 in docs/invariants.md), and
+// that no broker stays in an ISR across a restart.
 func (g *oracle) judgeMembers(k partitionKey, p *meta.Partition) {
 	l := g.truth(k)
 	elr := g.elrEnabled()

@@ -78,7 +78,8 @@ func (w *world) do(req kmsg.Request) kmsg.Response {
 	return d.Response
 }
 
-// checkInvariants checks invariant I8, and that a partition's leader is in its ISR.
+// checkInvariants checks that each partition's ISR and ELR are valid, disjoint subsets of its replicas, and
+// that its leader is in the ISR (I8 in docs/invariants.md).
 func (w *world) checkInvariants() {
 	for t := range w.image.Topics() {
 		for id, p := range t.Partitions {

@@ -1,4 +1,5 @@
-// Package deliverymodel compares the in-flight window of a share-partition with an array that has one cell per offset.
+// Package deliverymodel tests delivery.Window, which tracks a share-partition's offsets as ranges, against a
+// simple reference implementation with one array element per offset.
 package deliverymodel
 
 import (
@@ -54,7 +55,7 @@ const (
 	changed
 )
 
-// spec is a window and a share coordinator with one cell per offset.
+// spec is the reference implementation of a window and its share coordinator. It has one cell per offset.
 type spec struct {
 	rules      delivery.Rules
 	start, end int64

@@ -184,8 +184,8 @@ func (m *classic) expired(tp topicPartition, now int64) {
 	delete(m.commits, tp)
 }
 
-// reply checks a response against the log. It reads the log first, because onReply runs before the step's own
-// record has been read.
+// reply checks a response against the log. It calls m.written first, because the response arrives before the
+// model has read the records that the same step appended.
 func (m *classic) reply(k group.Ticket, msg any) {
 	m.written()
 	switch r := msg.(type) {

@@ -80,7 +80,8 @@ func (g *consumers) leave(m *consumer) {
 	*m = consumer{id: m.id}
 }
 
-// commit requires the current epoch. An earlier one is enough only for the member's own partitions (KIP-1251).
+// commit commits an offset as m, with a random epoch near m's own. The current epoch must be accepted and a
+// later one refused. An earlier one must be refused if another member owns the partition (KIP-1251).
 func (g *consumers) commit(m *consumer) {
 	if m.epoch == 0 {
 		return

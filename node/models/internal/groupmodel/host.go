@@ -16,8 +16,8 @@ import (
 	"seedlog/sim/model"
 )
 
-// host drives a shard as node/coord does, with a log in memory, and checks after every
-// append that replaying the log, whole and compacted, gives the live state (I27).
+// host drives a group coordinator shard as package node/coord does, but with its log in memory. After every
+// append it checks that replaying the log, compacted or not, gives the live state (I27 in docs/invariants.md).
 type host struct {
 	t       *model.T
 	cfg     group.Config
@@ -253,7 +253,8 @@ func groupText(d group.DescribeReply) string {
 	return text
 }
 
-// checkEmpty requires that no record, request or memory is left, and no timer but that of the retention.
+// checkEmpty checks that the shard has no records, pending requests or charged memory left, and no timer
+// except the one for offset retention.
 func (h *host) checkEmpty() {
 	if left, used := h.shard.Dump(), h.cfg.Memory.Add(0); left != "" || len(h.timers) > 1 || len(h.open) > 0 || used != 0 {
 		h.t.Fatalf("timers %v, requests %v, %d bytes and these records are left:\n%s", h.timers, h.open, used, left)

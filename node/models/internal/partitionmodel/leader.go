@@ -107,7 +107,7 @@ func (l *leader) keepsUp(id int32) bool {
 	return l.followers[id].offset == l.n.end() || l.m.now.Sub(l.followers[id].caughtUpAt) <= lagMax
 }
 
-// eligible follows KIP-841 and KIP-903.
+// eligible reports whether a follower may join the ISR under KIP-841 and KIP-903.
 func (l *leader) eligible(id int32) bool {
 	return l.m.brokers[id] == partition.Standing{Known: true, Epoch: l.followers[id].brokerEpoch}
 }

@@ -173,7 +173,8 @@ func (n *node) crash() {
 	n.m.t.Reach("crash")
 }
 
-// step handles an event and all events that result from it. records is the message that came with the event.
+// step handles e and all events that result from it. records is the network message that carries e's fetched
+// records, if it has any.
 func (n *node) step(e raft.Event, records *envelope) {
 	n.queue = append(n.queue, e)
 	for len(n.queue) > 0 && n.core != nil {

@@ -1,4 +1,5 @@
-// Package sharestatemodel compares the share coordinator, and each replay of its log, with a map that has one entry per offset.
+// Package sharestatemodel tests the share coordinator against a simple reference implementation with one map
+// entry per offset. It checks both the live state and the state replayed from the coordinator's log.
 package sharestatemodel
 
 import (
@@ -56,7 +57,8 @@ func (w *world) upkeep() {
 	}
 }
 
-// check reads every share-partition from a replay of the pruned log. A read writes, so the live shard is left alone.
+// check reads every share-partition from a new shard that has replayed the pruned log. It avoids the live
+// shard because a Read operation appends a record.
 func (w *world) check() {
 	memory := new(task.Int64)
 	other := &world{t: w.t, shard: w.replayed(memory), log: slices.Clip(w.log), due: map[sharestate.Job]bool{}}
@@ -163,7 +165,7 @@ func (w *world) reload() {
 	w.run(w.shard.Loaded(w.now))
 }
 
-// spec is a share-partition, offset by offset.
+// spec is the reference state of a share-partition, with one entry per offset.
 type spec struct {
 	stateEpoch, leaderEpoch int32
 	start                   int64

@@ -33,7 +33,8 @@ func cuts(t *model.T, from, to int64) (list []plan.Segment) {
 	return list
 }
 
-// drawPartition draws a log and a manifest that was cut at other offsets, as by another leader.
+// drawPartition returns a random manifest and local log. Their segment boundaries differ, as if another leader
+// had uploaded the segments.
 func drawPartition(t *model.T) (m remotelog.Manifest, l plan.Log) {
 	for _, s := range cuts(t, 0, model.Range[int64](t, "uploaded", 1, 80)) {
 		m.Append(remotelog.Entry{Base: s.Base, End: s.End, Bytes: s.Size, MaxTimestamp: s.NewestMs}, []epoch.Entry{{Epoch: 1}})
@@ -57,7 +58,8 @@ func keeps(r plan.Limits, offset int64, l plan.Log) bool {
 	return (r.Ms < 0 || offset >= nowMs-r.Ms) && (r.Bytes < 0 || l.End-offset-1 < r.Bytes)
 }
 
-// Kafka counted offsets that are in both tiers twice (KAFKA-20732).
+// checkRetention checks that plan.LogStart drops expired remote segments, and no record that retention must
+// keep. Kafka deleted too much by counting offsets twice if they were in both tiers (KAFKA-20732).
 func checkRetention(t *model.T) {
 	m, l := drawPartition(t)
 	r := drawLimits(t)
@@ -97,7 +99,8 @@ func checkRestart(t *model.T) {
 	}
 }
 
-// checkUpload requires a sealed, stable segment that has waited for one of the copy lags (KIP-1241).
+// checkUpload checks that plan.UploadDue is true exactly if the next segment is sealed, is below the last
+// stable offset, and has reached the copy lag in time or in bytes (KIP-1241).
 func checkUpload(t *model.T) {
 	m, l := drawPartition(t)
 	lag := drawLimits(t)

@@ -21,7 +21,8 @@ type host struct {
 	lastID int64
 }
 
-// transactionalID is the specification of an id, with what the shard has done for it.
+// transactionalID pairs the reference model (spec) of one transactional ID with what the real shard has done
+// for it.
 type transactionalID struct {
 	spec
 	log     []txn.Record

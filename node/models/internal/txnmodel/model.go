@@ -1,5 +1,5 @@
-// Package txnmodel compares the transaction coordinator with a specification of Kafka's: every
-// response, marker and record, and the millisecond of every timeout.
+// Package txnmodel tests the transaction coordinator against a reference model of Kafka's coordinator. The two
+// must agree on every response, marker and record, and on the millisecond at which each timeout fires.
 package txnmodel
 
 import (

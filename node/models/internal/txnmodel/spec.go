@@ -175,7 +175,7 @@ func (s *spec) handle(r request) {
 	}
 }
 
-// owns refuses a request unless it has the current producer id and epoch.
+// owns reports whether p is the current producer ID and epoch. If not, it answers r with an error.
 func (s *spec) owns(r request, p txn.Producer) bool {
 	switch {
 	case !s.exists || p.ID != s.producer.ID:
@@ -188,7 +188,8 @@ func (s *spec) owns(r request, p txn.Producer) bool {
 	return false
 }
 
-// usable returns p, or a new producer id if p's epochs are used up. Without an unused id it asks for one.
+// usable returns p, or a producer with the ID unused if the transactional ID is new or p's epochs are used up.
+// If it needs unused and that is txn.NoProducerID, it answers r with NeedsID and returns false.
 func (s *spec) usable(r request, p txn.Producer, unused int64) (txn.Producer, bool) {
 	switch {
 	case s.exists && p.Epoch < fencingEpoch:
@@ -284,7 +285,8 @@ func (s *spec) endTxn(r request, c txn.End) {
 	}
 }
 
-// endAgain answers an EndTxn for the transaction that completed last. It succeeds only with that outcome.
+// endAgain answers a repeated EndTxn for the transaction that completed last. It succeeds only if c asks for
+// the outcome, commit or abort, that the transaction had.
 func (s *spec) endAgain(r request, c txn.End) {
 	if c.Commit != (s.state == completeCommit) {
 		if c.V2 && c.Commit {

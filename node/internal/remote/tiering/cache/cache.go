@@ -1,7 +1,8 @@
-// Package cache loads values in the background and keeps the recently used ones within a size.
+// Package cache loads values in the background, and keeps the recently used ones up to a size limit.
 //
-// No call waits. Readers of one key share its load, which goes on after they have given up. A loaded value
-// is not evicted before its readers have had time to come back, so each makes progress in a cache of any size.
+// No call blocks: on a miss the reader gets [ErrPending] and asks again later. Readers of one key share one
+// load, which continues even if they give up. A loaded value is not evicted until its readers have had time to
+// ask again, so every reader makes progress however small the cache is.
 package cache
 
 import (
@@ -20,15 +21,15 @@ var ErrPending = errors.New("waiting for the object store")
 const (
 	// readerGrace is how long a value is kept for the readers that asked for it.
 	readerGrace = time.Second
-	// prefetchTTL is how long an unread value counts against further prefetches.
+	// prefetchTTL is how long a prefetched value that nobody has read counts towards the limit in Prefetch.
 	prefetchTTL = 30 * time.Second
 	// failureBytes is the cache size charged for a failed load.
 	failureBytes = 1 << 10
 )
 
-// Limits may change at any time.
+// Limits bound a cache's size and loads. They may change at any time.
 type Limits struct {
-	// Bytes is exceeded only by a single value that is larger.
+	// Bytes is the cache's size limit. Only a single value that is larger may exceed it.
 	Bytes int64
 	// Loaders is how many loads may run at once, and Queued is how many may wait to start.
 	Loaders, Queued int
@@ -181,7 +182,7 @@ func (c *Cache[K, V]) Stats() (bytes, hits, misses int64) {
 	return c.bytes, c.hits, c.misses
 }
 
-// find returns the item of a key, unless its load is to be tried again. Under mu.
+// find returns key's item, or nil if there is none or its failed load is due for a retry. The caller holds mu.
 func (c *Cache[K, V]) find(key K, now clock.Instant) *item[K, V] {
 	x := c.items[key]
 	if x != nil && x.err != nil && x.until <= now {
@@ -197,7 +198,8 @@ func (c *Cache[K, V]) markRead(x *item[K, V]) {
 	x.unreadBytes, x.unreadUntil = 0, 0
 }
 
-// enqueue reports whether a loader is to be started. Under mu.
+// enqueue queues x for loading, and reports whether the caller must start another loader task. The caller
+// holds mu.
 func (c *Cache[K, V]) enqueue(x *item[K, V], limits Limits) bool {
 	c.items[x.key], c.queue = x, append(c.queue, x)
 	if c.loaders >= limits.Loaders {

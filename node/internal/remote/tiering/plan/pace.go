@@ -9,13 +9,15 @@ import (
 	"seedlog/node/internal/retry"
 )
 
-// Quota limits a rate in bytes per second. A transfer may begin while less than one second's worth is owed.
+// Quota limits a rate in bytes per second. Each transfer adds its bytes to a debt that drains at that rate. A
+// transfer may begin while the debt is below one second's worth of bytes.
 type Quota struct {
 	owed int64
 	at   clock.Instant
 }
 
-// Delay returns how long the next transfer has to wait, at most a second, since the rate may change.
+// Delay returns how long the next transfer has to wait. The result is capped at a second, so that the
+// caller asks again and notices a changed rate.
 func (q *Quota) Delay(rate int64, now clock.Instant) time.Duration {
 	paid := mulDiv(rate, int64(max(now.Sub(q.at), 0)), int64(time.Second))
 	if q.owed <= paid {

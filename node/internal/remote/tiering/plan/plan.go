@@ -35,8 +35,9 @@ func (r Limits) exceeded(newestMs, size, total, nowMs int64) bool {
 	return r.Ms >= 0 && newestMs < nowMs-r.Ms || r.Bytes >= 0 && total-size >= r.Bytes
 }
 
-// Continues reports whether the log has, or had, the records that the manifest ends with. Logs with
-// the same epoch at an offset are the same below it.
+// Continues reports whether the local log l extends the remote log m without diverging from it. Comparing the
+// leader epochs at m's last offset is enough, because logs with the same epoch at an offset are identical
+// below it.
 func Continues(m *remotelog.Manifest, l Log) bool {
 	switch {
 	case l.End < m.End:
@@ -79,8 +80,9 @@ func bytesFrom(segments []Segment, offset int64) (n int64) {
 	return n
 }
 
-// LogStart is where the log starts once the total retention has been applied to the segments that are
-// only remote. Each offset counts at most once. The rest is left to the retention of the local log.
+// LogStart returns the log start offset after applying retention to the segments that exist only in the object
+// store. The size limit covers both tiers, but an offset that is in both counts at most once. Segments that
+// are still local are left to the local log's own retention.
 func LogStart(m *remotelog.Manifest, l Log, retention Limits, nowMs int64) int64 {
 	start := max(l.Start, m.Start)
 	entries, total := m.From(start), bytesFrom(l.Segments, m.End)
@@ -99,8 +101,8 @@ func LogStart(m *remotelog.Manifest, l Log, retention Limits, nowMs int64) int64
 	return start
 }
 
-// Unwanted returns the committed segments that the local retention no longer keeps, which may include
-// the active one. A damaged segment is unwanted too, with all before it.
+// Unwanted returns the committed segments that local retention no longer keeps, which may include the active
+// segment. It also includes a damaged segment and all segments before it.
 func Unwanted(l Log, local Limits, nowMs int64) []Segment {
 	n, total := 0, bytesFrom(l.Segments, 0)
 	for i, s := range l.Segments {
@@ -115,8 +117,8 @@ func Unwanted(l Log, local Limits, nowMs int64) []Segment {
 	return l.Segments[:n]
 }
 
-// Evictable returns the highest end offset among segments up to which the manifest has the log's records, or
-// -1.
+// Evictable returns the offset below which local segments may be removed: the highest End in segments that m
+// covers with the same leader epoch as l. It returns -1 if there is none.
 func Evictable(m *remotelog.Manifest, l Log, segments []Segment) int64 {
 	for i := len(segments) - 1; i >= 0; i-- {
 		if end := segments[i].End; m.Start < end && end <= m.End && l.EpochAt(end-1) == m.EpochAt(end-1) {
@@ -126,9 +128,9 @@ func Evictable(m *remotelog.Manifest, l Log, segments []Segment) int64 {
 	return -1
 }
 
-// RestartPoint returns the entry after which a follower restarts if it is behind its leader's local start.
-// That is the first entry from whose end the leader can serve it, or the newest entry if last is set
-// (KIP-1023).
+// RestartPoint picks the remote segment at whose End a follower restarts its log, when the follower is behind
+// the leader's local log start. It is the first entry with End >= leaderLocalStart, or the newest entry if
+// last is set (KIP-1023).
 func RestartPoint(m *remotelog.Manifest, leaderLocalStart int64, last bool) (e remotelog.Entry, ok bool) {
 	entries := m.From(leaderLocalStart - 1)
 	if len(entries) == 0 {
