@@ -33,8 +33,8 @@ type SetAside struct {
 	ModifiedMs int64 // the latest change, in Unix time
 }
 
-// Inventory lists and removes what is set aside in one log directory. Its errors never take the directory
-// offline. Only one task may use it at a time.
+// Inventory lists and removes the [SetAside] files and folders of one log directory. Its errors never take the
+// directory offline. Only one task may use it at a time.
 type Inventory struct {
 	dir      *Dir
 	items    []SetAside
@@ -47,8 +47,9 @@ func NewInventory(d *Dir) *Inventory { return &Inventory{dir: d} }
 // Items returns what the last scan found and was not removed since. The caller must not change it.
 func (v *Inventory) Items() []SetAside { return v.items }
 
-// Scan reads the directory again. A log's folder gets backups only while the node is stopped, so a folder
-// without any is read again only if thorough is set. After an error, Items has what could be read.
+// Scan refreshes Items from the disk. Unless thorough is set, it skips the folders of logs that had no
+// .damaged backups at the last scan, because those backups are made only while the node is stopped. After an
+// error, Items has what could be read.
 func (v *Inventory) Scan(t *task.T, thorough bool) error {
 	infos, err := v.dir.env.Disk.ReadDir(t, v.dir.path)
 	if err != nil {

@@ -10,15 +10,17 @@ import (
 	"seedlog/storage/internal/recovery"
 )
 
-// lastEpochsFile has the format of the offset checkpoints, and exists from a clean shutdown until the next start.
-// The entry of the metadata log holds the broker epoch of that shutdown, because other software leaves the file behind.
+// lastEpochsFile stores lastEpochs in the format of the offset checkpoints. A clean shutdown writes it, and
+// the next startup removes it. Kafka and earlier releases do not remove it, so it may be stale. To detect
+// that, its entry for the metadata log holds the broker epoch at the shutdown instead of a leader epoch.
 const lastEpochsFile = "last-epoch-checkpoint"
 
-// lastEpochs maps log names to the leader epoch of their last record at a clean shutdown.
-// It reveals a folder from before a truncation, which need not be shorter than the current one.
+// lastEpochs maps each log's name to the leader epoch of its last record at a clean shutdown. It detects a
+// folder that was replaced with a backup from before a truncation. The end offset cannot show that, because
+// such a backup need not be shorter than the log.
 type lastEpochs map[string]int32
 
-// writeLastEpochs skips the file if no log has had a leader change, or if there is no room.
+// writeLastEpochs writes lastEpochsFile, unless no log has had a leader change or the disk is full.
 func writeLastEpochs(t *task.T, d *Dir, logs []*Log, brokerEpoch int64) error {
 	list := []checkpoint.Offset{{Topic: MetadataTopic, Offset: brokerEpoch}}
 	changed := false
@@ -35,7 +37,8 @@ func writeLastEpochs(t *task.T, d *Dir, logs []*Log, brokerEpoch int64) error {
 	return err
 }
 
-// takeLastEpochs removes the file after a clean shutdown, and returns its entries if it is from the shutdown in brokerEpoch.
+// takeLastEpochs reads and removes lastEpochsFile. It returns the entries only if the file was written at the
+// clean shutdown with the given broker epoch. If brokerEpoch is negative, it does nothing.
 func takeLastEpochs(t *task.T, dk disk.Disk, dir string, brokerEpoch int64) (lastEpochs, error) {
 	if brokerEpoch < 0 {
 		return nil, nil

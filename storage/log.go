@@ -79,9 +79,10 @@ func (l *Log) Name() string { return layout.LogName(l.topic, l.partition) }
 // Path is the log's directory.
 func (l *Log) Path() string { return l.folder.Path() }
 
-// dirErr returns the error that took the log's directory offline, or nil. The metadata log ignores a full
-// disk: the deletions that free space are written to it, using the space of the released ballast. It still
-// goes offline if one of its own writes fails.
+// dirErr returns the error that took the log's directory offline, or nil. For the metadata log it returns nil
+// if the cause is a full disk, because the deletions that would free space must be recorded in that log. Those
+// writes use the space that Dir.ReleaseBallast frees. The metadata log still goes offline if one of its own
+// writes fails.
 func (l *Log) dirErr() error {
 	err := l.Dir().Err()
 	if err != nil && l.topic == MetadataTopic && errors.Is(err, disk.ErrNoSpace) {
@@ -252,8 +253,9 @@ func (l *Log) AssignEpochStart(t *task.T, e int32) (start int64, err error) {
 	return l.beginEpoch(t, e, false)
 }
 
-// BeginEpoch is AssignEpochStart, except that a log without appends since it was loaded stores the epoch
-// only before its first batch. Recovery drops an epoch without batches in any case.
+// BeginEpoch is like AssignEpochStart, but if the log has had no appends since it was loaded, writing the
+// epoch to disk is put off until the epoch's first batch. That is safe because recovery drops an epoch without
+// batches anyway.
 func (l *Log) BeginEpoch(t *task.T, e int32) (start int64, err error) {
 	return l.beginEpoch(t, e, true)
 }

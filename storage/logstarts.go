@@ -1,7 +1,8 @@
 package storage
 
-// The log start offsets of a directory share one checkpoint file. Moving many of them takes three
-// steps, so that it is written once: plan each move, StoreLogStarts, and Apply each move.
+// The log start offsets of a directory share one checkpoint file. To raise many of them with a single write of
+// that file, plan a StartMove for each log, pass all the moves to StoreLogStarts, and call Apply on each
+// result.
 
 import (
 	"fmt"
@@ -40,7 +41,8 @@ func (w *writer) startAfterDeletion(before int64) (int64, error) {
 	return max(before, start), nil
 }
 
-// AdoptLogStart is [Log.MoveLogStart] to an offset that was decided elsewhere.
+// AdoptLogStart calls [Log.MoveLogStart] with why.Offset, a log start offset that is already recorded outside
+// this log.
 func (l *Log) AdoptLogStart(t *task.T, why destroy.RecordedStart) error {
 	o := l.Offsets()
 	to := min(why.Offset, o.LogEnd)

@@ -7,9 +7,9 @@ import (
 	"seedlog/storage/internal/logview"
 )
 
-// invalidateCleanup must be called before the log's content changes from an offset on, other than by appends
-// and cleanup. It interrupts compactions and planned moves of the log start, and reverts their checkpoint
-// entries.
+// invalidateCleanup must be called before the records at offsets >= from are changed by anything but an
+// append, retention or compaction. It interrupts running compactions, cancels planned moves of the log start,
+// and lowers the cleaner offset to at most from. It rewrites the affected checkpoints.
 func (w *writer) invalidateCleanup(t *task.T, from int64) error {
 	w.mu.Lock()
 	cleaned, planned := w.progress.CleanerOffset > from, w.plannedStart > w.start

@@ -42,8 +42,8 @@ func (m *machine) segmentBytes() map[string]string {
 	return out
 }
 
-// lose removes or truncates derived files. It draws the odds for each kind of file, so that a run may
-// lose all of one kind, some or none.
+// lose removes or truncates random files among those that isDerived accepts. It picks a separate probability
+// for each kind of file, so that a run may lose all files of a kind, some or none.
 func (m *machine) lose(r *rand.Rand) {
 	odds := map[string]int{}
 	for _, dir := range []string{lossDir, lossFolder} {

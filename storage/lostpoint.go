@@ -10,9 +10,10 @@ import (
 )
 
 // A log has no line in the recovery point checkpoint if it is new, if the checkpoint was lost, or if its
-// folder was copied from another directory. Only in a new log may any bad batch be a crash's torn tail.
-// So a new log has a marker until a checkpoint lists it. For any other log, recovery infers a point
-// that lets it cut nothing but an unfinished write.
+// folder was copied from another directory. In a new log, recovery may take any bad batch for a write torn by
+// a crash, and truncate there. In the other cases that could destroy durable records. To tell them apart, a
+// new log's folder has the file layout.NewLogMarker until a checkpoint lists the log. Without that file,
+// recovery infers a recovery point that lets it truncate only an unfinished last write.
 
 // markedLogs lists the logs that have the marker of a new log.
 func (d *Dir) markedLogs() []*Log {

@@ -46,7 +46,8 @@ const (
 	LogDamaged
 	// LogRepaired: the offsets [From, Offset) were restored with Bytes from other replicas.
 	LogRepaired
-	// RecordsSetAside: the offsets [From, Offset), Bytes of them, which the leader lacks, go to a -stray folder.
+	// RecordsSetAside: the records at the offsets [From, Offset) are moved to a -stray folder because the leader
+	// lacks them. Bytes is their size.
 	RecordsSetAside
 )
 

@@ -8,8 +8,8 @@ import (
 	"seedlog/sim/simdisk"
 )
 
-// withOldFolder runs before, backs up the log's folder, runs after and shuts down cleanly. It then restores
-// the backup.
+// withOldFolder calls before(), backs up the log's folder, calls after() and shuts down cleanly. It then
+// restores the backup.
 func withOldFolder(t *testing.T, cfg Config, before, after func(*task.T, *Log)) *machine {
 	m, folder := newMachine(t, 1), lossDir+"/a-0"
 	var old simdisk.Backup

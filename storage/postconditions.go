@@ -9,16 +9,17 @@ import (
 	"seedlog/storage/record"
 )
 
-// postconditions asserts what a call has promised, when it returns without an error. Only the simulator
-// evaluates them. They read memory alone; storage/models compares the files too.
+// postconditions holds the assertions that Log's methods run when they return without an error. They are
+// evaluated only in simulation, and inspect only in-memory state; storage/models also checks the files.
 //
-// Most methods are deferred, so they take the call's results by address. All checks but synced and flushed
-// need the Gate.
+// Most are called with defer, so they take pointers to the results of the method that they check. All except
+// synced and flushed require the log's Gate.
 type postconditions struct{ l *Log }
 
 func (p postconditions) apply(err *error) bool { return *err == nil && task.Checked(p.l.env.RT) }
 
-// check calls broken with mu held, and reports a violation unless the result is "".
+// check calls broken with the log's mu held. broken returns a description of what is wrong, which check
+// reports as a violation, or "" if all is well.
 func (p postconditions) check(call string, offset int64, broken func(l *Log) string) {
 	l := p.l
 	l.mu.Lock()

@@ -25,8 +25,9 @@ func (h ProducerHistory) Missing() (below int64, missing bool) {
 	return 0, false
 }
 
-// Export returns the state at the offset, or at the first segment if that begins later. It is nil if the log
-// ends earlier or is damaged there. After an error, the caller can try again.
+// Export returns the producer state as of offset, or as of the first segment's base offset if that is higher.
+// It returns nil if the log ends below offset, or if the batches that it must replay are damaged. After an
+// error, the caller can try again.
 func (h ProducerHistory) Export(t *task.T, offset int64) (*producer.State, error) {
 	l := h.Log
 	before, segs := l.Standing(-1), *l.segs.Load()
@@ -43,8 +44,9 @@ func (h ProducerHistory) Export(t *task.T, offset int64) (*producer.State, error
 	return state, err
 }
 
-// Import merges another replica's Export into the state and the snapshots. It ignores one from above the log
-// end, or from below the first segment: the batches in between are unknown.
+// Import merges other, the result of another replica's Export, into the log's producer state and snapshots. It
+// does nothing if other.End() is above the log end or below the first segment, because the batches in between
+// are unknown.
 func (h ProducerHistory) Import(t *task.T, other *producer.State) error {
 	w := h.Log.enter(t)
 	defer w.gate.Leave(t)

@@ -10,13 +10,14 @@ import (
 	"seedlog/storage/internal/layout"
 )
 
-// Read finds the batches from offset on and pins them in f. It returns at most max bytes of one segment, and
-// never reads past the bound. With minOne, it returns the whole first batch even if that exceeds max.
-// ToHighWatermark and ToLastStable omit empty batches, except one that ends at the bound.
+// Read finds the batches from offset on, and stores their file ranges in f. The ranges are pinned: their file
+// stays open until f.Release. Read returns at most max bytes of one segment, and never reads past the [Bound].
+// With minOne, it returns the whole first batch even if that exceeds max. ToHighWatermark and ToLastStable
+// omit empty batches, except one that ends at the bound.
 //
 // The result is empty for an offset between the bound and the log end. The error is ErrOffsetOutOfRange below
-// the log start or above the log end. Between the log start and the local start it is ErrNotLocal, and f has
-// the log's offsets.
+// the log start or above the log end. For an offset that is only in tiered storage it is ErrNotLocal, and f
+// still has the log's offsets.
 func (l *Log) Read(t *task.T, offset int64, max int32, bound Bound, minOne bool, f *Fetched) error {
 	f.Release()
 	f.FirstBatchIncomplete = false

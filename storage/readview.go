@@ -12,9 +12,10 @@ import (
 	"seedlog/storage/record"
 )
 
-// readView is one attempt to read from a snapshot of a log's segments. It belongs to the reading task, and never takes
-// the log's Gate. It pins ranges and caches positions only while the log still has the snapshot's generation.
-// Otherwise the attempt fails, and the caller takes a new snapshot.
+// readView is one attempt to read from a snapshot of a log's segments. It belongs to the reading task, and
+// never takes the log's Gate. The log's generation is a counter that grows when segments are truncated,
+// removed or replaced. If it has changed since the snapshot, the view neither pins file ranges nor caches
+// positions. The attempt then fails with errMoved, and the caller takes a new snapshot.
 type readView struct {
 	segs       []*segment.Segment
 	generation int64

@@ -71,7 +71,8 @@ func TestReferenceExperiment(t *testing.T) {
 				t.Errorf("index entry %d: %+v, measured %+v", i, got, e)
 			}
 		}
-		// Offset 4730: segment 4672, entry 4715→8970, batch 4728–4731 at 12558.
+		// Offset 4730 is in segment 4672. The nearest index entry maps offset 4715 to position 8970, and the batch
+		// with offsets 4728–4731 is at position 12558.
 		s := (*l.segs.Load())[1]
 		check(l.folder.Load(t2, s))
 		var buf []byte

@@ -55,8 +55,9 @@ func (l *Log) Repair(t *task.T, peers []Peer) error {
 	return l.repairer().Repair(t, repairPeers(peers))
 }
 
-// RepairCompacted is Repair for a partition whose replicas may have removed expired tombstones and markers
-// below an offset. It may replace all records below it by those of one peer, so that no deleted key returns.
+// RepairCompacted is like Repair, for a partition whose replicas may have removed expired tombstones and
+// markers below expiredBelow. Mixing the records of several replicas could then bring back a deleted key, so
+// it may replace all records below expiredBelow with those of one peer.
 func (l *Log) RepairCompacted(t *task.T, peers []Peer, expiredBelow int64) error {
 	if err := l.repairer().RepairExpired(t, expiredBelow, repairPeers(peers)); err != nil {
 		return err
@@ -64,8 +65,9 @@ func (l *Log) RepairCompacted(t *task.T, peers []Peer, expiredBelow int64) error
 	return l.Repair(t, peers)
 }
 
-// RepairBelow repairs the part of a hole that is below the offset at which the log has diverged from the peers. The next
-// Survey finds the rest. It reports false without an error if the peers have that part, but it cannot be written in
+// RepairBelow repairs the damaged range that contains offset, but only the part below offset. It is for a log
+// that diverges from the peers at offset. The next Survey finds the rest of the damage. RepairBelow returns
+// false and no error if the peers have the batches, but they cannot be written over the damaged bytes in
 // place.
 func (l *Log) RepairBelow(t *task.T, offset int64, peers []Peer) (repaired bool, err error) {
 	return l.repairer().RepairBelow(t, offset, repairPeers(peers))

@@ -34,7 +34,8 @@ func sealedReplica(t *task.T, env Env, dir string, batches [][]byte) *Log {
 	return l
 }
 
-// Beside a gap, either of two batches that are out of order may be the damaged one.
+// If two batches next to a compaction gap have offsets that are out of order, either of them may be the
+// damaged one.
 func TestOffsetOutOfOrderBetweenGapsIsRepaired(t *testing.T) {
 	rapid.Check(t, func(rt *rapid.T) {
 		offsets := rapid.SliceOfNDistinct(rapid.Int64Range(0, 15), 3, 10, rapid.ID).Draw(rt, "offsets")

@@ -131,7 +131,8 @@ func (r *replacement) swap(t *task.T, allowed func() bool) (err error) {
 	if err := r.check(); err != nil {
 		return err
 	}
-	// A replay from the segment point needs every later marker, and the swap may remove some.
+	// Recovery from a folder.SegmentPoint must replay every later transaction marker, and the swap may remove
+	// some.
 	if err := w.withdrawPoint(t, r.old[len(r.old)-1].Base); err != nil {
 		return err
 	}
@@ -156,8 +157,8 @@ func (r *replacement) swap(t *task.T, allowed func() bool) (err error) {
 	return nil
 }
 
-// announcedMax is the largest number of segments for which each swap rewrites the manifest. A longer log has
-// no manifest until the compaction pass ends.
+// announcedMax limits the cost of the folder.Manifest. A log with up to this many segments rewrites the
+// manifest for each swap. A longer log goes without one until the compaction pass ends.
 const announcedMax = 16
 
 // announce stores a manifest that fits the log both before and after the swap. The caller holds the log's Gate.

@@ -33,7 +33,8 @@ func (l *Log) PlanLogStart(t *task.T, to int64) *StartMove {
 	return newStartMove(l, m)
 }
 
-// planStart lets the next checkpoint store a log start offset.
+// planStart plans to raise the log start offset to the offset to. The directory's next log start checkpoint
+// will store that value, but readers do not see it yet.
 func (w *writer) planStart(t *task.T, to int64) (*logview.Move, error) {
 	if err := w.keepProducersBelow(t, to); err != nil {
 		return nil, err
@@ -83,9 +84,10 @@ func (m *StartMove) apply(t *task.T) error {
 	return err
 }
 
-// PlanRetention plans to delete what retention.ms and retention.bytes no longer keep, and segments
-// below the log start offset. It returns nil if there is nothing to delete; repeating such a check
-// reads nothing. After a read error it also returns the move for the segments before the error.
+// PlanRetention plans to delete the data that exceeds retention.ms or retention.bytes, and the segments below
+// the log start offset. It returns nil if there is nothing to delete, and caches what it has read so that
+// repeating the check needs no I/O. If it cannot read a segment, it returns the error together with the move
+// for the earlier segments.
 func (l *Log) PlanRetention(t *task.T) (*StartMove, error) {
 	remember := func(o logview.OldestRecord) {
 		l.mu.Lock()

@@ -173,13 +173,14 @@ func (w *writer) flushRolled() {
 	}
 }
 
-// writeSnapshot writes the producers' state at the offset into <offset>.snapshot. It is
-// synced with the segment that it ends.
+// writeSnapshot writes the producer state into <offset>.snapshot. The file is synced later, together with the
+// segment that ends at offset.
 func (w *writer) writeSnapshot(t *task.T, offset int64) error {
 	return w.folder.PutSnapshot(t, offset, w.encodeProducers())
 }
 
-// syncSnapshot makes the snapshot at the offset and its name durable, ahead of its segment.
+// syncSnapshot syncs the producer snapshot at offset and its directory entry now, without waiting for the sync
+// of the segment that ends there.
 func (w *writer) syncSnapshot(t *task.T, offset int64) error {
 	return w.syncer.exclusive(t, func(t *task.T) error {
 		if err := w.folder.SyncSnapshot(t, offset); err != nil {

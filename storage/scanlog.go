@@ -10,9 +10,9 @@ import (
 	"seedlog/storage/record"
 )
 
-// ScanLog reads the log in the folder at path without loading or changing it. It visits the
-// batches that reach the offset from, and stops when visit returns false or at the first damaged
-// batch. The bytes are valid during the call only.
+// ScanLog reads the log in the folder at path without loading or changing it. It calls visit for each batch
+// with last offset >= from, and stops when visit returns false or at the first damaged batch. The bytes passed
+// to visit are valid only until it returns.
 func ScanLog(t *task.T, d disk.Disk, path string, from int64, visit func(h *record.Header, batch []byte) bool) error {
 	err := ScanIntactLog(t, d, path, from, visit)
 	if errors.Is(err, ErrBadBatch) {

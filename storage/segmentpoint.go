@@ -8,7 +8,7 @@ import (
 	"seedlog/storage/internal/segment"
 )
 
-// pendingPoint is a segment point that is not durable yet.
+// pendingPoint is a [folder.SegmentPoint], a recovery point inside a segment, that is not durable yet.
 type pendingPoint struct {
 	folder.SegmentPoint
 	seg         *segment.Segment

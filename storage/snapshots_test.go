@@ -67,8 +67,9 @@ func (m *machine) expectDurable(path string) {
 	must(producer.DecodeSnapshot(b))
 }
 
-// I17: recovery rewrites snapshots that a power loss has damaged, because they outlive the segments before
-// them. It syncs all of them, because they are not checked again below the recovery point.
+// Recovery must rewrite the producer snapshots that a power loss has damaged, because they cannot be rebuilt
+// once the segments before them are deleted. It must also sync every snapshot, because none is checked again
+// once the recovery point has passed it (I17 in docs/invariants.md).
 func TestRecoveryRewritesAndSyncsSnapshots(t *testing.T) {
 	m := newMachine(t, 3)
 	name := func(o int64) string { return layout.SegmentName("/data/logs/a-0", o, layout.SnapshotSuffix) }
@@ -119,8 +120,8 @@ func TestACutLeavesNoSnapshotAbove(t *testing.T) {
 	})
 }
 
-// The snapshot after a deleted segment must be durable before the recovery point passes it, although the
-// segment with which it would be synced is gone.
+// A producer snapshot is normally synced together with the segment that ends at its offset. If that segment is
+// deleted first, the snapshot must still become durable before the recovery point passes it.
 func TestTrimKeepsADurableSnapshot(t *testing.T) {
 	m := newMachine(t, 3)
 	m.boot(func(tk *task.T, env Env) {
@@ -164,8 +165,9 @@ func TestDeletedRecordsKeepTheirProducerOverAPowerLoss(t *testing.T) {
 	}
 }
 
-// A sync that runs while a segment is rolled must not count the segment as synced before it knows
-// the snapshot's name.
+// A roll writes a producer snapshot, which must be synced together with the old segment. A sync finds that
+// file by the new segment's base offset. So a sync that runs in the middle of a roll, before the new segment
+// exists, must leave the old segment and the snapshot for the next sync to finish.
 func TestSyncDuringARollLeavesTheSnapshotToTheNext(t *testing.T) {
 	for seed := range uint64(20) {
 		m := newMachine(t, seed)

@@ -14,16 +14,17 @@ import (
 // Full reports whether the directory refuses producers' appends for lack of space.
 func (d *Dir) Full() bool { return d.space.Full() }
 
-// AdmitCopy returns ErrFull unless n bytes of a new replica fit and leave producers as much space
-// as the reserve has.
+// AdmitCopy checks whether n bytes of a new replica may be written. It returns ErrFull unless twice the
+// reserve would stay free afterwards. The reserve is the free space below which producers are refused.
 func (d *Dir) AdmitCopy(t *task.T, n int64) error { return d.space.AdmitCopy(t, n) }
 
 // AdmitTemporary returns ErrFull unless there is space for a file of n bytes, such as a snapshot, that will
 // allow other files to be deleted.
 func (l *Log) AdmitTemporary(t *task.T, n int64) error { return l.folder.AdmitTemporary(t, 0, n) }
 
-// ReleaseBallast removes the whole ballast. That happens when a full disk takes the directory offline; a host may do it
-// earlier. The next startup creates it again if there is space.
+// ReleaseBallast removes the ballast, the filler files that hold disk space for emergencies. The directory
+// does so itself when a full disk takes it offline, but callers may do it earlier. The next startup creates
+// the ballast again if there is space.
 func (d *Dir) ReleaseBallast(t *task.T) error { return d.space.ReleaseBallast(t) }
 
 // reclaim unlinks deleted data of a full directory without waiting for file.delete.delay.ms, and
@@ -69,9 +70,9 @@ func (w *writer) admit(t *task.T, n int, priority bool) error {
 	return w.Dir().space.Admit(t, int64(n), priority)
 }
 
-// writeBatches writes at the end of the active segment. If another process has filled the disk, it
-// undoes the write and returns ErrFull. Staged batches already have their offsets, so they take
-// space from the ballast, as the metadata log does.
+// writeBatches writes at the end of the active segment. If another process has filled the disk, it undoes the
+// write and returns ErrFull. Staged batches (see stage.go) cannot be refused, because they already have their
+// offsets. For them, and for the metadata log, it frees space from the ballast instead.
 func (w *writer) writeBatches(t *task.T, s *segment.Segment, batches []byte, at int64) error {
 	if err := w.storeDeferredEpoch(t); err != nil {
 		return err

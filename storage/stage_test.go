@@ -132,7 +132,8 @@ func TestARepeatOfAStagedBatchWaitsThoughTheSettingChanged(t *testing.T) {
 	})
 }
 
-// I34: staged batches are written after Stage returns, so SyncTo must report a failed write.
+// Staged batches are written after Stage returns, so SyncTo must report a failed write (I34 in
+// docs/invariants.md).
 func TestAFailedWriteOfStagedBatchesFailsTheirSync(t *testing.T) {
 	m := newMachine(t, 1)
 	m.boot(func(t *task.T, env Env) {

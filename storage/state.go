@@ -9,8 +9,9 @@ import (
 
 // writer is a Log whose Gate the caller holds: see Log.enter. Its methods are those that need the Gate.
 //
-// While staged is set, its batches continue the active segment in the latest epoch, the producer state
-// knows them, and stagedEnd is the offset after them.
+// While the field staged is not nil, it holds batches that are accepted but not yet written (see stage.go).
+// They belong at the end of the active segment, have the latest leader epoch, and are already applied to the
+// producer state. stagedEnd is the offset after them.
 type writer struct {
 	*Log
 	staged      *stage // nil while nothing is staged
@@ -35,7 +36,7 @@ type offsetState struct {
 	hw          position
 	lso         position // of the last stable offset, if resolved
 	recent      recent
-	truncations int64 // the generation; reads and syncs are retried if it changes under them
+	truncations int64 // the log's "generation"; a read or sync is retried if it changes meanwhile
 	audited     int64 // Audit has reported all lower generations
 }
 
@@ -59,7 +60,7 @@ type syncState struct {
 	sealedDirty []*segment.Segment // sealed segments whose files are not all durable yet
 	namesDirty  bool               // the folder has unsynced entries
 	storedPoint storedPoint
-	marked      bool // the folder has the marker of a new log
+	marked      bool // the folder has layout.NewLogMarker
 }
 
 // serviceState holds a log's settings and whether it is online.

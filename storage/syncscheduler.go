@@ -9,10 +9,10 @@ import (
 )
 
 const (
-	// syncSteps is the number of steps in DirConfig.SyncBytes. A log reports its growth in whole steps, so that
+	// A log reports its growth to the scheduler only in steps of DirConfig.SyncBytes/syncSteps bytes. That way
 	// appends seldom take the scheduler's lock, and many slow logs do not cause a burst of small syncs.
 	syncSteps = 128
-	// A round uses one more task for every logsPerSyncer logs, up to syncersMax tasks.
+	// A call of syncRound uses one more task for every logsPerSyncer logs, up to syncersMax tasks.
 	syncersMax, logsPerSyncer = 4, 16
 )
 
@@ -55,7 +55,7 @@ func (s *syncScheduler) init(rt task.Runtime, group *task.Group, path string, cf
 // step returns the size of a step in bytes, or 0 if syncs by size are disabled.
 func (s *syncScheduler) step() int64 { return (s.afterBytes + syncSteps - 1) / syncSteps }
 
-// addAged queues a log for the next round by age.
+// addAged queues a log for the next time-based round of syncs (see syncAged).
 func (s *syncScheduler) addAged(l *backgroundSync, now clock.Instant) {
 	s.mu.Lock()
 	if len(s.aged) == 0 {
@@ -70,7 +70,8 @@ func (s *syncScheduler) addAged(l *backgroundSync, now clock.Instant) {
 	}
 }
 
-// addGrown counts n appended bytes. If list is set, it also queues the log for the next round by size.
+// addGrown counts n appended bytes. If list is set, it also queues the log for the next size-based round of
+// syncs (see syncGrown).
 func (s *syncScheduler) addGrown(l *backgroundSync, n int64, list bool) {
 	s.mu.Lock()
 	if s.grownBytes += n; list {
@@ -84,7 +85,7 @@ func (s *syncScheduler) addGrown(l *backgroundSync, n int64, list bool) {
 	}
 }
 
-// syncAged runs rounds by age while logs are written.
+// syncAged periodically syncs the logs that addAged has queued, until no more are queued.
 func (s *syncScheduler) syncAged(t *task.T) {
 	for {
 		s.mu.Lock()
@@ -102,7 +103,7 @@ func (s *syncScheduler) syncAged(t *task.T) {
 	}
 }
 
-// syncGrown runs rounds by size until the backlog is below SyncBytes.
+// syncGrown syncs the logs that addGrown has queued, until the count of appended bytes is below SyncBytes.
 func (s *syncScheduler) syncGrown(t *task.T) {
 	for !t.Stopping() {
 		s.mu.Lock()

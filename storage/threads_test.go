@@ -35,7 +35,7 @@ func TestRecoveryThreadsCanBeSetBeforeLoading(t *testing.T) {
 		})
 		return d
 	}
-	// The fastest of a few seeds leaves out the scheduler's rare long delays.
+	// Take the fastest run of a few seeds, because the simulated scheduler occasionally inserts a long delay.
 	fastest := func(threads int) time.Duration { return min(took(5, threads), took(6, threads), took(7, threads)) }
 	if one, six := fastest(1), fastest(6); six > one/2 {
 		t.Errorf("one log after the other took %v, six at once %v", one, six)

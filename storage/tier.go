@@ -6,11 +6,12 @@ import (
 	"seedlog/storage/internal/segment"
 )
 
-// tier tracks which offsets of a log exist only in the remote log, and in which generation of it. It removes no
-// segments itself.
+// tier tracks which offsets of a log exist only in the remote log (the object store), and under which
+// Config.TierGeneration their local segments were evicted. It removes no segments itself.
 //
 //   - An eviction is durable before it is visible in evicted.
-//   - When the settings abandon the remote log, the log start rises to the local start.
+//   - Disabling tiering or changing TierGeneration abandons the remote log. The log start then rises to the
+//     first local offset.
 type tier struct {
 	owner  tierOwner
 	folder *folder.Folder
@@ -94,8 +95,8 @@ func (r *tier) storeEviction(t *task.T, generation, below int64) error {
 	return nil
 }
 
-// withdrawEviction resets the evicted offset before the log restarts, possibly below it. The caller holds the log's
-// Gate.
+// withdrawEviction durably resets r.evicted.Below to 0. It is called before the log is emptied and begins at a
+// new offset, which may be lower than Below. The caller holds the log's Gate.
 func (r *tier) withdrawEviction(t *task.T) error {
 	if r.evicted.Below == 0 {
 		return nil

@@ -1,8 +1,9 @@
 package storage
 
-// A tiered log may start below its first segment: the offsets from the log start to the local start are in an
-// object store. The log keeps their leader epochs, and the checkpoint holds the log start. A crash or a lost
-// file may lower the log start but never raises it, because that would delete remote segments.
+// A tiered log may start below its first segment: the offsets [LogStartOffset, LocalStartOffset) are only in
+// an object store, the remote log. The log still keeps their leader epochs, and only the log start checkpoint
+// says where they begin. A crash or a lost file may lower the log start, but must never raise it, because that
+// would delete remote segments. "Generation" in this file means Config.TierGeneration.
 
 import (
 	"fmt"

@@ -42,8 +42,8 @@ func expectThat(ok bool, l *Log) {
 	}
 }
 
-// interrupt runs a change, and cuts the power at a drawn moment during it or soon after. It reports
-// whether the change had returned.
+// interrupt calls change on a new tiered log, and cuts the power at a random moment during the call or soon
+// after. It reports whether change had returned by then.
 func interrupt(m *machine, seed uint64, change func(t *task.T, l *Log)) (done bool) {
 	m.boot(func(t *task.T, env Env) {
 		l := tieredLog(t, env)

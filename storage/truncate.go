@@ -11,9 +11,9 @@ import (
 )
 
 // TruncateTo removes every batch whose last offset is at or above offset. The log then ends after the last
-// remaining batch, which may be below offset. If none remains above the log start, the log restarts there, or
-// at offset if that is lower. At or above the log end, TruncateTo only removes a final epoch without records,
-// whose leader was replaced before its first append.
+// remaining batch, which may be below offset. If no batch remains above the log start, the log is emptied and
+// begins at min(log start, offset). If offset is at or above the log end, TruncateTo only forgets a last
+// leader epoch that has no records, as left by a leader that was replaced before its first append.
 //
 // Connections that are sending removed batches are closed. The truncation is durable on return, so that a
 // power loss cannot mix the old tail with later appends.
@@ -114,10 +114,12 @@ func (w *writer) cutAt(t *task.T, segs []*segment.Segment, offset int64) (positi
 	return cut, err
 }
 
-// lowerRecoveryPoint durably lowers the recovery point before a truncation to offset. Otherwise the next
-// startup would mistake a lost new tail for damage to synced data. The argument most caps the point until
-// liftRecoveryPoint. This is needed even if only unsynced records are removed: the stored point may equal
-// offset, and it must not equal the log end (see syncer.recoveryPoint).
+// lowerRecoveryPoint durably lowers the recovery point before a truncation to offset. Otherwise, if a crash
+// tore the records appended after the truncation, recovery would report damage to synced data. The recovery
+// point stays <= most until liftRecoveryPoint is called.
+//
+// The call is needed even if only unsynced records are removed: the stored point may equal offset, the new log
+// end, and it must stay below the log end (see syncer.recoveryPoint).
 func (w *writer) lowerRecoveryPoint(t *task.T, offset, most int64) error {
 	if err := w.withdrawPoint(t, anyPoint); err != nil {
 		return err

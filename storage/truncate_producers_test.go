@@ -7,7 +7,8 @@ import (
 	"seedlog/clock/task"
 )
 
-// Each segment ends with a snapshot. A cut loads the newest one at or below it and replays the rest.
+// There is a producer snapshot at the end of each segment. A truncation loads the newest snapshot at or below
+// the new log end, and replays the batches after that snapshot.
 func TestACutReloadsTheProducers(t *testing.T) {
 	newMachine(t, 3).boot(func(tk *task.T, env Env) {
 		d := openDir(tk, env, "/data/logs")

@@ -6,8 +6,8 @@ import (
 	"seedlog/storage/record"
 )
 
-// StartVerification is [producer.State.StartVerification]. It also returns the coordinator epoch of
-// the producer's last marker, or -1. The guard is valid in the current leader epoch only.
+// StartVerification calls [producer.State.StartVerification]. It also returns the coordinator epoch of the
+// producer's last marker, or -1. The returned Verification is valid in the current leader epoch only.
 func (l *Log) StartVerification(id int64, epoch int16, firstSeq int32, nowMs int64) (v *producer.Verification, coordinatorEpoch int32, err error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -19,8 +19,8 @@ func (l *Log) StartVerification(id int64, epoch int16, firstSeq int32, nowMs int
 	return v, coordinatorEpoch, err
 }
 
-// AppendTxn appends one transactional batch or marker that passes the check. It is Stage for a
-// client's batch and Append for a coordinator's.
+// AppendTxn appends one transactional batch or marker, if it passes the given [producer.TxnCheck]. It behaves
+// like Stage for a client's batch, and like Append for a coordinator's.
 func (l *Log) AppendTxn(t *task.T, leaderEpoch int32, batch []byte, origin Origin, check producer.TxnCheck) (info AppendInfo, err error) {
 	h, err := record.ParseHeader(batch)
 	if err != nil {

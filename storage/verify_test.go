@@ -18,7 +18,7 @@ type parsedBatch struct {
 	bytes []byte
 }
 
-// batchList is the log as a slice.
+// batchList holds the expected contents of a log as a plain slice of batches.
 type batchList struct {
 	batches []parsedBatch
 	start   int64
@@ -37,7 +37,7 @@ func (m *batchList) add(b []byte) {
 	}
 }
 
-// live are the batches that reach above the log start.
+// live returns the batches that have an offset at or above the log start.
 func (m *batchList) live() []parsedBatch {
 	i := 0
 	for i < len(m.batches) && m.batches[i].NextOffset() <= m.start {

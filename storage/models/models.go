@@ -1,4 +1,5 @@
-// Package models lists the models of the cores below storage, for the simulator. The broker does not import it.
+// Package models lists the model-based tests of package storage and its subpackages, which the simulator runs.
+// The broker does not import it.
 package models
 
 import (

@@ -16,7 +16,7 @@ import (
 //	count of ended transactions · each: producer id, first offset, last offset
 //	incomplete since · for each producer: time of its last write, flags
 //
-// The last line is left out if it has no times, as in earlier releases.
+// The fields from "incomplete since" on are omitted if all their times are 0. Earlier releases never wrote them.
 func (s *State) Encode(end int64) (b []byte) {
 	put := func(values ...int64) {
 		for _, v := range values {

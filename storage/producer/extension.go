@@ -10,10 +10,11 @@ import (
 	"seedlog/storage/record"
 )
 
-// Kafka's snapshot has one batch for each producer, and earlier releases refuse any other layout in the object
-// store. A full snapshot therefore adds extension entries, which they take for producers that expired long ago:
-// they have an unused id, no timestamp and no open transaction. The epoch field holds the kind.
-// docs/formats/producer-snapshot.md has the fields.
+// Kafka's snapshot format holds only one batch for each producer. Seedlog needs more, but cannot change the
+// layout, because its earlier releases reject any other in the object store. So FullSnapshot puts the
+// additional data in extension entries, which look like producers that expired long ago: they have an unused
+// ID, no timestamp and no open transaction. The epoch field holds the kind of extension, one of these
+// constants. See docs/formats/producer-snapshot.md.
 const (
 	extBatch      = iota // an earlier batch of the preceding producer, the newest first
 	extProducer          // the preceding producer's run, flags and time of its last write
@@ -22,7 +23,8 @@ const (
 
 const (
 	flagAbridged = 1
-	// flagLatest means that every offset after the producer's last batch was applied.
+	// flagLatest means that the state has seen every offset after the producer's last batch, so compaction cannot
+	// have hidden a later batch from it.
 	flagLatest = 2
 	// An extension stores extTimeBase minus its timestamp in the transaction field. The result is always below
 	// None, which identifies the entry as an extension.
@@ -91,8 +93,9 @@ func Matches(abridged, full []byte) bool {
 	return checkSnapshot(full) == nil && bytes.Equal(Abridge(full), abridged)
 }
 
-// RestorePair is Restore for a snapshot and the full one that is stored beside it. If they differ, the
-// full one counts only for the producers on which they agree, and the state is incomplete.
+// RestorePair is like Restore, for a snapshot that is stored both in Kafka's format (abridged) and as a
+// FullSnapshot (full). If the two do not match, it restores abridged, uses full only for the producers on
+// which both agree, and marks the state as Incomplete.
 func RestorePair(offset int64, abridged, full []byte, nowMs int64) (*State, error) {
 	if Matches(abridged, full) {
 		return Restore(offset, full, nowMs)
@@ -155,8 +158,9 @@ func (s *State) applyExtension(e *Entry, kind int16, fields Batch) {
 	}
 }
 
-// Upgrade completes the producers that Kafka or an earlier release stored. Their idle time is unknown, so it
-// counts from now. They are marked as abridged, because the log may have batches that their entries lack.
+// Upgrade fills in what a snapshot from Kafka or an earlier Seedlog release does not say about its producers.
+// Their idle time is unknown, so it counts from now. It also sets Entry.abridged, because the log may have
+// batches that their entries lack.
 func (s *State) Upgrade(nowMs int64) {
 	for _, e := range s.entries { //order: each is changed by itself
 		if e.activeMs == 0 {

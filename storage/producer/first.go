@@ -2,15 +2,17 @@ package producer
 
 import "fmt"
 
-// A producer that the log does not know may have expired, so it can continue at any sequence. But a batch
-// above sequence 0 may also have overtaken an earlier one, which was refused or sent to another broker, and
-// which could then never be appended (KAFKA-15591). Clients retry their oldest batch first. So a leader
-// refuses each such batch once, and accepts the retry of the lowest.
+// A producer that the log does not know may have expired, so its first batch may have any sequence. But a
+// batch above sequence 0 may also have overtaken an earlier batch that was refused or sent to another broker.
+// Accepting it would make the earlier batch out of order forever (KAFKA-15591). So a leader refuses each such
+// batch once. Clients retry their oldest batch first, and the leader accepts the retry with the lowest
+// sequence that it has refused.
 
 // refusalsMax bounds the producers whose refusals one log remembers.
 const refusalsMax = 1 << 14
 
-// refusal is the range of a producer's first sequences that were refused and are not yet appended.
+// refusal holds the lowest and the highest base sequence among a producer's batches that were refused and are
+// not yet appended.
 type refusal struct {
 	leaderEpoch     int32
 	epoch           int16
@@ -18,8 +20,8 @@ type refusal struct {
 	gaps            gaps
 }
 
-// NoteRefused remembers a batch that the client will retry. It reports whether the batch is in the range of the earlier
-// refusals.
+// NoteRefused records that batch a was refused, and that the client will retry it. It reports whether
+// a.FirstSeq lies within the range of sequences already refused for this producer.
 func (s *State) NoteRefused(a *Append, leaderEpoch int32) (again bool) {
 	r, ok := s.refusals[a.ProducerID]
 	switch {
@@ -42,8 +44,9 @@ func (s *State) NoteRefused(a *Append, leaderEpoch int32) (again bool) {
 	return again
 }
 
-// CheckFirst checks a batch that has no known predecessor. Without askRetry, it rejects the batch only if an
-// earlier one was refused. The error is ErrUnconfirmed or ErrOutOfOrder.
+// CheckFirst checks a batch whose predecessor in sequence the log does not know. If askRetry is set, it
+// refuses the first attempt of a batch above sequence 0, normally with ErrUnconfirmed. Regardless of askRetry,
+// a batch may not overtake one that was refused earlier (ErrOutOfOrder).
 func (s *State) CheckFirst(a *Append, leaderEpoch int32, askRetry bool) error {
 	again := s.NoteRefused(a, leaderEpoch) // Apply clears the refusal if the batch is accepted
 	switch lowest := s.refusals[a.ProducerID].lowest; {
@@ -56,9 +59,11 @@ func (s *State) CheckFirst(a *Append, leaderEpoch int32, askRetry bool) error {
 	return nil
 }
 
-// MayFollowCompacted reports whether a batch is ahead of a producer whose last timestamp is at or before
-// idleMs. Another replica may have expired it, and compacted its last batches before this one copied them.
-// That is ruled out if this replica has applied every offset since, however old the client's timestamps are.
+// MayFollowCompacted reports whether compaction may explain a sequence gap before batch a. Another replica may
+// have expired the producer, and compacted its last batches away before this replica copied them. That is
+// possible only if the producer's last known timestamp is at or before idleMs, and this replica has skipped
+// compacted offsets since the producer's last known batch. The timestamp alone is not enough, because clients
+// choose it.
 func (s *State) MayFollowCompacted(a *Append, idleMs int64) bool {
 	e := s.entries[a.ProducerID]
 	return e != nil && e.span != s.span && e.TxnFirstOffset == None && e.LastTimestamp <= idleMs &&

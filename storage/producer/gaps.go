@@ -12,8 +12,8 @@ type gaps struct {
 	lowest, last int32
 }
 
-// DeferGap reports whether a batch that is out of order is to be retried instead. The leader epoch
-// began at the offset epochStart.
+// DeferGap reports whether the leader should answer the out-of-order batch a with a retriable error instead of
+// OUT_OF_ORDER_SEQUENCE_NUMBER. epochStart is the offset at which leaderEpoch began.
 func (s *State) DeferGap(a *Append, leaderEpoch int32, epochStart int64) bool {
 	if _, refused := s.refusals[a.ProducerID]; !refused && s.entries[a.ProducerID] != nil {
 		if last, ok := s.entries[a.ProducerID].LastBatch(); ok && last.LastOffset >= epochStart {

@@ -3,7 +3,8 @@ package producer
 import "testing"
 
 func TestAGapIsFinalOnlyIfNoEarlierBatchCanFollow(t *testing.T) {
-	// Each step is "gap" for a deferred gap, "final" for a reported one, "refused" or "appended".
+	// Each step names what happens to a batch: "gap" (DeferGap returns true), "final" (DeferGap returns false),
+	// "refused" or "appended".
 	type step struct {
 		what     string
 		sequence int32

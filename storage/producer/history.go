@@ -15,11 +15,13 @@ func NewWithoutHistory(offset, nowMs int64) *State {
 	return s
 }
 
-// Incomplete reports that the state may lack live producers, whose batches the log does not have.
+// Incomplete reports whether the state may lack unexpired producers, because their batches lie before the
+// start of this replica's log.
 func (s *State) Incomplete() bool { return s.incompleteMs != 0 }
 
-// Merge adds another replica's state for the batches below End. It opens no transaction, because records that
-// only the other replica knows are deleted, and compaction may have removed their marker.
+// Merge adds to s what other, the state of another replica, knows about batches below s.End(). It does not
+// copy open transactions: the records that only other knows about are deleted, and compaction may have removed
+// the marker that would end their transaction.
 func (s *State) Merge(other *State) {
 	s.Extend(other)
 	for _, e := range other.sorted() {
@@ -35,7 +37,8 @@ func (s *State) Merge(other *State) {
 	s.incompleteMs = min(s.incompleteMs, other.incompleteMs)
 }
 
-// Extend gives the known producers the earlier batches that another state of the same log has.
+// Extend copies older batches from other, another state of the same log, to the producers that s already
+// knows.
 func (s *State) Extend(other *State) {
 	for id, earlier := range other.entries { //order: each is changed by itself
 		e := s.entries[id]
@@ -64,8 +67,9 @@ func (e *Entry) prepend(b Batch) {
 	}
 }
 
-// SearchFrom reports whether a batch may repeat one that a snapshot of Kafka or an earlier release
-// left out. The log is then to be read backwards from the offset, for Extend.
+// SearchFrom reports whether a may be a retry of a batch that s does not remember, because snapshots from
+// Kafka or an earlier release keep only a producer's last batch. If so, the caller should read the log
+// backwards from the returned offset, and pass what it finds to Extend.
 func (s *State) SearchFrom(a *Append) (offset int64, ok bool) {
 	e := s.entries[a.ProducerID]
 	if e == nil || !e.abridged || e.n == 0 || e.Epoch != a.Epoch || !precedes(a.LastSeq, e.LastSeq()) {
@@ -77,7 +81,8 @@ func (s *State) SearchFrom(a *Append) (offset int64, ok bool) {
 	return e.batches[max(i, 0)].LastOffset, !found && !e.appended(a.FirstSeq, a.LastSeq)
 }
 
-// EndSearch notes that the log has no more batches of the producer.
+// EndSearch ends the search that SearchFrom asked for: it records that the log has no older batches of the
+// producer.
 func (s *State) EndSearch(id int64) {
 	if e := s.entries[id]; e != nil {
 		e.abridged = false
@@ -87,8 +92,9 @@ func (s *State) EndSearch(id int64) {
 // SkippedOffsets reports whether the state has passed offsets that compaction had removed.
 func (s *State) SkippedOffsets() bool { return s.span > 1 }
 
-// AssumeDeleted records that the search has passed deleted or compacted offsets, which may have had batches of the
-// producer. Its earlier sequences count as stored there, because a leader lets no batch overtake another.
+// AssumeDeleted makes the earlier sequences of producer id count as already appended. Call it when the
+// backward search (see SearchFrom) has passed deleted or compacted offsets, which may have held those batches.
+// The assumption holds because a leader lets no batch overtake another.
 func (s *State) AssumeDeleted(id int64) {
 	if e := s.entries[id]; e != nil {
 		e.run = max(e.run, min(int64(e.LastSeq())+1, runMax))

@@ -150,7 +150,7 @@ func (s *State) Check(a *Append) (dup Batch, isDup bool, err error) {
 	}
 	e, known := s.entries[a.ProducerID]
 	if !known {
-		return Batch{}, false, nil // I18: a new or forgotten producer may begin anywhere; see CheckFirst
+		return Batch{}, false, nil // a new or expired producer may begin at any sequence; see CheckFirst and invariant I18
 	}
 	if a.Origin == Client && a.Epoch == e.Epoch {
 		if dup, isDup = e.find(a.FirstSeq, a.LastSeq); isDup {
@@ -281,9 +281,9 @@ func ReadMarker(h *record.Header, batch []byte, origin Origin) (m Marker, ok boo
 // markerMaxBytes limits the uncompressed size of a control batch. In practice they are never compressed.
 const markerMaxBytes = 1 << 16
 
-// Replay applies a batch that is in the log already: on a follower, in recovery, after a
-// truncation. batch is needed for control batches alone. The state covers the log up to the end
-// of the batch afterwards. done is the transaction that it ended, if ok.
+// Replay applies a batch without checking it, and advances End past it. It is for batches that are already in
+// the log: on a follower, in recovery or after a truncation. The bytes in batch are needed only for a control
+// batch. If the batch ends a transaction, ok is true and done describes that transaction.
 func (s *State) Replay(h *record.Header, batch []byte) (done Completed, ok bool, err error) {
 	if h.BaseOffset > s.end || h.Count == 0 && !h.HasProducerID() {
 		s.span++ // compaction leaves a gap or an empty batch

@@ -25,7 +25,8 @@ type TxnCheck struct {
 	// Verify requires a data batch to continue an open transaction or to have a valid Verification.
 	Verify       bool
 	Verification *Verification
-	// Attempt identifies the request of a marker. It is zero for operators, Kafka and earlier releases.
+	// Attempt identifies the request that carried a marker. It is zero if the sender is an operator's tool, Kafka
+	// or an earlier Seedlog release.
 	Attempt Attempt
 }
 
@@ -52,8 +53,8 @@ func (s *State) admitAttempt(id int64, a Attempt) error {
 	return nil
 }
 
-// StartVerification returns the guard for a producer's batch, or nil if its transaction is open on
-// this partition already. The error is ErrEpoch.
+// StartVerification returns the Verification to pass along with a producer's batch, or nil if the producer's
+// transaction is already open on this partition. It returns ErrEpoch for an outdated epoch.
 func (s *State) StartVerification(id int64, epoch int16, firstSeq int32, nowMs int64) (*Verification, error) {
 	if open, err := s.inTxn(id, epoch); open || err != nil {
 		return nil, err
@@ -109,8 +110,9 @@ func (s *State) AdmitTxn(h *record.Header, c TxnCheck) error {
 	return nil
 }
 
-// admitMarker applies KIP-1228. A version 2 marker carries the epoch of the next transaction, which it must not end.
-// open means that a transaction of the marker's epoch is open.
+// admitMarker applies KIP-1228. In transaction protocol version 2, a marker carries the bumped epoch that the
+// producer's next transaction will use, so a late marker must be kept from ending that transaction. open means
+// that a transaction with the marker's epoch is open.
 func (s *State) admitMarker(h *record.Header, v2, open bool) error {
 	if v2 && open && h.ProducerEpoch < math.MaxInt16 {
 		return fmt.Errorf("%w: late marker of producer %d: a transaction of epoch %d is open", ErrEpoch, h.ProducerID, h.ProducerEpoch)

@@ -8,7 +8,8 @@ import (
 	"testing"
 )
 
-// walkSlowly is inPlace without skim, which does nothing with fewer than skimSlack bytes after a record.
+// walkSlowly is like walk.inPlace, but avoids the fast path, skim. It passes the records one at a time, and
+// skim only handles a record that is followed by at least skimSlack bytes.
 func walkSlowly(w *walk, b []byte) error {
 	for len(b) > 0 {
 		end := len(b)

@@ -40,8 +40,8 @@ func franzEvents(b *testing.B, r *rand.Rand, codec record.Codec, batchBytes int)
 	return put16(21, int16(codec))(batch)
 }
 
-// benchValidate reports inflated bytes a second. It takes turns among batches, so that the
-// processor cannot learn the branches of one.
+// benchValidate measures validation in uncompressed bytes per second. It cycles through several batches, so
+// that the CPU's branch predictor cannot memorize one.
 func benchValidate(b *testing.B, lim record.Limits, build func(*rand.Rand) []byte) {
 	r, d := rand.New(rand.NewPCG(11, 12)), new(record.Decompressor)
 	batches := make([][]byte, 16)

@@ -51,8 +51,9 @@ func startsAs(codec Codec, src []byte) bool {
 	return false
 }
 
-// StandIn returns a record for the part of a compressed batch that cannot be read, from an offset on. It has the batch's
-// largest timestamp, so a lookup by time that finds it skips no record.
+// StandIn returns a placeholder for the records at offsets >= from in a compressed batch that cannot be
+// decoded. The placeholder has the first of those offsets and the batch's largest timestamp, so a lookup by
+// time that returns it skips no matching record.
 func StandIn(h *Header, from int64) Record {
 	return Record{Offset: max(from, h.BaseOffset), Timestamp: h.MaxTimestamp}
 }

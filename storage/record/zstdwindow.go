@@ -2,9 +2,10 @@ package record
 
 import "github.com/klauspost/compress/zstd"
 
-// A streaming zstd encoder declares the window of its level, up to 128 MiB, however little it
-// then writes. The decoder allocates the declared window. To keep small batches cheap, the
-// decoder is shown SmallWindowBytes instead when the whole frame fits in that.
+// A streaming zstd encoder declares a window size that depends only on its compression level, up to 128 MiB,
+// however little data follows. The decoder allocates the declared size. To keep small batches cheap, the
+// decoder is given a frame header that declares SmallWindowBytes instead, if the whole frame fits in such a
+// window.
 
 // Frame layout, from RFC 8878 section 3.1.1.
 const (

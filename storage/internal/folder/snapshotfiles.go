@@ -11,9 +11,10 @@ import (
 	"seedlog/storage/producer"
 )
 
-// A producer snapshot is two files. The .snapshot has Kafka's format. The .producers has Seedlog's fuller
-// state, and is omitted if it adds nothing. It is written first and removed last. The functions here take the
-// fuller state.
+// A producer snapshot is two files. The .snapshot has Kafka's format. The .producers file has more detail (see
+// producer.State.FullSnapshot), and is omitted if it would add nothing. The .producers file is written first
+// and removed last. The parameter full in this file is the detailed encoding, from which the .snapshot is
+// derived.
 
 func unlessAbsent(err error) error {
 	if errors.Is(err, disk.ErrNotExist) {
@@ -51,9 +52,9 @@ func (f *Folder) ReadSnapshot(t *task.T, offset int64) ([]producer.Entry, error)
 	return producer.DecodeSnapshot(b)
 }
 
-// RenewSnapshot reports whether a snapshot is intact, and rewrites and syncs it unless durable is set.
-// irreplaceable means that the batches before it are deleted. The rewrite is then atomic, so that a failure
-// cannot damage it.
+// RenewSnapshot reports whether the producer snapshot at offset is intact. If it is, and durable is false,
+// RenewSnapshot also rewrites and syncs it. Set irreplaceable if the batches below offset are deleted, so that
+// no replay could rebuild the snapshot. The rewrite is then atomic, so that a failure cannot damage it.
 func (f *Folder) RenewSnapshot(t *task.T, offset int64, durable, irreplaceable bool) (ok bool, err error) {
 	abridged, full, err := f.readSnapshotFiles(t, offset)
 	if err != nil {
@@ -94,7 +95,8 @@ func (f *Folder) writeSnapshotFiles(t *task.T, offset int64, full []byte, write 
 	return nil
 }
 
-// PutSnapshot writes a snapshot in place. It is synced with the segment that it ends.
+// PutSnapshot writes the snapshot at offset, neither atomically nor durably. The snapshot is synced later,
+// together with the segment that ends at offset.
 func (f *Folder) PutSnapshot(t *task.T, offset int64, full []byte) error {
 	return f.writeSnapshotFiles(t, offset, full, func(path string, b []byte) error { return files.Put(t, f.Disk(), path, b) })
 }
@@ -128,8 +130,8 @@ func (f *Folder) ReplaceSnapshot(t *task.T, offset int64, full []byte) error {
 
 var errNoRoom = errors.New("no room for an optional file")
 
-// ReplaceSnapshotIfRoom is like ReplaceSnapshot, for an optional snapshot. It does not use the ballast, and a
-// lack of space is not an error.
+// ReplaceSnapshotIfRoom is like ReplaceSnapshot, but on a full disk it skips the write and returns nil. It
+// does not use the disk space that is held back for emergencies (the ballast of package space).
 func (f *Folder) ReplaceSnapshotIfRoom(t *task.T, offset int64, full []byte) error {
 	err := f.writeSnapshotFiles(t, offset, full, func(path string, b []byte) error {
 		noRoom, err := f.Space().WriteOptional(t, func(d disk.Disk) error {

@@ -124,7 +124,7 @@ func (f *Folder) RemoveSnapshotsIn(t *task.T, from, to int64) (err error) {
 	return nil
 }
 
-// discardSnapshot renames a snapshot to .deleted and leaves the unlinking to housekeeping.
+// discardSnapshot renames a snapshot to .deleted. The directory's housekeeping task unlinks it later.
 func (f *Folder) discardSnapshot(t *task.T, offset int64) error {
 	if err := f.discardFile(t, layout.SegmentName(f.path, offset, layout.SnapshotSuffix)); err != nil {
 		return err

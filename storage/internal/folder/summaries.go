@@ -12,7 +12,7 @@ import (
 	"seedlog/storage/internal/segment"
 )
 
-// The summaries file is rewritten once it has more than two records per segment plus spareSummaries.
+// The summaries file is rewritten once it has more than 2*segments + spareSummaries records.
 const spareSummaries = 32
 
 // Summarized is a segment with a summary that may not be stored yet.
@@ -70,8 +70,9 @@ func (f *Folder) StoreSummaries(t *task.T, list []Summarized) error {
 	return f.replaceSummaries(t)
 }
 
-// writeSummaries changes the summaries file without using the ballast. A lack of space is not an error: the
-// log works without summaries, and the next write replaces the whole file. The caller holds f.summarizing.
+// writeSummaries changes the summaries file without using the emergency disk space (the ballast of package
+// space). A lack of space is not an error: the log works without summaries, and the next write replaces the
+// whole file. The caller holds f.summarizing.
 func (f *Folder) writeSummaries(t *task.T, write func(d disk.Disk, path string) error) (err error) {
 	g, path := f.Space(), f.Path()+"/"+layout.SummariesFile
 	f.summariesOwed, err = g.WriteOptional(t, func(d disk.Disk) error { return write(d, path) })
@@ -136,7 +137,7 @@ func (f *Folder) liveSummaries() (b []byte) {
 	return b
 }
 
-// PruneSummaries leaves one record for each segment in the file.
+// PruneSummaries drops the obsolete records from the summaries file, leaving one for each segment.
 func (f *Folder) PruneSummaries(t *task.T) error {
 	f.summarizing.Enter(t)
 	defer f.summarizing.Leave(t)

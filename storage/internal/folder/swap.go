@@ -102,7 +102,8 @@ func (f *Folder) SettleListed(t *task.T, infos []disk.Info) (settled []disk.Info
 	return infos, swapped, err
 }
 
-// SwapCleaned commits the .cleaned files of these paths, and completes the swap as recovery would.
+// SwapCleaned replaces each file in paths with its .cleaned version. It renames the .cleaned files to .swap,
+// and then completes the swap as recovery would.
 func (f *Folder) SwapCleaned(t *task.T, paths []string) error {
 	dk := f.Disk()
 	list, err := dk.ReadDir(t, f.path)

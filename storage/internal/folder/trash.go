@@ -26,13 +26,14 @@ type Trash struct {
 	trashed map[string]bool // the paths in entries
 }
 
-// Init prepares an empty list. due is called under mu with the time of each new entry, and returns a task to
-// wake, or nil. foreign is called for each file in a deleted folder that does not belong to the log.
+// Init prepares an empty Trash. Whenever an entry is added, due is called under mu with the time at which the
+// entry is to be unlinked, and returns a task to wake, or nil. foreign is called for each file that is found
+// in a deleted log's folder but is not one of the log's files.
 func (r *Trash) Init(dk disk.Disk, c *files.Cache, mu *task.Mutex, due func(at clock.Instant) *task.T, foreign func(path, why string)) {
 	*r = Trash{disk: dk, files: c, due: due, foreign: foreign, mu: mu, trashed: map[string]bool{}}
 }
 
-// NextDue returns the time of the first entry, or clock.Never. The caller holds mu.
+// NextDue returns when the next entry is to be unlinked, or clock.Never. The caller holds mu.
 func (r *Trash) NextDue() clock.Instant {
 	if len(r.entries) == 0 {
 		return clock.Never

@@ -1,5 +1,5 @@
-// Package layout names the files and folders of a log directory, and distinguishes them from foreign ones. It
-// does no I/O.
+// Package layout names the files and folders of a log directory, and tells them apart from those that no
+// broker created. It does no I/O.
 package layout
 
 import (
@@ -18,7 +18,8 @@ const (
 	TimesSuffix    = ".timeindex"
 	TxnsSuffix     = ".txnindex"
 	SnapshotSuffix = ".snapshot"
-	// ProducersSuffix names the full snapshot beside a .snapshot that has producers.
+	// ProducersSuffix ends the name of the file that accompanies a non-empty .snapshot. That file adds the
+	// producer state for which Kafka's format has no room.
 	ProducersSuffix = ".producers"
 )
 
@@ -39,8 +40,9 @@ const (
 // LockFile has the same name as in Kafka, so that Kafka and Seedlog exclude each other.
 const LockFile = ".lock"
 
-// SummariesFile, in a partition's folder, holds the summaries of its segments. Records are appended,
-// and the last one of a base offset counts. Losing any of them costs a rescan and nothing else.
+// SummariesFile, in a partition's folder, holds a segment.Summary for each durable segment. Summaries are
+// appended, and a later one replaces an earlier one with the same base offset. Losing one only costs a rescan
+// of its segment.
 const SummariesFile = "segment-summaries"
 
 // SegmentPointFile, in a partition's folder, holds a recovery point inside a segment.
@@ -83,14 +85,15 @@ func OffsetName(name, suffix string) (int64, bool) {
 	return o, err == nil && o >= 0
 }
 
-// The stems of the files that have generations.
+// The stems that are passed to GenerationName.
 const (
 	ManifestStem  = checkpoint.PartitionMetadataFile
 	EpochCopyStem = checkpoint.LeaderEpochFile
 )
 
-// GenerationName names a file that Kafka and earlier releases do not maintain. They delete it at their start because
-// of its suffix. The number keeps a copy of an older folder from overwriting it.
+// GenerationName returns "<stem>.<number in 20 digits>.deleted". Such names are for files that Kafka and
+// earlier Seedlog releases would not keep up to date: the suffix makes them delete the file at startup. Each
+// write uses a new number, so restoring an old backup over the folder does not overwrite the current file.
 func GenerationName(stem string, number int64) string {
 	return stem + "." + FileName(number, DeletedSuffix)
 }
@@ -107,7 +110,8 @@ func ParseGeneration(name string) (stem string, number int64) {
 	return "", 0
 }
 
-// SegmentFileBase is the base offset of a segment's file that has the extra suffix, or -1.
+// SegmentFileBase returns the base offset in name, if name is a segment's file name followed by the suffix
+// extra, such as "<base>.log.swap". Otherwise it returns -1.
 func SegmentFileBase(name, extra string) int64 {
 	name, ok := strings.CutSuffix(name, extra)
 	if !ok {
@@ -192,5 +196,6 @@ func IsRetiredLogDir(name, suffix string) bool {
 	return ok && (isLog || stem == Trimmed(name)) // a long name loses its partition number
 }
 
-// Trimmed leaves room for an id and a suffix in a name of 255 bytes.
+// Trimmed shortens name, if necessary, so that it fits in 255 bytes with ".<32 hex digits>" and
+// DeleteDirSuffix appended.
 func Trimmed(name string) string { return name[:min(len(name), 255-1-32-len(DeleteDirSuffix))] }

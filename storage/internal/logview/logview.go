@@ -1,6 +1,7 @@
-// Package logview is the interface through which background work changes a log: take a [Snapshot], read
-// its segments without holding anything up, then replace some or raise the log start offset. The log
-// refuses with [ErrInterrupted] if it has changed in a way that the work has not seen.
+// Package logview is the interface through which retention, compaction and repair change a log. Such a job
+// takes a [Snapshot] and reads its segments without blocking the log. It then asks the log to replace some
+// segments or to raise the log start offset. The log returns [ErrInterrupted] if a conflicting change, such as
+// a truncation, has happened since the snapshot.
 package logview
 
 import (
@@ -28,15 +29,17 @@ type Log interface {
 	// Roll seals the active segment, unless it is empty.
 	Roll(t *task.T) error
 
-	// Replace begins a segment that replaces consecutive sealed segments. cuts is Snapshot.Cuts from before they
-	// were read. A log allows one Replacement at a time, so the caller must close it.
+	// Replace starts writing a segment that will replace the consecutive sealed segments in old. cuts is the value
+	// that Snapshot.Cuts had before the caller read them. A log allows one Replacement at a time, so the caller
+	// must close it.
 	Replace(t *task.T, old []*segment.Segment, cuts int64) (Replacement, error)
 	// RaiseStart plans to delete the records below the offset, unless the segments or the settings have
 	// changed since the snapshot. The log's owner carries the plan out, together with those of other logs.
 	RaiseStart(t *task.T, since Snapshot, offset int64) (*Move, error)
 }
 
-// Replacement is a segment that is being written. It must end at the same offset as the old ones.
+// Replacement is a new segment that is being written. It must end at the same offset as the segments that it
+// replaces.
 type Replacement interface {
 	// Add appends one whole batch.
 	Add(t *task.T, batch []byte) error
@@ -63,12 +66,14 @@ type Snapshot struct {
 	Settings folder.Settings
 
 	LogStart, LastStable, HighWatermark, SyncedEnd, LogEnd, Next int64
-	// Unloaded means that the log is offline because its recovery met damage. SyncedEnd is its recovery point.
+	// Unloaded means that the log is offline because its recovery found damage. SyncedEnd then holds the log's
+	// recovery point.
 	Unloaded bool
 
 	// Generation changes when segments leave the log or their batches move.
 	Generation int64
-	// Cuts changes when the log's content does, other than by appends and cleanup.
+	// Cuts counts the changes to the log's content, such as truncations, that are not appends, retention or
+	// compaction.
 	Cuts int64
 	// SettingsVersion changes with the topic's settings.
 	SettingsVersion int64
@@ -79,8 +84,8 @@ type Snapshot struct {
 type Progress struct {
 	// CleanerOffset is the offset below which no key occurs twice.
 	CleanerOffset int64
-	// Unconfirmed is set while CleanerOffset is that of the log directory's checkpoint. The log's folder may be an
-	// older copy, in which deleted values remain below it.
+	// Unconfirmed is set while CleanerOffset is only known from the log directory's checkpoint. The log's folder
+	// may have been restored from an older backup, so values of deleted keys may remain below that offset.
 	Unconfirmed bool
 	// HorizonMs is when the next tombstone or marker can be removed, or 0 if none is known.
 	HorizonMs int64
@@ -108,13 +113,15 @@ func ChangedSince(l Log, v *Snapshot) bool {
 	return Uncut(l, v.Cuts) != nil || l.Snapshot().Generation != v.Generation
 }
 
-// OldestRecord caches the timestamp of the unexpired record at which exact retention last stopped.
+// OldestRecord caches the timestamp of the first unexpired record that the last retention check found. It is
+// used when retention applies to single records (see Snapshot.Exact).
 type OldestRecord struct {
 	Start, Generation, TimestampMs int64
 }
 
-// RollsAt reports whether raising the log start to start requires rolling the active segment. The roll lets
-// the segment be deleted: at once if all its records are below start, or later under exact retention.
+// RollsAt reports whether raising the log start to start requires rolling the active segment, which cannot be
+// deleted while it is active. That is so if all its records are below start, or if some are and v.Exact() is
+// true.
 func (v *Snapshot) RollsAt(start int64) bool {
 	return start > v.Segments[len(v.Segments)-1].Base && (start == v.LogEnd || v.Exact())
 }

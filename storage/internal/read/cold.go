@@ -1,8 +1,10 @@
-// Package read finds batches in a log's segments: by offset, by time, and without the empty ones.
+// Package read finds batches in a log's segments by offset or by timestamp, and hides empty batches from
+// consumers.
 //
 // A read is cold if its bytes are not in the page cache. Cold reads are verified, since the device may have
-// damaged the data. They also read ahead, drop the pages that they have passed, and yield to readers at the
-// log end. Other reads are sent unverified, unless a client repeats them.
+// damaged the data. They also read ahead, drop the pages that they have passed, and are throttled while other
+// clients read at the log end (the tail). Cached data is sent unverified, unless a client asks for the same
+// offset again, as it does after a CRC error.
 package read
 
 import (
@@ -16,7 +18,7 @@ import (
 )
 
 const (
-	// tailActiveFor is how long cold reads yield after a read at the tail.
+	// tailActiveFor is how long cold reads stay throttled after a read at the log end.
 	tailActiveFor = time.Second
 	// coldPauseMax bounds the pause after one cold read.
 	coldPauseMax = 100 * time.Millisecond
@@ -38,19 +40,21 @@ type Reader struct {
 	spareBuffers [][]byte
 }
 
-// Init prepares a reader whose cold reads take at most coldPercent of the time. 0 is no limit.
+// Init prepares a reader. While cold reads are throttled, they may keep the disk busy for coldPercent percent
+// of the time. 0 means no limit.
 func (r *Reader) Init(rt task.Runtime, mu *task.Mutex, coldPercent int) {
 	r.mu, r.coldPercent = mu, time.Duration(coldPercent)
 	r.turn.Init(rt, "storage.Dir.cold")
 }
 
-// ColdTotals returns the bytes of all cold reads so far, and how long they yielded to the tail.
+// ColdTotals returns the bytes of all cold reads so far, and the total time by which throttling has delayed
+// them.
 func (r *Reader) ColdTotals() (bytes int64, delay time.Duration) {
 	return r.bytes.Load(), time.Duration(r.delayNanos.Load())
 }
 
-// NoteTail records a read at the log end, which makes cold reads yield for a while. It updates the value at
-// most once a millisecond, because all cores share it.
+// NoteTail records a read at the log end, which throttles cold reads for tailActiveFor. It updates r.tailUntil
+// at most once a millisecond, because all cores share that field.
 func (r *Reader) NoteTail(now clock.Instant) {
 	if until := now.Add(tailActiveFor); until.Sub(clock.Instant(r.tailUntil.Load())) >= time.Millisecond {
 		r.tailUntil.Store(int64(until))
@@ -83,8 +87,9 @@ func (r *Reader) Verify(t *task.T, f *folder.Folder, s *segment.Segment, offset,
 	return at, err
 }
 
-// Cold brings a read into the page cache. While there are readers at the tail, consumers take
-// turns and leave the disk idle for a share of the time. Replicas and coordinators do not wait.
+// Cold is like Verify, for data that is not in the page cache. If consumer is set and other clients are
+// reading at the log end, it is throttled: such reads run one at a time, with pauses that leave the disk idle.
+// Reads of replicas and coordinators do not wait.
 func (r *Reader) Cold(t *task.T, f *folder.Folder, s *segment.Segment, offset, n, limit int64, consumer bool) (Span, error) {
 	percent := r.coldPercent
 	arrived := t.Now()
@@ -108,7 +113,8 @@ func (r *Reader) Cold(t *task.T, f *folder.Folder, s *segment.Segment, offset, n
 	return at, err
 }
 
-// PositionOf is where the first batch that reaches the offset begins, or the hole that holds it.
+// PositionOf returns the position in s of the first batch whose last offset is at least offset, or the size of
+// s if there is none. If offset is in a damaged range (a segment.Hole), it returns where that range begins.
 func (r *Reader) PositionOf(t *task.T, f *folder.Folder, s *segment.Segment, offset int64, buf *[]byte) (int64, error) {
 	for _, h := range s.Holes() {
 		if h.From <= offset && offset < h.To {

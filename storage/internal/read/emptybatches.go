@@ -15,7 +15,8 @@ import (
 // position would never reach the end offset.
 
 const (
-	// RangesMax bounds the pieces that empty batches split one read into.
+	// RangesMax limits the number of byte ranges in one read. Leaving out empty batches splits a read into several
+	// ranges.
 	RangesMax = 256
 	// hopBytes is the batch size from which reading single headers is cheaper than reading chunks.
 	hopBytes = 8 << 10
@@ -30,7 +31,8 @@ func hidden(t *task.T, sc *segment.Scanner, b *segment.Batch, bound int64) (bool
 	return true, sc.Check(t, b)
 }
 
-// SkipHidden returns the offset after the hidden batches that a read of n bytes begins with.
+// SkipHidden skips the empty batches at the start of the span at that are withheld from consumers, up to about
+// n bytes of them. It returns the offset after them, or offset if there are none.
 func SkipHidden(t *task.T, f *folder.Folder, s *segment.Segment, at Span, offset, n, bound int64) (int64, error) {
 	next := offset
 	err := s.Walk(t, at.Pos, at.Limit, segment.LookupChunk, func(sc *segment.Scanner, b *segment.Batch) (bool, error) {
@@ -47,7 +49,7 @@ func SkipHidden(t *task.T, f *folder.Folder, s *segment.Segment, at Span, offset
 	return offset, f.Suspect(s, offset, err)
 }
 
-// VisibleSpan is consecutive batches that consumers are sent.
+// VisibleSpan is a run of consecutive batches, none of which is withheld from consumers.
 type VisibleSpan struct {
 	From, To  int64 // positions
 	EmptyTail int64 // the size of its last batch if that is empty

@@ -16,7 +16,7 @@ type TimeOffset struct {
 	LeaderEpoch       int32
 }
 
-// FirstAtTime finds the first record from the offset start on with a timestamp at or above ts.
+// FirstAtTime returns the first record with an offset at or above start and a timestamp at or above ts.
 func FirstAtTime(t *task.T, f *folder.Folder, segs []*segment.Segment, start, ts int64) (TimeOffset, error) {
 	for i, s := range segs {
 		if i+1 < len(segs) && segs[i+1].Base <= start {
@@ -36,7 +36,8 @@ func FirstAtTime(t *task.T, f *folder.Folder, segs []*segment.Segment, start, ts
 	return NoTime(), nil
 }
 
-// Newest finds the first record from the offset start on with the largest timestamp.
+// Newest returns the record with the largest timestamp among those at or above offset start. In a tie it
+// returns the first.
 func Newest(t *task.T, f *folder.Folder, segs []*segment.Segment, start int64) (TimeOffset, error) {
 	var best *segment.Segment
 	var bestTs int64 = record.NoTimestamp
@@ -83,8 +84,8 @@ func searchTime(t *task.T, f *folder.Folder, s *segment.Segment, from, ts int64)
 	return out, err
 }
 
-// SearchRecords finds the first record of a batch that reaches the offset from and the timestamp ts.
-// The batch must have been verified.
+// SearchRecords returns the first record of b with offset >= from and timestamp >= ts. whole holds the bytes
+// of b, which must have been verified.
 func SearchRecords(f *folder.Folder, b *segment.Batch, whole []byte, from, ts int64) (out TimeOffset, err error) {
 	if b.Magic < record.MagicV2 {
 		return searchLegacy(whole, from, ts)
@@ -161,7 +162,8 @@ func scanMax(t *task.T, f *folder.Folder, segs []*segment.Segment, start int64) 
 	return searchTime(t, f, segs[best], start, bestTs)
 }
 
-// maxFrom is the largest timestamp of the batch's records from an offset on, at most limit.
+// maxFrom returns the largest timestamp among the records of b with offset >= from. It stops searching once it
+// finds a timestamp of at least limit.
 func maxFrom(f *folder.Folder, b *segment.Batch, whole []byte, from, limit int64) (int64, error) {
 	best := int64(record.NoTimestamp)
 	for best < limit {

@@ -13,10 +13,13 @@ import (
 	"seedlog/storage/record"
 )
 
-// check verifies the size, CRC and offsets of each batch of segment i, from its segment point if it has one.
-// It rebuilds the indexes and confirms the epochs. The log ends at the first bad batch at or above the
-// recovery point, even if good ones follow, because unsynced data may have holes anywhere. Batches that are
-// kept above the recovery point are written again; see rewriter.
+// check verifies the size, CRC and offsets of each batch of segment i, except those that a
+// [folder.SegmentPoint] shows to be durable. It rebuilds the indexes, and compares the batches' leader epochs
+// with the stored ones.
+//
+// It truncates the log at the first bad batch at or above the recovery point, even if good ones follow,
+// because a crash may lose any part of the unsynced data. Batches that are kept above the recovery point are
+// written again; see rewriter.
 func (p *loading) check(t *task.T, i int) error {
 	s := p.Segments[i]
 	if i > 0 && s.Base != p.End {

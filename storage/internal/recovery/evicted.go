@@ -15,7 +15,8 @@ func (p *loading) readEviction(t *task.T) (err error) {
 	return err
 }
 
-// dropEvicted removes the evicted segments that a crash has left or brought back.
+// dropEvicted removes the local files of segments that were already evicted to the object store. A crash may
+// have interrupted or undone their removal.
 func (p *loading) dropEvicted(t *task.T) error {
 	err := p.readEviction(t)
 	for ; err == nil && len(p.Segments) > 1 && destroy.Check(0, p.Segments[1].Base, destroy.Replaced{End: p.Eviction.Below}) == nil; p.Segments = p.Segments[1:] {
@@ -24,8 +25,9 @@ func (p *loading) dropEvicted(t *task.T) error {
 	return err
 }
 
-// withdrawEviction resets the evicted offset before the log restarts, possibly below that offset. A tiered log
-// always gets a remote log checkpoint, because the object store may have segments that are missing locally.
+// withdrawEviction resets p.Eviction.Below to 0 and stores the result. It is called before the log is emptied
+// and begins at a new offset, which may be lower than Below. For a tiered log it always records that an
+// eviction has happened, because the object store may have segments that are missing locally.
 func (p *loading) withdrawEviction(t *task.T) error {
 	next := folder.Eviction{Happened: p.Eviction.Happened, Generation: p.Eviction.Generation}
 	if p.Settings.Tiered {

@@ -74,7 +74,8 @@ func (p *loading) continues(t *task.T, i int) (bool, error) {
 // tooWide reports whether the offsets [base, next) exceed the 32-bit relative offsets of one segment.
 func tooWide(base, next int64) bool { return next-1-base > math.MaxInt32 }
 
-// adopted reports that the folder has none of Seedlog's own files: Kafka or an earlier release wrote it.
+// adopted reports whether the folder was taken over from Kafka or from an earlier Seedlog release, judging by
+// the absence of Seedlog's own files.
 func (p *loading) adopted() bool {
 	_, summarized := p.sizes[layout.SummariesFile]
 	return !summarized && !p.Marked
@@ -119,9 +120,9 @@ func (p *loading) missingAfter(t *task.T, i int, end int64) (bases []int64, dens
 	return slices.Compact(bases), dense, nil
 }
 
-// doubtsGap reports whether the gap [end, next) after a segment may be lost records, which only another
-// replica can confirm. That is so if the summaries are lost, or if there is evidence that Kafka's cleaner did
-// not create the gap.
+// doubtsGap reports whether the offsets [end, next) after s may have been lost rather than compacted away.
+// Only another replica can then tell which. A gap is in doubt if the segment summaries are lost, or if there
+// is evidence that Kafka's cleaner did not create it.
 func (p *loading) doubtsGap(t *task.T, s *segment.Segment, end, next int64) (bool, error) {
 	if p.Folder.Manifest.Exists() {
 		return !p.manifest.has(folder.Version{Base: s.Base, End: next, Bytes: s.Size()}) || p.endsEarly(s, next), nil
@@ -139,7 +140,8 @@ func (p *loading) doubtsGap(t *task.T, s *segment.Segment, end, next int64) (boo
 	return !compacted, err
 }
 
-// ranLast reports whether Seedlog wrote the newest producer snapshot.
+// ranLast reports whether Seedlog, rather than Kafka, was the last to run on this log, judging by which of
+// them wrote the newest producer snapshot.
 func (p *loading) ranLast() (own bool) {
 	if n := len(p.snapshots); n > 0 {
 		_, own = p.sizeOf(p.snapshots[n-1], layout.ProducersSuffix)
@@ -152,7 +154,8 @@ func (p *loading) emptied(s *segment.Segment) bool {
 	return s.Size() == 0 && p.summaries[s.Base].Bytes == 0
 }
 
-// copiedWhileActive reports whether a segment's offset index ends with preallocated space, which rolls and cleaners trim.
+// copiedWhileActive reports whether a segment's files are a backup taken while it was the active segment. Its
+// offset index then ends with preallocated space, which a roll or a cleaner would have trimmed.
 func (p *loading) copiedWhileActive(t *task.T, s *segment.Segment) (bool, error) {
 	if size, _ := p.sizeOf(s.Base, layout.OffsetsSuffix); size <= index.OffsetEntrySize {
 		return false, nil

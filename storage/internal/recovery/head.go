@@ -96,9 +96,9 @@ func (p *loading) formerSegments(from, to int64) (bases []int64) {
 	return slices.Compact(bases)
 }
 
-// checkStart lowers a stored log start offset that this log never had, such as that of an earlier topic of the
-// same name. It relies on a clean shutdown, after which the leader epochs begin at the log start and no whole
-// segment is below it.
+// checkStart lowers p.Start if the checkpointed value cannot belong to this log, for example because an
+// earlier topic of the same name left it behind. It acts only after a clean shutdown. Then the leader epochs
+// must begin at the true log start, and no whole segment can lie below that start.
 func (p *loading) checkStart() {
 	earliest, ok := p.Epochs.Earliest()
 	if !ok || !p.Clean || p.Snapshotted || len(p.Segments) == 0 || p.Start <= max(earliest.Start+1, p.Segments[0].Base) {

@@ -59,11 +59,11 @@ type Loaded struct {
 	Start, End  int64
 	Point       int64 // the recovery point, as stored or inferred
 	StorePoint  bool  // the recovery point must be stored before the log is used
-	Marked      bool  // the folder has the marker of a new log
+	Marked      bool  // the folder has layout.NewLogMarker
 	MayHaveGaps bool  // the folder has layout.GapMarker
 	Checked     int64 // bytes that were read
 	Uncovered   int64 // bytes of the active segment that the next recovery would read
-	Committed   int64 // the high watermark of the segment point, if that was used
+	Committed   int64 // the high watermark stored in the folder.SegmentPoint, if recovery used one
 	Eviction    folder.Eviction
 }
 
@@ -257,9 +257,9 @@ func (p *loading) readEpochs(t *task.T) error {
 	return err
 }
 
-// verify finds the end of the log. After a clean stop it trusts the segments. Otherwise it reads from the
-// segment point, or from the segment with the recovery point, and cuts at the first bad batch at or above the
-// recovery point.
+// verify finds the end of the log. After a clean shutdown it trusts the segments. Otherwise it reads the
+// batches after the [folder.SegmentPoint] or, without one, from the start of the segment that holds the
+// recovery point. It truncates the log at the first bad batch at or above the recovery point.
 func (p *loading) verify(t *task.T) error {
 	if err := p.checkOutdated(t); err != nil {
 		return err
@@ -290,8 +290,9 @@ func (p *loading) verify(t *task.T) error {
 	return nil
 }
 
-// durable reports that segment i, which is not the last, was synced with its derived files. It
-// must not be written to: a crash in the recovery could damage it.
+// durable reports whether segment i, which must not be the last, lies wholly below the recovery point, and so
+// was synced with its indexes and snapshot. Recovery must not write to such a segment, because another crash
+// could damage it.
 func (p *loading) durable(i int) bool { return p.Segments[i+1].Base <= p.Point }
 
 // corrupt is the error for durable bytes that are damaged.
@@ -348,7 +349,8 @@ func (p *loading) trust(t *task.T, i int) error {
 	return s.Resume(t)
 }
 
-// extent describes segment i with the stored epochs and recovery point.
+// extent returns the bounds against which the batches of segment i are verified, using the stored leader
+// epochs and recovery point.
 func (p *loading) extent(i int) *segment.Extent {
 	x := segment.ExtentOf(p.Segments, i)
 	if x.Point = p.Point; !p.noEpochs {

@@ -8,9 +8,10 @@ import (
 	"seedlog/storage/internal/segment"
 )
 
-// correctEpochs adds the leader epochs that an old checkpoint lacks. A leader without them would make its
-// followers truncate. It reads the durable segments whose summaries disagree with the checkpoint or are missing.
-// No CRC covers a batch's epoch, so the next batch or a summary must confirm it.
+// correctEpochs adds the leader epochs that are missing from the epoch checkpoint, as when that file was
+// restored from an old backup. A leader without those epochs would make its followers truncate. correctEpochs
+// finds them by reading each durable segment whose summary is missing or disagrees with the checkpoint. No CRC
+// covers a batch's epoch, so the next batch or a summary must confirm it.
 func (p *loading) correctEpochs(t *task.T) error {
 	if p.noEpochs || p.adopted() {
 		return nil

@@ -10,7 +10,8 @@ import (
 	"seedlog/storage/internal/segment"
 )
 
-// manifestIndex is a folder's manifest, by base offset. It covers the offsets [from, to).
+// manifestIndex holds the entries of a [folder.Manifest] by base offset. They are the valid versions of the
+// sealed segments in the offsets [from, to).
 type manifestIndex struct {
 	versions map[int64][]folder.Version
 	from, to int64
@@ -44,7 +45,9 @@ func (p *loading) readManifest(t *task.T, infos []disk.Info) error {
 
 func (x *manifestIndex) has(v folder.Version) bool { return slices.Contains(x.versions[v.Base], v) }
 
-// outdated reports whether segment i must come from another replica, because the manifest does not list its size and end.
+// outdated reports whether segment i is an obsolete version, such as one restored from a backup: the manifest
+// lists no version with its size and end offset. It must then be fetched from another replica, so the result
+// is false if there are none.
 func (p *loading) outdated(i int) bool {
 	s, x := p.Segments[i], &p.manifest
 	if !p.Folder.HasPeers || i+1 == len(p.Segments) || s.Size() == 0 || s.Base < x.from || s.Base >= x.to {

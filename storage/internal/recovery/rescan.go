@@ -85,9 +85,9 @@ func (x *storedTxns) has(producerID, marker int64) bool {
 	return ok && x.list[i].ProducerID == producerID
 }
 
-// covers reports whether the stored index has every transaction in found, and the segment has a marker for
-// each entry. Such an index is better than a rebuilt one, because it may have the first offsets of deleted
-// batches.
+// covers reports whether the stored transaction index has every transaction in found, and the segment has an
+// abort marker for each of its entries. Such an index is better than a rebuilt one, because it knows where a
+// transaction began even if its first batches are deleted.
 func (x *storedTxns) covers(found []index.Txn) bool {
 	return !x.damaged && x.markers == len(x.list) && !slices.ContainsFunc(found, func(e index.Txn) bool { return !x.has(e.ProducerID, e.LastOffset) })
 }
@@ -114,8 +114,9 @@ func (p *loading) writeTxns(t *task.T, s *segment.Segment, list []index.Txn) err
 	return s.StoreTxns(t)
 }
 
-// findAborted replays segment i, and returns the transactions that were aborted in it. It passes each
-// batch to visit first. Calls for ascending segments read no segment twice.
+// findAborted replays segment i, and returns the transactions that were aborted in it. It calls visit before
+// it replays each batch. It keeps the resulting state in p.replayed, so that a call for a later segment can
+// continue from there.
 func (p *loading) findAborted(t *task.T, i int, visit func(sc *segment.Scanner, b *segment.Batch) error) (aborted []index.Txn, err error) {
 	s := p.Segments[i]
 	state, aborted, from, err := p.beginReplay(t, i)

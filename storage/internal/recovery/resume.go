@@ -10,15 +10,17 @@ import (
 	"seedlog/storage/producer"
 )
 
-// resumption is the state of a recovery that begins at the folder's segment point.
+// resumption is the state of a recovery that begins at a segment point: a stored position inside a segment, up
+// to which the log is durable (see [folder.SegmentPoint]).
 type resumption struct {
 	inner   *folder.SegmentPoint // the segment point, or nil if it is absent or does not match the log
 	raised  bool                 // the segment point has raised the recovery point
 	resumed *segment.Segment     // the segment that was checked from the point on, or nil
 }
 
-// readSegmentPoint raises the recovery point to the segment point. It removes a segment point that does not
-// match the log, because later appends could make it match without being durable.
+// readSegmentPoint reads the segment point and, after a crash, raises the recovery point to it. If the segment
+// point does not match the log's batches, its file is removed. Otherwise later appends could happen to match
+// it, and would be taken for durable.
 func (p *loading) readSegmentPoint(t *task.T) error {
 	if _, exists := p.sizes[layout.SegmentPointFile]; !exists {
 		return nil
@@ -41,7 +43,8 @@ func (p *loading) readSegmentPoint(t *task.T) error {
 	return nil
 }
 
-// fits reports whether a segment of the log begins with the prefix. Other software may have changed the log.
+// fits reports whether a segment of the log still begins with the batches that x describes. Other software,
+// such as Kafka, may have changed the log since x was stored.
 func (p *loading) fits(t *task.T, x *segment.Prefix) (bool, error) {
 	i := segment.Floor(p.Segments, x.Base)
 	if i < 0 || p.Segments[i].Base != x.Base || p.Segments[i].Size() < x.Bytes || p.noEpochs {

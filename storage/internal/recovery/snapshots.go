@@ -10,10 +10,10 @@ import (
 	"seedlog/storage/producer"
 )
 
-// settleSnapshots removes unreliable producer snapshots and syncs the rest, before the recovery point passes
-// them. Snapshots above the log end describe lost batches and are removed, and so are damaged ones from the
-// recovery point on. Intact ones above it are rewritten, since an earlier sync may have failed. The caller
-// must sync the directory, because later starts do not check these snapshots again.
+// settleSnapshots checks the producer snapshots at or above the recovery point. It removes those that are
+// damaged, and those above the log end, which describe lost batches. It rewrites and syncs the intact ones
+// above the recovery point, since an earlier sync may have failed. The caller must sync the directory, because
+// no later startup checks a snapshot once the recovery point has passed it.
 func (p *loading) settleSnapshots(t *task.T) error {
 	list, err := p.Folder.Snapshots(t)
 	if err != nil {

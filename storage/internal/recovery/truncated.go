@@ -9,8 +9,9 @@ import (
 	"seedlog/storage/internal/segment"
 )
 
-// An old copy of a segment may end with uncommitted records that the replica has truncated since. Their offsets now
-// belong to other records. Loading sets such a tail aside, which leaves missing offsets for the repair.
+// A segment that was restored from an old backup may end with uncommitted records that the replica truncated
+// after the backup was taken. Their offsets now belong to other records. Loading moves such a tail to a -stray
+// folder, and package repair then fetches the missing offsets from another replica.
 
 var errTruncatedRecords = errors.New("the segment ends with records of another leader epoch, so it may be a copy from before a truncation")
 

@@ -17,17 +17,21 @@ import (
 	"seedlog/storage/internal/segment"
 )
 
-// adoption is the replacement of a log's offsets below a bound by those of one peer.
+// adoption is one run of RepairExpired: it replaces the log's records below the offset a.below with those of
+// one peer.
 type adoption struct {
 	Repairer
 	below int64
-	// damaged and intact are the segments that begin below the bound.
+	// damaged and intact are the segments with a base offset less than below.
 	damaged, intact []*segment.Segment
 }
 
-// RepairExpired replaces the records below an offset with those of a single peer. Call it before Repair if
-// tombstones or markers in that range may have expired on some replica. It leaves the holes to Repair if peers
-// have exactly the lost bytes, or if no single peer has all offsets and no segment is outdated.
+// RepairExpired replaces all records at offsets less than below with those of a single peer, if that range is
+// damaged. Call it before Repair if tombstones or markers in the range may have expired on some replica.
+//
+// If the peers have exactly the lost bytes, it returns nil and leaves the holes to Repair. It does the same if
+// no single peer has the whole range, unless a segment is outdated (see segment.ErrOutdated). Then the error
+// is ErrNoCopy.
 func (r Repairer) RepairExpired(t *task.T, below int64, peers []Peer) error {
 	a := adoption{Repairer: r, below: below}
 	for _, s := range r.folder.Segments() {
@@ -63,9 +67,10 @@ func outdated(s *segment.Segment) bool {
 	return len(holes) > 0 && holes[0].Outdated()
 }
 
-// despiteOldEpochs wraps peer so that its batches skip the leader epoch check up to the end of the last
-// missing or outdated segment. The local epoch checkpoint may be from the same old copy. The peer is wrapped
-// only if it agrees with the epoch of the next local batch.
+// despiteOldEpochs wraps peer so that its batches are not compared with the local leader epochs, up to the end
+// of the last missing or outdated segment. Such a segment suggests that an old backup was restored, and the
+// local epoch checkpoint may be just as old. peer is returned unchanged if it disagrees with the epoch of the
+// first local batch after that segment.
 func (a adoption) despiteOldEpochs(t *task.T, peer Peer) Peer {
 	for _, s := range slices.Backward(a.damaged) {
 		holes := s.Holes()
@@ -84,7 +89,8 @@ func (a adoption) despiteOldEpochs(t *task.T, peer Peer) Peer {
 	return peer
 }
 
-// mayDiffer reports whether a hole below the bound may have held other records than the peers have.
+// mayDiffer reports whether a hole of s that begins before a.below may have held records that differ from the
+// peers'.
 func (a adoption) mayDiffer(t *task.T, s *segment.Segment, peers []Peer) bool {
 	x, _, err := a.stableExtent(t, s)
 	return err != nil || outdated(s) || slices.ContainsFunc(x.Holes, func(h segment.Hole) bool {
@@ -176,8 +182,8 @@ func (a adoption) scan(t *task.T, x *segment.Extent, visit func(b *segment.Batch
 	return part, nil
 }
 
-// apply writes the patches, those of damaged segments last. Until then no consumer can read the whole log, and
-// after a crash the holes are found again.
+// apply writes the patches, those of damaged segments last. The remaining damage keeps consumers from reading
+// through a half-replaced log, and makes the repair run again after a crash.
 func (a adoption) apply(t *task.T, patches map[*segment.Segment]*patch) error {
 	unloaded := a.log.Snapshot().Unloaded
 	if unloaded {

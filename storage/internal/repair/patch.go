@@ -26,10 +26,12 @@ type PeerData struct {
 // AbortedTxn is a producer's transaction from an offset on, up to its abort marker.
 type AbortedTxn struct{ ProducerID, FirstOffset int64 }
 
-// patch produces the contents of a hole. It holds no batches, so a hole may be of any size.
+// patch generates the batches that replace a hole (a damaged part of a segment). It streams them from the
+// peers instead of keeping them in memory, so a hole may be of any size.
 //
-// Two replicas that have the same leader epoch at an offset have the same history up to there. So a
-// peer's batch is accepted if the local epoch cache agrees with it, whatever the peer's role.
+// Two replicas that have the same leader epoch at an offset have the same history up to there. So a peer's
+// batch is accepted if the local epoch cache has the same epoch for its offsets, whether the peer is the
+// leader or a follower.
 type patch struct {
 	segment.Hole
 	epochs epoch.Cache
@@ -146,7 +148,7 @@ func (p *patch) take(data PeerData, at int64, emit func([]byte) error) (int64, e
 	return at, nil
 }
 
-// accepts reports whether a peer's batch belongs into the hole.
+// accepts reports whether a peer's batch may be used to fill the hole.
 func (p *patch) accepts(b *segment.Batch, sameHistory bool) bool {
 	listed := p.epochs.EpochFor(b.LastOffset())
 	sameHistory = sameHistory || b.LeaderEpoch == listed || b.LeaderEpoch == epoch.None || b.LastOffset() < p.deletedBelow && b.LeaderEpoch >= p.Epoch

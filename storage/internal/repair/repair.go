@@ -222,9 +222,9 @@ func patched(t *task.T, x *segment.Extent, patches []*patch, aborted []index.Txn
 	return copyTo(x.Size)
 }
 
-// RepairBelow repairs the part of a hole that lies below the offset at which the log has diverged
-// from the peers. The next Survey finds the rest. It reports false without an error if the peers
-// have that part, but it cannot be written in place.
+// RepairBelow repairs the hole that contains offset, but only the part below offset. It is for a log that
+// diverges from the peers at offset. The next Survey finds the rest of the hole. RepairBelow returns false and
+// no error if the peers have the batches, but they cannot be written over the damaged bytes in place.
 func (r Repairer) RepairBelow(t *task.T, offset int64, peers []Peer) (repaired bool, err error) {
 	s, h := segment.HoleOf(r.folder.Segments(), offset)
 	if s == nil {

@@ -2,11 +2,12 @@
 // three steps, while the rest of the log keeps serving:
 //
 //	suspect   a read or Scrub meets a bad batch, and marks the segment
-//	Survey    reads the whole segment and records its holes
+//	Survey    reads the whole segment and records its holes, the damaged ranges
 //	Repair    fills each hole with batches from other replicas
 //
-// A log whose recovery needs the damaged batches is unloaded. It is surveyed and repaired in the same
-// way, and then loaded again. Salvage gives up what no replica has.
+// If recovery at startup needs the damaged batches, the log stays offline and is called unloaded. It is
+// surveyed and repaired in the same way, and then loaded again. If no replica has the damaged batches, Salvage
+// removes them so that the rest can be read.
 package repair
 
 import (
@@ -31,7 +32,8 @@ type InPlace interface {
 	// Fail takes the log offline, and returns the error to report to callers.
 	Fail(t *task.T, err error) error
 
-	// Damaged and Repaired report offsets and their bytes. They must not wait.
+	// Damaged and Repaired announce that a range of offsets, of the given size in bytes, was found damaged or was
+	// repaired. They must not block.
 	Damaged(r segment.Range, bytes int64, cause error)
 	Repaired(r segment.Range, bytes int64)
 }
@@ -43,7 +45,8 @@ type Repairer struct {
 	folder *folder.Folder
 }
 
-// New returns the repairer of a log. The log's Err must be nil while it is unloaded.
+// New returns the repairer of a log. The log's Err method must return nil even if damage has kept the log from
+// loading, so that such a log can be repaired.
 func New(log logview.Log, host InPlace, f *folder.Folder) Repairer {
 	return Repairer{log, host, f}
 }
@@ -65,7 +68,8 @@ func (r Repairer) stableExtent(t *task.T, s *segment.Segment) (x segment.Extent,
 	return x, cuts, err
 }
 
-// whileUnchanged calls fn within Exclusive, unless the segment was cut or left the log.
+// whileUnchanged calls fn within Log.Exclusive. It returns ErrInterrupted instead if the log is out of
+// service, no longer has s, or has a Snapshot.Cuts other than cuts.
 func (r Repairer) whileUnchanged(t *task.T, s *segment.Segment, cuts int64, fn func() error) error {
 	return r.log.Exclusive(t, func() error {
 		if v := r.log.Snapshot(); r.log.Err() != nil || v.Cuts != cuts || !slices.Contains(v.Segments, s) {

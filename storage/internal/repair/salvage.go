@@ -20,8 +20,8 @@ type Salvaged struct {
 	Cause           error
 }
 
-// Salvage removes the damaged batches from a surveyed segment of an unloaded log, after a backup. The
-// log must use reader as its disk.
+// Salvage copies s to a backup file, and then removes the damaged batches that a survey has found in s. The
+// log must be unloaded, and must use reader as its disk.
 func (r Repairer) Salvage(t *task.T, s *segment.Segment, recoveryPoint int64, dryRun bool, reader *Rereader) (done []Salvaged, err error) {
 	x, err := r.folder.Extent(s)
 	if err != nil || len(x.Holes) == 0 {

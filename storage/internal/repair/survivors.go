@@ -21,7 +21,8 @@ type survivor struct {
 	segment.Range
 	pos, end int64
 	epoch    int32
-	// weight is 1, and 1 more for each neighbor that confirms its offsets.
+	// weight rates how trustworthy the batch's offsets are: 1, plus 1 for each neighboring batch whose offsets
+	// adjoin them.
 	weight int
 }
 
@@ -112,8 +113,8 @@ func (s *survivorSearch) offsetAt(t *task.T, pos int64) (int64, bool) {
 // intactRun reads consecutive batches with right CRCs. It returns those that fit the hole, and the
 // position after the last one.
 func (s *survivorSearch) intactRun(t *task.T, pos, end int64) (run []survivor, after int64) {
-	// Both are the offset after the previous batch. stated comes from its header, and counted from adding up the
-	// batches of the run.
+	// stated and counted are two estimates of the offset after the previous batch. stated comes from that batch's
+	// header, and counted from adding up the batches of the run.
 	stated, counted := int64(-1), int64(-1)
 	if pos == s.hole.Pos {
 		stated, counted = s.hole.From, s.hole.From
@@ -155,7 +156,8 @@ func (s *survivorSearch) intactRun(t *task.T, pos, end int64) (run []survivor, a
 	return run, pos
 }
 
-// fits reports whether a batch's offsets and leader epoch belong into the hole, above its first offset.
+// fits reports whether a batch's offsets lie within the hole, above the hole's first offset, and its leader
+// epoch is plausible there.
 func (s *survivorSearch) fits(b *segment.Batch) bool {
 	h, listed := &s.hole, s.Epochs.EpochFor(b.LastOffset())
 	sameEpoch := b.LeaderEpoch == listed || b.LeaderEpoch == epoch.None || listed == epoch.None && b.LeaderEpoch >= h.Epoch
@@ -170,8 +172,8 @@ func (s *survivorSearch) isValue(t *task.T, pos, n int64) bool {
 	return err == nil && bytes.Equal(before, length)
 }
 
-// ascending returns the survivors with ascending offsets that have the largest weight together. The
-// others have a damaged offset, or a misdirected write has put them there.
+// ascending returns the subsequence of found that has ascending offsets and the largest total weight. The
+// batches left out have a damaged offset, or come from a write that the disk put in the wrong place.
 func ascending(found []survivor) (chosen []survivor) {
 	type chain struct{ last, weight int }
 	var best []chain // ascending by end offset and by weight

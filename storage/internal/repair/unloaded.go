@@ -27,7 +27,7 @@ func (r Repairer) StillDamaged(t *task.T) bool {
 	})
 }
 
-// putBack reports whether the folder has a segment where the last survey found none.
+// putBack reports whether a segment that the last survey found missing has since reappeared in the folder.
 func (r Repairer) putBack(t *task.T) bool {
 	infos, _ := r.folder.Disk().ReadDir(t, r.folder.HeldPath())
 	segs := r.folder.Segments()
@@ -37,12 +37,12 @@ func (r Repairer) putBack(t *task.T) bool {
 	})
 }
 
-// SurveyFiles lists the segments and epochs of an unloaded log, and searches for holes from the newest segment
-// backwards. With salvage it searches all segments. Otherwise it stops at the first damage, but not before it
-// has reached the oldest outdated segment.
+// SurveyFiles lists the segments and epochs of a log that damage has kept from loading, and searches for holes
+// from the newest segment backwards. If salvage is set, it searches all segments. Otherwise it stops once it
+// has found damage and has also covered every outdated segment (see segment.ErrOutdated).
 //
-// A missing segment is listed as a single hole. Without salvage, so is an outdated segment. SurveyFiles writes
-// nothing. Call it within Log.Exclusive.
+// A missing segment is listed as a single hole. So is an outdated one, unless salvage is set. SurveyFiles
+// writes nothing. Call it within Log.Exclusive.
 func (r Repairer) SurveyFiles(t *task.T, salvage bool) (segs []*segment.Segment, epochs epoch.Cache, err error) {
 	infos, err := r.folder.Disk().ReadDir(t, r.folder.HeldPath())
 	if err != nil {

@@ -10,8 +10,8 @@ import (
 // ErrCorrupt means that bytes that were durable are damaged.
 var ErrCorrupt = errors.New("log is corrupt")
 
-// ErrOutdated is the cause of a hole that is an old copy of a segment. Its batches are intact, but may hold
-// records that compaction has since removed.
+// ErrOutdated is the Hole.Cause for a segment that is an obsolete version, such as one restored from a backup.
+// Its batches are intact, but may hold records that compaction has since removed.
 var ErrOutdated = errors.New("the segment has changed since the last compaction, so it may be an old copy")
 
 // Range is the offsets [From, To).
@@ -22,7 +22,8 @@ type Hole struct {
 	Range
 	Pos, End int64
 	Epoch    int32 // of the batch before it, or 0
-	// Open means that the hole reaches the recovery point of an unloaded log, so its size is unknown.
+	// Open means that the hole's true size is unknown, because it extends to the recovery point of a log that
+	// could not be loaded.
 	Open bool
 	// Missing means that the segment has no bytes, and perhaps no file. End is then its former size, or 0.
 	Missing bool
@@ -54,7 +55,7 @@ func (s *Segment) Doubtful() bool {
 // Writable reports whether the hole's bytes can be overwritten in place.
 func (h *Hole) Writable() bool { return !h.Missing && !h.Outdated() && !errors.Is(h.Cause, disk.ErrIO) }
 
-// Outdated reports whether the hole is an old copy of its segment.
+// Outdated reports whether the hole's cause is ErrOutdated.
 func (h *Hole) Outdated() bool { return errors.Is(h.Cause, ErrOutdated) }
 
 // Suspect records that a read at offset found damage. It reports whether the segment was not suspected before.
@@ -73,8 +74,8 @@ func (s *Segment) Suspected() bool {
 	return s.suspected
 }
 
-// Surveyed stores the holes that a survey found and clears the suspicion. It returns the offset of the read
-// that failed.
+// Surveyed stores the holes that a scan of the whole segment has found, and clears the mark that Suspect set.
+// It returns the offset that Suspect recorded.
 func (s *Segment) Surveyed(holes []Hole) (failedAt int64) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -85,7 +86,8 @@ func (s *Segment) Surveyed(holes []Hole) (failedAt int64) {
 // SetHoles sets the known holes. The segment must not be shared yet.
 func (s *Segment) SetHoles(holes []Hole) { s.holes = holes }
 
-// Filled forgets the hole at the position. The segment stays suspected until a survey confirms that.
+// Filled forgets the hole at the given position after its repair. The segment stays suspected until another
+// scan confirms the repair (see Surveyed).
 func (s *Segment) Filled(pos int64) {
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -113,8 +113,9 @@ func (s *Segment) Rebuild(t *task.T, intervalBytes int32) (*Segment, error) {
 	return shadow, err
 }
 
-// CompleteIndexes loads the offset and time indexes of a sealed segment. If they are incomplete, it calls
-// before and replaces them with the shadow's. It reports whether it replaced them.
+// CompleteIndexes loads the offset and time indexes of a sealed segment, and compares them with the rebuilt
+// ones in shadow (see Shadow). If they are incomplete, it replaces them with the rebuilt ones and returns
+// true. It calls the function before just ahead of writing the files.
 func (s *Segment) CompleteIndexes(t *task.T, shadow *Segment, before func() error) (replaced bool, err error) {
 	shadow.noteTime(true)
 	offsets, times, err := s.readTables(t)

@@ -1,7 +1,8 @@
 package segment
 
-// Messages of magic 0 and 1. The header of a compressed one has only its last offset, so ParseBatch shows it
-// as one record after a gap. Code that needs its first offset uses Widen.
+// This file handles messages of magic 0 and 1. A compressed message holds several records, but its header has
+// only the last offset. So ParseBatch reports it as a single record that follows an offset gap. Code that
+// needs the first offset uses Widen.
 
 import (
 	"errors"
@@ -42,8 +43,9 @@ func (b *Batch) CheckCRC(whole []byte) error {
 	return err
 }
 
-// Widen gives a compressed message the offsets and the count of its records. It returns ErrBadBatch if they
-// contradict the header. Any other batch stays as it is, and so does one that cannot be decompressed.
+// Widen sets the base offset, last offset delta and count of b, a compressed message of magic 0 or 1, from the
+// records inside it. whole holds the bytes of b. Widen returns ErrBadBatch if the records contradict the
+// header. It leaves b unchanged if b is any other kind of batch, or cannot be decompressed.
 func (b *Batch) Widen(whole []byte) error {
 	if b.Magic >= record.MagicV2 {
 		return nil
@@ -105,7 +107,7 @@ func (v *verifier) verifyLegacy(t *task.T, sc *Scanner, b Batch) error {
 	if err := sc.Widen(t, &b); err != nil {
 		return err
 	}
-	// A replica that began at a log start offset inside a compressed message has all of that message.
+	// If a replica began copying at an offset inside a compressed message, it stored the whole message.
 	if b.BaseOffset < v.Next && b.Pos > 0 {
 		return fmt.Errorf("%w at position %d: offset %d where %d is next", ErrBadBatch, b.Pos, b.BaseOffset, v.Next)
 	}

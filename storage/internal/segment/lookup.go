@@ -97,7 +97,7 @@ func (s *Segment) FloorTime(t *task.T, ts int64) (int64, error) {
 	return s.Base + int64(index.TimeAt(page, i).Rel), nil
 }
 
-// FindFrom is the first batch in the positions [pos, limit) whose last offset reaches offset.
+// FindFrom returns the first batch in the positions [pos, limit) whose last offset is at least offset.
 func (s *Segment) FindFrom(t *task.T, pos, offset, limit int64, buf *[]byte) (Batch, bool, error) {
 	f, err := s.files.Acquire(t, &s.log)
 	if err != nil {

@@ -19,7 +19,8 @@ const (
 	// repeatAfter is the delay after which a second read of an offset counts as a client's retry. Earlier reads
 	// are assumed to come from other consumers.
 	repeatAfter = 200 * time.Millisecond
-	// repeatSampleFor is how long an offset is watched before another may take its slot.
+	// repeatSampleFor is how long an offset stays in readHistory.samples, where repeated reads are detected,
+	// before another offset may replace it.
 	repeatSampleFor = 3 * time.Second
 )
 
@@ -70,8 +71,9 @@ func (s *Segment) IsCold(t *task.T, pos, n int64, tail bool) bool {
 	return true
 }
 
-// Distrusts reports whether a read must be verified although it is cached: the segment is
-// doubtful, or a client asks for the offset again, as it does after a wrong CRC.
+// Distrusts reports whether a read at offset must be verified even if it is in the page cache. That is so if
+// the segment has known or suspected damage, or if the read seems to be a client's retry, as after a CRC
+// error. It also samples the read, to recognize later retries.
 func (s *Segment) Distrusts(offset int64, now clock.Instant) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -84,7 +86,8 @@ func (s *Segment) Distrusts(offset int64, now clock.Instant) bool {
 	return repeated || s.suspected || len(s.holes) > 0
 }
 
-// NearTail reports whether real-time readers may soon need the position.
+// NearTail reports whether position pos of s is within ReadAheadBytes of the end of the log segs, so that
+// caught-up readers may soon need it.
 func NearTail(segs []*Segment, s *Segment, pos int64) bool {
 	behind := s.Size() - pos
 	for i := len(segs) - 1; segs[i] != s && behind <= ReadAheadBytes; i-- {

@@ -8,7 +8,7 @@ import (
 	"seedlog/storage/record"
 )
 
-// ScanFile visits the batches of a .log file that reach the offset from, until visit returns false.
+// ScanFile calls visit for each batch of the .log file f with last offset >= from, until visit returns false.
 func ScanFile(t *task.T, f disk.File, size, from int64, visit func(*record.Header, []byte) bool) (more bool, err error) {
 	sc := NewScanner(f, 0, size, ReplayChunk, nil)
 	for {

@@ -42,7 +42,7 @@ type Segment struct {
 
 	// Guarded by the log's Gate.
 	rollTs      int64 // largest timestamp of the first batch, -1 if unknown
-	foundMs     int64 // modification time of the .log at loading, when it had foundBytes
+	foundMs     int64 // modification time of the .log at loading; foundBytes was its size then
 	foundBytes  task.Int64
 	createdMs   int64
 	sinceIndex  int64 // bytes appended since the last index entry's batch began
@@ -164,7 +164,8 @@ func (s *Segment) Activate(t *task.T, create bool) error {
 	return s.times.activate(t, s.files)
 }
 
-// Note records a batch that was written, or found while rebuilding. The caller holds the log's Gate.
+// Note updates the in-memory indexes and timestamps for b, which was just written or was found while
+// rebuilding. The caller holds the log's Gate.
 func (s *Segment) Note(b *Batch, intervalBytes int32) {
 	last := b.LastOffset()
 	s.untouched = false
@@ -197,7 +198,7 @@ func (s *Segment) noteTime(sealing bool) {
 	s.lastIndexTs = s.maxTs
 }
 
-// offsetKey orders entries by offset and, as both columns grow together, by position.
+// offsetKey returns a sort key for e. Offsets and positions grow together, so the key orders entries by both.
 func offsetKey(e index.Offset) int64 { return int64(e.Rel)<<32 | int64(e.Position) }
 
 // Full reports that an index has no room for the next entry.
@@ -227,7 +228,7 @@ func (s *Segment) Fill() Fill {
 // NewFill returns the fill of an empty segment.
 func NewFill() Fill { return Fill{maxTs: -1, lastIndexTs: -1} }
 
-// Note counts a batch.
+// Note updates the fill for one more batch.
 func (f *Fill) Note(size, maxTs int64, intervalBytes int32) {
 	f.maxTs = max(f.maxTs, maxTs)
 	if f.sinceIndex > int64(intervalBytes) {
@@ -241,7 +242,7 @@ func (f *Fill) Note(size, maxTs int64, intervalBytes int32) {
 	f.sinceIndex += size
 }
 
-// Fits reports whether an offset can be written relative to the base.
+// Fits reports whether offset-s.Base fits in the non-negative 32-bit relative offset of an index entry.
 func (s *Segment) Fits(offset int64) bool {
 	return offset >= s.Base && offset-s.Base <= math.MaxInt32
 }
@@ -292,7 +293,7 @@ func (s *Segment) Close(t *task.T) error {
 	return first
 }
 
-// Walk calls fn for each batch from the position on, below limit, until it returns false.
+// Walk calls fn for each batch in the positions [from, limit), until fn returns false.
 func (s *Segment) Walk(t *task.T, from, limit int64, chunk int, fn func(sc *Scanner, b *Batch) (bool, error)) error {
 	f, err := s.files.Acquire(t, &s.log)
 	if err != nil {

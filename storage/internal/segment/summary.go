@@ -76,7 +76,8 @@ func (s *Segment) StoredSummary() (Summary, bool) {
 	return s.summary, s.summary != (Summary{})
 }
 
-// UpdateSummary notes a summary that is about to be stored. It returns false if that is unnecessary.
+// UpdateSummary records m as the segment's summary, and reports whether the caller must store it. It returns
+// false if the summary is unchanged, or after WithdrawSummary.
 func (s *Segment) UpdateSummary(m Summary) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()

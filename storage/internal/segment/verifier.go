@@ -46,12 +46,12 @@ func IsDamage(err error) bool {
 type verifier struct {
 	*Extent
 	Next int64 // the offset after the previous batch
-	// unlisted is an epoch on which consecutive batches agree although the epoch cache differs, or -1. The cache
-	// is then assumed to be wrong.
+	// unlisted is a leader epoch on which consecutive batches agree although the epoch cache has another for them.
+	// In that case the cache is assumed to be wrong. It is -1 if there is no such epoch.
 	unlisted int32
 }
 
-// Verifier checks batches from the offset next on.
+// Verifier returns a verifier for consecutive batches of x, the first of which is expected at offset next.
 func (x *Extent) Verifier(next int64) verifier { return verifier{x, next, epoch.None} }
 
 // Verify checks a batch that sc has just found.
@@ -118,7 +118,8 @@ func (x *Extent) holeAt(pos int64) bool {
 // Visitor is called for a batch, and returns whether to continue.
 type Visitor func(sc *Scanner, b *Batch) (bool, error)
 
-// Walk verifies and visits the batches that reach the offset. buf is memory to reuse.
+// Walk verifies each batch whose last offset is at least offset, and calls visit for it. buf is memory to
+// reuse.
 func (x *Extent) Walk(t *task.T, offset int64, buf *[]byte, visit Visitor) error {
 	pos, err := x.Segment.Floor(t, offset-1, buf)
 	if err != nil {

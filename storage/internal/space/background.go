@@ -6,17 +6,19 @@ import (
 	"seedlog/clock/task"
 )
 
-// Background work gives way to producers: it is refused while they still have space, and its
-// refusal does not make the directory full. Its large writes never take from the ballast.
+// As the disk fills up, the writes of background work, such as compaction, are refused before those of
+// producers. Such a refusal does not mark the directory as full. Large background writes never take space from
+// the ballast (see ballast.go).
 
-// AdmitCopy returns ErrFull unless n bytes of a new replica fit and leave producers as much space
-// as the reserve has.
+// AdmitCopy checks whether n bytes of a new replica may be written. It returns ErrFull unless twice the
+// reserve would stay free afterwards.
 func (g *Guard) AdmitCopy(t *task.T, n int64) error {
 	return g.admitBackground(t, n, func(r room) bool { return r.ample(n) })
 }
 
-// AdmitTemporary returns ErrFull unless a job that has written held bytes may write n more. It is for files
-// that will allow others to be deleted. With n = 0 it checks whether the job may keep the held bytes.
+// AdmitTemporary checks whether a job may write n more bytes, in addition to the number held that it has
+// written already. If not, it returns ErrFull. It is for jobs such as compaction, whose output allows other
+// files to be deleted. With n = 0 it checks whether the job may keep what it has written.
 func (g *Guard) AdmitTemporary(t *task.T, held, n int64) error {
 	return g.admitBackground(t, n, func(r room) bool { return r.fitsTemporary(held, n, g.Full()) })
 }

@@ -10,8 +10,8 @@ import (
 	"seedlog/disk"
 )
 
-// The ballast holds space that other processes cannot take. Deletions and restarts on a full disk
-// need some.
+// The ballast is a set of filler files that keep disk space from other processes. It is released when the disk
+// is full, because even deleting data and restarting need some free space.
 const (
 	// BallastFile holds blocks. The empty files .ballast-00 and so on hold inodes.
 	BallastFile   = ".ballast"
@@ -139,9 +139,9 @@ func (g *Guard) restoreInodeBallast(t *task.T) error {
 	return nil
 }
 
-// ShrinkBallast frees up to n bytes, and one inode if inode is set. It reports whether it freed anything. It
-// keeps the rest, which the process that filled the disk would otherwise take. If there is no space even to
-// truncate the file, it removes the file.
+// ShrinkBallast frees up to n bytes of the ballast, and one inode if inode is set. It reports whether it freed
+// anything. It frees no more than that, because whichever process filled the disk would take the surplus. If
+// there is no space even to truncate the ballast file, it removes the file.
 func (g *Guard) ShrinkBallast(t *task.T, n int64, inode bool) bool {
 	g.gate.Enter(t)
 	defer g.gate.Leave(t)
@@ -176,8 +176,8 @@ func (g *Guard) releaseInodes(t *task.T, n int) bool {
 	return left < n
 }
 
-// ReleaseBallast removes the whole ballast. That happens when a full disk takes the directory offline; a host may do it
-// earlier. The next startup creates it again if there is space.
+// ReleaseBallast removes the whole ballast. It is called when a full disk takes the directory offline, and may
+// be called earlier. The next startup creates the ballast again if there is space.
 func (g *Guard) ReleaseBallast(t *task.T) error {
 	defer g.holdSpace(t)()
 	g.releaseInodes(t, BallastInodes)
@@ -197,8 +197,8 @@ func (g *Guard) ReleaseBallast(t *task.T) error {
 // ballastStep is the number of logs by which the ballast grows at a time.
 const ballastStep = 32
 
-// growBallast extends the ballast to cover the logs, if that leaves ample room after a write of n bytes. It returns the
-// bytes that it took. The caller holds gate.
+// growBallast extends the ballast to about LogOverheadBytes for each log, provided that r stays ample (see
+// room.ample) after that and a write of n bytes. It returns the number of bytes added. The caller holds gate.
 func (g *Guard) growBallast(t *task.T, r room, n int64) int64 {
 	steps := g.owner.LogCount() / ballastStep
 	if steps == 0 || g.cfg.BallastBytes <= 0 || g.Full() || !r.ample(n) {

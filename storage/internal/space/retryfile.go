@@ -9,10 +9,12 @@ import (
 	"seedlog/storage/internal/layout"
 )
 
-// retryFile is a file of a retryDisk. A write is repeated whole, so a partial one leaves no trace.
+// retryFile is a file opened through a retryDisk. A failed write is repeated in full, which overwrites any
+// part that had succeeded.
 //
-// Some file systems, such as NFS, report a lack of space only from a sync or a close. What was written is in doubt then.
-// A checkpoint is written again, but a log's files take the directory offline, and the next startup verifies them.
+// Some file systems, such as NFS, report a lack of space only from a sync or a close, and earlier writes may
+// then be lost. If that happens to a checkpoint file, the file is written again. If it happens to a log's
+// file, the directory goes offline, and the next startup verifies the log.
 type retryFile struct {
 	disk.File
 	guard    *Guard

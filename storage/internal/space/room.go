@@ -38,9 +38,10 @@ func (r room) fitsPriority(n int64) bool {
 	return r.bytes.free-n >= r.bytes.reserve/2 && r.files.free >= r.files.reserve/2
 }
 
-// fitsTemporary reports whether a job that has written held bytes may write n more. The job must leave
-// producers as much space as it uses, capped at the reserve's size. If producers would be refused even without
-// the job, it may use a quarter of the reserve, since compaction may be the only way to make room.
+// fitsTemporary reports whether a background job may write n more bytes, in addition to the number held that
+// it has written already. Normally min(held+n, reserve) bytes must remain for producers, on top of the
+// reserve. But if producers would be refused even without the job's files, the job may use a quarter of the
+// reserve, since compaction may be the only way to make room.
 func (r room) fitsTemporary(held, n int64, full bool) bool {
 	b, filesFloor := r.bytes, r.files.reserve
 	if full {

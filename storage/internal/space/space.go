@@ -1,6 +1,8 @@
 // Package space keeps a log directory online when its disk runs out of blocks, inodes or descriptors.
 //
-// With a reserve, writes are refused with ErrFull in the order of their importance:
+// The reserve is the free space that producers may not use. The ballast is a set of filler files that are
+// released when the disk is completely full. If a reserve is configured, the least important writes are the
+// first to be refused with ErrFull:
 //
 //	free blocks or inodes below   refused
 //	twice the reserve             background work, as far as it would crowd out producers
@@ -8,8 +10,8 @@
 //	half the reserve              replication, coordinators' appends, new logs
 //	zero                          nothing more: checkpoints and the metadata log use the ballast
 //
-// A quota does not show in the free space. So a call that fails for lack of room counts as zero,
-// until the ballast and a probe file fit again.
+// The free space that a file system reports ignores quotas. So after a call has failed for lack of space, the
+// free space is taken to be zero until the ballast and a test file can be written again.
 package space
 
 import (
@@ -52,7 +54,7 @@ type Owner interface {
 	DescriptorsExhausted(cause error)
 }
 
-// Limits are the sizes of the ballast and of the reserve. With 0 there is none.
+// Limits holds the sizes of the ballast and of the reserve. A size of 0 disables that mechanism.
 type Limits struct{ BallastBytes, ReserveBytes int64 }
 
 // Guard admits the writes to one log directory, and owns its ballast.
@@ -136,10 +138,11 @@ func (g *Guard) Admit(t *task.T, n int64, priority bool) error {
 // FullError is ErrFull with the path.
 func (g *Guard) FullError() error { return fmt.Errorf("%w: %s", ErrFull, g.path) }
 
-// ChargeRoll counts the files of a new segment toward the next measurement.
+// ChargeRoll calls chargeFiles for the files of a new segment.
 func (g *Guard) ChargeRoll() { g.chargeFiles(filesPerRoll) }
 
-// chargeFiles counts files that are about to be created toward the next measurement.
+// chargeFiles deducts files that are about to be created from the inode budget. Using up that budget triggers
+// a new measurement of the free space.
 func (g *Guard) chargeFiles(n int64) {
 	if g.files.Add(-n) < 0 && !g.Full() {
 		g.expires.Store(0)
@@ -203,8 +206,8 @@ func (g *Guard) markFull(t *task.T, n int64, cause error) {
 	g.owner.BecameFull(t, cause)
 }
 
-// holdSpace enters the gate unless t already holds it. That happens when a change of the ballast closes idle
-// files to get a descriptor, and a close reports a lack of space.
+// holdSpace locks g.gate unless t already holds it. t may hold it if it is changing the ballast: that can
+// close idle files to get a descriptor, and a close can report a lack of space.
 func (g *Guard) holdSpace(t *task.T) (leave func()) {
 	if g.gate.Held(t) {
 		return func() {}

@@ -68,7 +68,8 @@ func copyRecords(ctx context.Context, t *testing.T, opts []kgo.Opt) {
 	}
 }
 
-// A pipeline with transactions uses every API that the report reads, and must cause no finding.
+// A transactional pipeline uses every API that the cluster watches for client mistakes. This one is correct,
+// so the cluster's report must be empty.
 func TestExactlyOncePipelineSurvivesChaos(t *testing.T) {
 	expect.Survives(t, 6, func(t *testing.T, cluster *seedlogtest.Cluster) error {
 		const records = 120

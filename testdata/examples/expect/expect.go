@@ -48,8 +48,9 @@ func BugOnlyUnderChaos(t *testing.T, app App) {
 	})
 }
 
-// Survives checks that a correct application passes without findings on some seeds. The variable SEEDS
-// replaces their number, and FIRST_SEED the first one.
+// Survives runs app under seedlogtest.Chaos with the given number of seeds. Each run must succeed and leave
+// the cluster's report empty. The environment variable SEEDS overrides that number, and FIRST_SEED sets the
+// first seed.
 func Survives(t *testing.T, seeds int, app func(*testing.T, *seedlogtest.Cluster) error, opts ...seedlogtest.Option) {
 	first := fromEnvironment(t, "FIRST_SEED", 0)
 	for i := range fromEnvironment(t, "SEEDS", seeds) {
@@ -88,7 +89,8 @@ func passes(t *testing.T, cluster *seedlogtest.Cluster, err error) {
 	}
 }
 
-// OneFinding reports whether a report has just one finding, of this kind and client and with a text in its problem.
+// OneFinding reports whether report has exactly one finding, with the given kind and clientID and a Problem
+// that contains text.
 func OneFinding(report []seedlogtest.Finding, kind seedlogtest.FindingKind, clientID, text string) bool {
 	return len(report) == 1 && report[0].Kind == kind && report[0].ClientID == clientID && strings.Contains(report[0].Problem, text)
 }

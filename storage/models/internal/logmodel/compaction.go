@@ -33,7 +33,7 @@ func runCompaction(t *model.T) {
 	k.run(rounds)
 }
 
-// drawWrites draws batches with the keys lo to hi.
+// drawWrites generates random batches with the keys lo to hi.
 func drawWrites(r *rand.Rand, lo, hi int) []keyedWrite {
 	writes := make([]keyedWrite, 6+r.IntN(20))
 	for i := range writes {
@@ -115,7 +115,8 @@ type keyedWrite struct {
 	NewEpoch bool
 }
 
-// keyedRound is one run of the process. It crashes before a file operation, counted from 1.
+// keyedRound describes one run of the simulated process. CrashAt and RecoveryCrash each give the number of the
+// file operation, counted from 1, before which the process crashes.
 type keyedRound struct {
 	Writes                 []keyedWrite
 	CrashAt, RecoveryCrash int
@@ -197,8 +198,9 @@ func (k *keyedModel) compare(t *task.T, l *storage.Log) {
 	expect("sequences", sequences, k.sequences)
 }
 
-// boot loads the log and calls main. The process ends before the crashAt-th file operation; main
-// may set another count.
+// boot starts a simulated process that loads the log, compares it with the model and calls main. The process
+// is killed before its crashAt-th file operation; main can reset that countdown through its pointer argument.
+// If power is set, a power loss follows.
 func (k *keyedModel) boot(crashAt int, power bool, main func(t *task.T, l *storage.Log, crashAt *int)) {
 	k.m.boot(func(t *task.T, env storage.Env) {
 		env.Disk = k.m.crashing(env.Disk, &crashAt)

@@ -32,7 +32,8 @@ func (m *spec) verifyFiles() {
 	}
 }
 
-// verifySegment compares a segment with the first of the batches, and returns the others.
+// verifySegment checks that a segment holds a prefix of the expected batches, and returns the batches after
+// that prefix.
 func (m *spec) verifySegment(base int64, rest []batch) []batch {
 	path := layout.SegmentName(logFolder, base, layout.LogSuffix)
 	content, _ := m.mc.d.ReadFile(path)

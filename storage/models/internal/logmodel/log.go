@@ -22,7 +22,7 @@ type batch struct {
 	bytes []byte
 }
 
-// spec is the log as a slice.
+// spec is the expected state of the log, with its batches in a plain slice.
 type spec struct {
 	batches []batch
 	start   int64
@@ -81,7 +81,7 @@ func (m *spec) drop(start int64) {
 	m.hw = max(m.hw, m.start)
 }
 
-// live are the batches that reach above the log start.
+// live returns the batches that have an offset at or above the log start.
 func (m *spec) live() []batch {
 	i := 0
 	for i < len(m.batches) && m.batches[i].NextOffset() <= m.start {

@@ -60,8 +60,8 @@ func (m *machine) segmentBytes() map[string]string {
 	return out
 }
 
-// lose removes or truncates derived files. It draws the odds for each kind of file, so that a run may
-// lose all of one kind, some or none.
+// lose removes or truncates random files among those that isDerived accepts. It picks a separate probability
+// for each kind of file, so that a run may lose all files of a kind, some or none.
 func (m *machine) lose(r *rand.Rand) {
 	odds := map[string]int{}
 	for _, dir := range []string{logDir, logFolder} {
@@ -98,8 +98,9 @@ func (m *machine) loseAll() {
 	}
 }
 
-// compactAsKafka removes from the sealed segments the batches that Seedlog's cleaner keeps but Kafka's does
-// not: empty batches, and markers without data. It keeps the last batch below the offset.
+// compactAsKafka removes the batches that Seedlog's cleaner keeps but Kafka's does not: empty batches, and
+// markers of transactions without data. It rewrites the sealed segments that end at or before the offset
+// below, and always keeps the last batch of that range.
 func (m *machine) compactAsKafka(below int64) {
 	segments := m.segmentBytes()
 	names := slices.Sorted(maps.Keys(segments))
@@ -209,7 +210,8 @@ func (k *keyedModel) playLoss(r lossRound) {
 		after := observeLog(t, l)
 		expect("log start", after.start, before.start)
 		expect("newest timestamp", after.newestMs, before.newestMs)
-		// A transaction whose batches are all deleted is forgotten with the snapshots.
+		// Once all batches of a transaction are deleted, only the producer snapshots know it, so losing them loses the
+		// transaction.
 		if after.stable != before.stable && (before.stable > before.start || after.stable < before.stable) {
 			failf("the last stable offset went from %d to %d", before.stable, after.stable)
 		}

@@ -1,5 +1,6 @@
-// Package logmodel has the models of a log. They run package storage on a simulated disk, with its own
-// postconditions on, and compare what it serves and stores with a list of batches.
+// Package logmodel holds model-based tests of storage.Log. Each runs random operations on a simulated disk,
+// with the internal assertions of package storage enabled. It compares what the log serves and stores with a
+// plain list of the expected batches.
 package logmodel
 
 import (
@@ -128,7 +129,7 @@ func openDir(t *task.T, env storage.Env, path string) *storage.Dir {
 	return must(storage.OpenDir(t, env, path, storage.DirConfig{RecoveryThreads: 2}))
 }
 
-// hookedDisk calls before ahead of each operation that changes the disk.
+// hookedDisk is a disk that runs its hook, the field before, ahead of each operation that changes the disk.
 type hookedDisk struct {
 	disk.Disk
 	before func(t *task.T)

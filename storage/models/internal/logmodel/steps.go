@@ -118,7 +118,7 @@ func (p process) marker() {
 	p.add(b)
 }
 
-// retry sends one of the last five batches with a producer again.
+// retry resends one of the last five batches that have a producer ID.
 func (p process) retry() {
 	list := slices.DeleteFunc(slices.Clone(p.batches), func(b batch) bool { return !b.HasProducerID() || b.IsControl() })
 	if len(list) == 0 {

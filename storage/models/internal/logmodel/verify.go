@@ -84,7 +84,9 @@ func (m *spec) verifyRead(t *task.T, l *storage.Log) {
 	}
 }
 
-// begins reports whether a reported transaction begins with an aborted one, or with a deleted batch before it.
+// begins reports whether got has an acceptable first offset for the aborted transaction want. That is
+// want.FirstOffset, or an offset below the log start with no marker of the same producer between it and want's
+// marker.
 func (m *spec) begins(got storage.AbortedTxn, want index.Txn) bool {
 	if got.FirstOffset >= m.start {
 		return got.FirstOffset == want.FirstOffset
@@ -177,7 +179,7 @@ func (m *spec) verifyEpochs(l *storage.Log) {
 	}
 }
 
-// verifyProducers compares the next sequences.
+// verifyProducers compares each producer's next sequence number in the log with the model's.
 func (m *spec) verifyProducers(l *storage.Log) {
 	got := map[int64]int32{}
 	for _, e := range l.Producers() {

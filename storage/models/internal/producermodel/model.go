@@ -1,4 +1,5 @@
-// Package producermodel compares a partition's producer state with a search of its whole log.
+// Package producermodel is a model-based test of producer.State. It compares the state's answers with those of
+// a naive implementation that searches the whole log each time.
 package producermodel
 
 import (

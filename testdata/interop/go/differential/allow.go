@@ -6,8 +6,9 @@ import (
 	"strings"
 )
 
-// An allowance explains a difference from Kafka. Its patterns match whole strings, and * stands
-// for any text. A|B stands for either word.
+// An allowance accepts and explains a known difference from Kafka. Its fields cases and difference are
+// patterns that must match a whole string. In them, * matches any text, and A|B matches the word A or the word
+// B.
 type allowance struct {
 	cases      string // the case's name
 	difference string // a line as it is printed: "PATH: seedlog=VALUE kafka=VALUE"

@@ -6,7 +6,8 @@ type suite struct {
 	// Settings are lines added to the server.properties of both brokers. $address and $controller
 	// stand for the two listener addresses, and $directory for a broker's own. Suites with equal settings share a pair of brokers.
 	Settings string
-	// admin prepares the brokers, and sends the requests unless the suite calls pair.as.
+	// admin is the login that prepares the brokers. It also sends the suite's requests, unless the suite calls
+	// pair.as.
 	admin   login
 	run     func(*pair)
 	allowed []allowance

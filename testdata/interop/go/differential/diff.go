@@ -26,7 +26,8 @@ func differences(seedlog, kafka fields) []string {
 	if differs("Connection") {
 		return []string{line("Connection")}
 	}
-	// cause is the outermost differing error code around path, or else path.
+	// cause returns the path of the outermost ErrorCode that differs among the structs that enclose path. If none
+	// differs, it returns path.
 	cause := func(path string) string {
 		for i := range len(path) {
 			if (i == 0 || path[i-1] == '.') && differs(path[:i]+"ErrorCode") {

@@ -73,7 +73,7 @@ func (b *broker) parse(v reflect.Value, tokens []string) []string {
 	return rest
 }
 
-// repeat formats the numbers 0 to n-1 as list elements.
+// repeat applies format to each number from 0 to n-1, and joins the results with spaces.
 func repeat(n int, format string) string {
 	var b strings.Builder
 	for i := range n {

@@ -277,7 +277,8 @@ func callEverything(p *pair, name, rights string) {
 	callListener(p, "controller, "+rights, slices.Concat(controllerCalls, sharedCalls))
 }
 
-// callListener fails if Seedlog lists an API that has no call.
+// callListener sends calls to both brokers and compares the responses. It exits the program if Seedlog's
+// ApiVersions response lists an API that calls does not cover.
 func callListener(p *pair, name string, calls []apiCall) {
 	for _, api := range p.seedlog.do(kmsg.ApiVersions, 0, ``).(*kmsg.ApiVersionsResponse).ApiKeys {
 		if !slices.ContainsFunc(calls, func(c apiCall) bool { return c.key.Int16() == api.ApiKey }) {

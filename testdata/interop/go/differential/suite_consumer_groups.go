@@ -18,7 +18,8 @@ var consumerGroupsAllowed = []allowance{
 	{"*: empty consumer group", "Generation: *", "Generations continue from the epoch, so that no number is used twice."},
 }
 
-// joinFields make a heartbeat a join. The range assignor leaves no choice of partitions.
+// joinFields are the fields of a heartbeat that joins a group. They select the range assignor, so that both
+// brokers must assign the same partitions.
 const joinFields = ` RebalanceTimeoutMillis:60000 SubscribedTopicNames:[~p] Topics:[] ServerAssignor:range `
 
 func consumerGroups(p *pair) {

@@ -30,7 +30,7 @@ const (
 	counting = `{SubtopologyID:0 SourceTopics:[~in] StateChangelogTopics:[{Topic:~store}]}`
 )
 
-// joining makes a heartbeat a join with these subtopologies.
+// joining returns the fields of a heartbeat that joins a group with the given subtopologies.
 func joining(subtopologies string) string {
 	return noTasks + `RebalanceTimeoutMillis:60000 Topology:{Epoch:1 Subtopologies:[` + subtopologies + `]} `
 }
@@ -251,7 +251,8 @@ func groupSettings(p *pair) {
 	p.send("overrides", kmsg.DescribeConfigs, 4, `IncludeSynonyms:true Resources:[{ResourceType:32 ResourceName:~r}]`)
 }
 
-// streamsACLs sends heartbeats that need internal topics with one more permission each time.
+// streamsACLs repeats a heartbeat whose topology needs internal topics, and grants one more permission each
+// time.
 func streamsACLs(p *pair) {
 	const allow, topics, groups = kmsg.ACLPermissionTypeAllow, kmsg.ACLResourceTypeTopic, kmsg.ACLResourceTypeGroup
 	p.create("in", 2, "")

@@ -2,7 +2,8 @@ package main
 
 import "github.com/twmb/franz-go/pkg/kmsg"
 
-// timeouts sends every request that has a timeout with 0 and -1, the defaults of several clients.
+// timeouts sends each request that has a timeout field with that field set to 0 and to -1, the defaults of
+// several clients.
 func timeouts(p *pair) {
 	p.create("p", 1, "")
 	p.set("$batch", batch())

@@ -217,7 +217,7 @@ func Parse() Args {
 	return a
 }
 
-// Run returns the indices [from, to) that codec k of the list writes.
+// Run returns the range [from, to) of the records that are to be written with a.Codecs[k].
 func (a Args) Run(k int) (from, to int) {
 	return k * a.N / len(a.Codecs), (k + 1) * a.N / len(a.Codecs)
 }

@@ -138,8 +138,9 @@ func cpuSeconds(pid int) float64 {
 	return time.Duration(t.Nano()).Seconds()
 }
 
-// pace calls send at a fixed rate until the end. send gets the time from which latency counts: a
-// late call counts from when it was due, unless the delay is this process's own timer.
+// pace calls send rate times a second until end. It passes the time from which to measure latency. That is
+// when the call was due, so that delays caused by earlier calls count. If pace itself overslept that time, it
+// is when pace woke up.
 func pace(rate float64, end time.Time, send func(start time.Time)) {
 	interval := time.Duration(float64(time.Second) / rate)
 	var woke time.Time
