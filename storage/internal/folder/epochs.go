@@ -140,3 +140,6 @@ func (e *Epochs) TruncationPoints() (offsets []int64) {
 	}
 	return offsets
 }
+
+// HasCopy reports whether the copy of the epochs is intact. If so, neither Kafka nor an earlier release ran last.
+func (e *Epochs) HasCopy() bool { return e.copied }

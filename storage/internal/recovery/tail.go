@@ -39,7 +39,7 @@ func (p *loading) checkTailHeader(t *task.T, i int, sc *segment.Scanner, b *segm
 // acceptGap reports whether compaction explains the gap before a batch. next is the offset that follows the batch.
 func (p *loading) acceptGap(b *segment.Batch, next int64) bool {
 	// Kafka and earlier releases do not write layout.GapMarker.
-	unmarked := p.adopted() && (p.Settings.Compact || p.Cleaned > 0) || p.earlierGap && !oneBitApart(b.BaseOffset, p.End)
+	unmarked := p.adopted() && !p.Folder.Epochs.HasCopy() && (p.Settings.Compact || p.Cleaned > 0) || p.earlierGap && !oneBitApart(b.BaseOffset, p.End)
 	switch p.earlierGap = true; {
 	case next >= b.NextOffset():
 		return true
