@@ -40,6 +40,9 @@ func checkDropped(r *harness.Run, s *harness.Server, f storage.ProducersDropped)
 	if own := s.Recovery.ParseEpochs(f.Path); f.Epoch < 0 && len(own) > 0 && own[0].Start == f.Offset-1 && s.Recovery.ParseLogs(f.Path).LogEndOffset() >= f.Offset {
 		f.Epoch = own[0].Epoch
 	}
+	if m := r.Cluster.Partition(name); m != nil && s.Recovery.ParseLogs(f.Path).LogEndOffset() < m.ExpiredBelow {
+		return nil // the follower may have missed an expired tombstone, and must then copy the whole log again
+	}
 	leader := r.Monitor.Followed(s.Node, name)
 	if leader == nil || f.Epoch < 0 {
 		return nil

@@ -154,6 +154,9 @@ func (s *spec) load(n int) {
 	if n > 0 {
 		s.stored = s.history[n-1]
 	}
+	if n > 1 && s.history[n-2].prepared() && s.history[n-2].asker != nil {
+		s.retrier = *s.history[n-2].asker // the last record lacks the tag if transaction.version has dropped to 0
+	}
 	if s.enter(); s.exists {
 		s.t.Reach("loaded-" + s.state.String())
 	}
