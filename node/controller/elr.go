@@ -137,9 +137,6 @@ func (s *State) fencedLeaveISR() []meta.Record {
 // elrEnds returns the records that clear all ELRs when the feature is disabled. An empty ISR gets the first
 // ELR member as its only member. If there is none, it gets the last known leader, and the partition is marked
 // as recovering because that broker may lack records.
-//
-// The exception is a last known leader that is already active with its replica online. Its election is waiting
-// for the other replicas to report their logs (see recovery.go), so the ISR stays empty.
 func (s *State) elrEnds() []meta.Record {
 	var out []meta.Record
 	for t := range s.image.Topics() {
@@ -152,7 +149,7 @@ func (s *State) elrEnds() []meta.Record {
 			if len(p.ISR) == 0 {
 				if eligible := within(p.Replicas, p.ELR); len(eligible) > 0 {
 					r.ISR = eligible[:1]
-				} else if len(p.LastKnownELR) > 0 && !(s.active(p.LastKnownELR[0]) && s.dirOnline(p, p.LastKnownELR[0])) {
+				} else if len(p.LastKnownELR) > 0 {
 					r.ISR = p.LastKnownELR[:1]
 					r.LeaderRecoveryState = 1
 				}
@@ -161,4 +158,17 @@ func (s *State) elrEnds() []meta.Record {
 		}
 	}
 	return out
+}
+
+// partitionInRecovery returns a partition whose last known leader is available, and whose election waits for log
+// reports. If its last known ELR were cleared, a diverged replica could win that election by a later epoch.
+func (s *State) partitionInRecovery() (topic string, index int, found bool) {
+	for t := range s.image.Topics() {
+		for i, p := range t.Partitions {
+			if len(p.ISR)+len(p.ELR) == 0 && len(p.LastKnownELR) > 0 && s.active(p.LastKnownELR[0]) && s.dirOnline(p, p.LastKnownELR[0]) {
+				return t.Name, i, true
+			}
+		}
+	}
+	return "", 0, false
 }

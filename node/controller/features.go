@@ -87,6 +87,11 @@ func (s *State) featureRecords(r *kmsg.UpdateFeaturesRequest, in Input) ([]meta.
 		if err := s.checkLevel(u, kind, proposed, in); err != nil {
 			return nil, err
 		}
+		if u.Feature == meta.ELRVersionFeature && u.MaxVersionLevel == 0 {
+			if topic, index, found := s.partitionInRecovery(); found {
+				return nil, invalidLevel(u, "Partition %s-%d needs its last known ELR to elect a leader. Retry when it has one.", topic, index)
+			}
+		}
 		if u.Feature != meta.KRaftVersionFeature && u.MaxVersionLevel != s.level(u.Feature, in) {
 			records = append(records, meta.Record{Body: &meta.FeatureLevelRecord{Name: u.Feature, FeatureLevel: u.MaxVersionLevel}})
 		}

@@ -184,7 +184,11 @@ func TestACancelIsRefusedWhileNoReplicaIsKnownToBeComplete(t *testing.T) {
 	o.report(2)
 	w.fence(1)
 	o.restart(1, 0, 9)
-	w.finalize(safeDowngrade, false, meta.ELRVersionFeature, 0)
+	w.finalize(safeDowngrade, false, meta.ELRVersionFeature, 0) // refused during the election
+	w.want("t", "leader=-1 isr=[] elr=[] last=[1] recovering=0")
+	cleared := meta.NewPartitionChange(w.state.image.Topic("t").ID, 0) // as Seedlog 0.3.0 does in that case
+	cleared.LastKnownELR = []int32{}
+	w.append([]meta.Record{w.state.partitionRecord(cleared)})
 	w.want("t", "leader=-1 isr=[] elr=[] last=[] recovering=0")
 	if err := w.move(false); err != kerr.InvalidReplicaAssignment {
 		t.Errorf("cancelled with %v", err)

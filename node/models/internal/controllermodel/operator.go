@@ -120,8 +120,9 @@ func (m *machine) features() {
 		u.MaxVersionLevel, u.UpgradeType = 0, safeDowngrade
 	}
 	req.FeatureUpdates = append(req.FeatureUpdates, u)
-	if resp := m.ask(req).(*kmsg.UpdateFeaturesResponse); resp.ErrorCode != 0 {
-		m.t.Fatalf("level %d: %s", u.MaxVersionLevel, *resp.ErrorMessage)
+	refused := u.MaxVersionLevel == 0 && m.awaitsLogReports()
+	if resp := m.ask(req).(*kmsg.UpdateFeaturesResponse); (resp.ErrorCode != 0) != refused {
+		m.t.Fatalf("level %d gets error %d", u.MaxVersionLevel, resp.ErrorCode)
 	}
 }
 

@@ -54,3 +54,15 @@ func without(list []int32, others ...int32) []int32 {
 
 func within(list, others []int32) []int32   { return without(list, without(list, others...)...) }
 func containsAll(list, others []int32) bool { return len(without(others, list...)) == 0 }
+
+// awaitsLogReports reports whether a partition has no eligible replica, although its last known leader is available.
+func (v view) awaitsLogReports() bool {
+	for t := range v.image.Topics() {
+		for _, p := range t.Partitions {
+			if last := p.LastKnownELR; p.Leader < 0 && len(p.ISR)+len(p.ELR) == 0 && len(last) > 0 && v.active(last[0]) && v.dirOnline(p, last[0]) {
+				return true
+			}
+		}
+	}
+	return false
+}
