@@ -34,7 +34,7 @@ const (
 	ProducerIDs
 	Placements
 
-	// Histories, files and replicas.
+	// Checks of client histories, of files and of replicas.
 	Polls
 	Watermarks
 	Removals
@@ -120,7 +120,7 @@ const (
 	numChecks
 )
 
-// Runs is a set of kinds of random runs.
+// Runs is a bit set of the kinds of randomized simulation runs.
 type Runs uint8
 
 // The kinds of random runs.
@@ -128,9 +128,10 @@ const (
 	SingleRuns Runs = 1 << iota
 	ClusterRuns
 	AllRuns = SingleRuns | ClusterRuns
-	// ContractRuns are judged only by what applications see. They are not part of AllRuns.
+	// ContractRuns are checked using only what client applications observe. They are not part of AllRuns.
 	ContractRuns Runs = 1 << 2
-	// ProfileRuns end with a drill, a restore or a quorum recovery. They are not part of AllRuns.
+	// ProfileRuns end with a disaster recovery drill, such as a restore or a quorum recovery. They are not part of
+	// AllRuns.
 	ProfileRuns Runs = 1 << 3
 )
 

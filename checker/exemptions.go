@@ -20,9 +20,10 @@ const (
 	DamagedLog
 	DroppedWrites
 	MissingIndexes
-	// Deprecated: No longer needed. A replica that starts again gets the producers from another replica.
+	// Deprecated: No longer needed. A replica whose log restarts empty gets the producer state from another
+	// replica.
 	RestartedLog
-	// Deprecated: No longer needed. Snapshots keep the last five batches.
+	// Deprecated: No longer needed. Producer snapshots keep each producer's last five batches.
 	ForgottenBatch
 	CompactedBatch
 	// Deprecated: No longer needed. A follower keeps records below its log start only if its leader confirms them.
@@ -37,7 +38,8 @@ const (
 	UncleanElection
 	TooManyCrashes
 	LostFolder
-	// Deprecated: No longer needed. A voter that has lost metadata does not count until it has caught up.
+	// Deprecated: No longer needed. A voter that has lost metadata does not count toward a majority until it has
+	// caught up.
 	LostMetadata
 	// Deprecated: No longer needed. No replica may miss a tombstone or marker.
 	MissedExpiry
@@ -46,10 +48,11 @@ const (
 	RestartedGroup
 	UncertainSession
 	ReadOnlyDisk
-	// Deprecated: No longer needed. Runs no longer search the history of a log.
+	// Deprecated: No longer needed. Runs no longer search a log's history for a linearizable order.
 	LongHistory
 	ForgottenFence
-	// Deprecated: No longer needed. A repaired index must follow the intervals with which it was written.
+	// Deprecated: No longer needed. A repaired index must respect the index intervals with which it was first
+	// written.
 	RepairedIndex
 	RepairedGap
 	FencedMarker
@@ -60,7 +63,7 @@ const (
 	PrunedSnapshot
 	DeposedShareLeader
 	PendingDownload
-	// Deprecated: No longer needed. An upload is compared with what compaction was seen to leave.
+	// Deprecated: No longer needed. An uploaded segment is compared with the observed result of compaction.
 	CompactedUpload
 	LostShareState
 	WatermarkInGap
@@ -72,7 +75,7 @@ const (
 	InterruptedRestart
 	GatheringSync
 	RestoredMarker
-	// Deprecated: No longer needed. A session counts from the last election of a controller.
+	// Deprecated: No longer needed. A broker's session timeout is measured from the last controller election.
 	SecondElection
 	ShortLagLimit
 
@@ -197,7 +200,7 @@ func Exemptions() (all []Exemption) {
 
 func (e Exemption) String() string { return exemptions[e].name }
 
-// Extent returns what one use covers.
+// Extent returns how much a single use of e excuses.
 func (e Exemption) Extent() Extent { return exemptions[e].extent }
 
 // Reason describes why the excused behavior is correct.

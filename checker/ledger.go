@@ -12,8 +12,8 @@ type Loss struct {
 	Offset int64
 	// First is when the first lost record was committed. All that was committed earlier is kept.
 	First int64
-	// At is when the loss could first be seen, and Last when the last lost record was committed, or
-	// At if that is later. A replaced leader may go on committing for a while.
+	// At is when the loss could first be seen. Last is when the last lost record was committed, but at least At.
+	// Last can exceed At because a replaced leader may go on committing for a while.
 	At, Last int64
 	// Epoch is the first leader epoch after the loss, or 0 on a single broker.
 	Epoch int32
@@ -28,7 +28,8 @@ func (ls Losses) Overlap(from, to int64) bool {
 	return slices.ContainsFunc(ls, func(l Loss) bool { return from <= l.Last && to >= l.First })
 }
 
-// Between reports whether a record that was committed by event from may have been lost by event to.
+// Between reports whether one of the losses may have taken effect during the events [from, to], so that a
+// record committed at the start of that interval may be gone at its end.
 func (ls Losses) Between(from, to int64) bool {
 	return slices.ContainsFunc(ls, func(l Loss) bool { return from <= l.Last && to >= l.At })
 }
@@ -48,7 +49,7 @@ type commit struct {
 	epoch      int32
 }
 
-// cut is a permitted loss. It took the committed records from Offset up to end, which may be none.
+// cut is a permitted loss that removed the committed records in [Offset, end). The range may be empty.
 type cut struct {
 	Loss
 	end int64
@@ -77,8 +78,8 @@ func (g *Ledger) Committed(log string, epoch int32, highWatermark, at int64) {
 	}
 }
 
-// Lost records a permitted loss that cut a log at offset. at is its event number, and epoch the first leader
-// epoch after it.
+// Lost records a permitted loss that truncated the named log at offset. The last two arguments are the event
+// number of the loss and the first leader epoch after it.
 func (g *Ledger) Lost(log string, offset, at int64, epoch int32) {
 	l, x := g.log(log), cut{Loss{Offset: offset, At: at, Last: at, Epoch: epoch}, offset}
 	for i := range l.commits {

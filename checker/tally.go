@@ -68,7 +68,7 @@ func (t *Tally) Counts() Counts {
 type Counts struct {
 	Checks     map[string]Share `json:"checks"`
 	Exemptions map[string]int64 `json:"exemptions"`
-	// Uses divides Exemptions by check. Its keys have the form "check/exemption".
+	// Uses breaks the counts in Exemptions down by check. Its keys have the form "check/exemption".
 	Uses map[string]int64 `json:"uses,omitempty"`
 }
 
@@ -106,7 +106,7 @@ func (n *Counts) Add(o Counts) {
 	}
 }
 
-// Idle lists the checks that apply to these runs but judged nothing.
+// Idle lists the checks that apply to the given kinds of runs, but have not verified a single operation.
 func (n *Counts) Idle(runs Runs) (idle []Check) {
 	for c := range numChecks {
 		if c.Runs()&runs != 0 && n.Checks[c.String()].Judged == 0 {

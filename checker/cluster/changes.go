@@ -84,8 +84,9 @@ func (q *Quorum) Raised(leader int32, offset int64) {
 	}
 }
 
-// Answered checks I35 for an acknowledged voter change. A majority of the new voters must have synced it, so
-// that no later election can undo it.
+// Answered checks I35 when a voter change is acknowledged to the client. The change added v if votes is true,
+// and removed v otherwise. A majority of the new voters must have synced the change, so that no later election
+// can undo it.
 func (q *Quorum) Answered(v Voter, votes bool) {
 	if slices.Contains(q.voters, v) == votes {
 		return
@@ -126,9 +127,9 @@ func (q *Quorum) countSynced(voters []Voter, b *logfile.Batch) (n int) {
 	return n
 }
 
-// checkElection checks I9 for the first batch of an epoch. Its voters must be the latest set in the preceding
-// log, and a majority of them must have granted their vote. If the log starts at a snapshot, only voters
-// records in the log itself are compared.
+// checkElection checks I9 if b is the leader change batch that starts an epoch. The voters that b lists must
+// be the latest voter set in the preceding log, and a majority of them must have granted their vote. If the
+// log starts at a snapshot, b is compared only with a voter set in the log, not with the one in the snapshot.
 func (q *Quorum) checkElection(before []logfile.Batch, b *logfile.Batch, start int64, where string) {
 	if !b.IsControl() {
 		return

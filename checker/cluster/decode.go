@@ -7,8 +7,8 @@ import (
 	"slices"
 )
 
-// The metadata records that matter to the checks, decoded here by the public schemas and not
-// by the broker's code.
+// The metadata records that the checks need. This package decodes them according to Kafka's public schemas,
+// without using the broker's code.
 type (
 	// ID is the UUID of a topic, a directory or a broker incarnation.
 	ID = [16]byte

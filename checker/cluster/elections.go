@@ -12,9 +12,9 @@ func (s *State) Unclean(topic string) bool {
 	return v == "true" || !ok && s.DefaultUnclean || slices.Contains(s.AskedUnclean, topic)
 }
 
-// checkElection checks I3: a new leader comes from the ISR or the ELR. Another replica may be elected if all
-// of those have just returned from a crash or lost their directory, or if the topic allows unclean elections
-// and none of them can lead. Such a leader must be marked as recovering (KIP-704).
+// checkElection checks I3: a new leader comes from the ISR or the ELR. There are two exceptions: all ISR and
+// ELR members have just returned from a crash or lost their directory, or the topic allows unclean elections
+// and no member can lead. A leader elected under an exception must be marked as recovering (KIP-704).
 func (s *State) checkElection(was, p *Partition, at int64) {
 	if reassignmentEnded(was, p) && sameSet(p.Replicas, target(was)) {
 		return // completing a reassignment adds to the ISR and elects in one record
@@ -37,7 +37,7 @@ func (s *State) checkElection(was, p *Partition, at int64) {
 }
 
 // dirLost reports whether broker id has lost the log directory that its replica of p is assigned to. It
-// returns false if p has only one replica, whose broker assigns it a new directory before it is elected.
+// returns false if p has only one replica, because a sole replica gets a new directory before it is elected.
 func (s *State) dirLost(p *Partition, id int32) bool {
 	b := s.Broker(id)
 	return b != nil && len(p.Replicas) > 1 && p.lost(b)
@@ -60,8 +60,9 @@ func (s *State) mayLead(p *Partition, brokers []int32) []int32 {
 	})
 }
 
-// checkUncleanElections checks I3: no ISR or ELR member could have led instead. It runs at the end of the
-// batch, because the record that fences a broker follows the elections that it causes.
+// checkUncleanElections checks I3 for the unclean elections in the current metadata batch: no ISR or ELR
+// member could have become the leader instead. It runs at the end of the batch, because the record that fences
+// a broker follows the elections that the fencing causes.
 func (s *State) checkUncleanElections() {
 	for _, e := range s.uncleanElections {
 		if alive := s.mayLead(e.p, e.alive); len(alive) > 0 {

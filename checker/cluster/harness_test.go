@@ -62,7 +62,7 @@ func partitionRec(p Partition) []byte {
 	return w.uvarint(1).tag(1, new(writer).i32s(p.ELR)).b
 }
 
-// changeRec changes the lists that are not nil, and the leader unless it is -2.
+// changeRec encodes a PartitionChangeRecord. A nil list, or a leader of -2, means unchanged.
 func changeRec(id ID, isr, replicas, removing, adding, elr []int32, leader int32) []byte {
 	n, tags := uint64(0), new(writer)
 	list := func(tag uint64, v []int32) {
@@ -84,7 +84,7 @@ func changeRec(id ID, isr, replicas, removing, adding, elr []int32, leader int32
 	return append(w.b, tags.b...)
 }
 
-// uncleanRec elects a leader uncleanly: it is recovering, and alone in the ISR.
+// uncleanRec encodes an unclean election: the new leader is marked as recovering, and is alone in the ISR.
 func uncleanRec(id ID, elr []int32, leader int32) []byte {
 	w := rec(5, 2).i32(0).id(id).uvarint(4)
 	return w.tag(0, new(writer).i32s([]int32{leader})).tag(1, new(writer).i32(leader)).tag(5, new(writer).i8(1)).tag(6, new(writer).i32s(elr)).b
@@ -104,13 +104,13 @@ func brokerRec(id int32, epoch int64, fenced int8) []byte {
 	return brokerOf(id, epoch, fenced, defaultFeatures)
 }
 
-// brokerOf registers a broker that supports these levels.
+// brokerOf encodes the registration of a broker that supports the given feature levels.
 func brokerOf(id int32, epoch int64, fenced int8, features []featureRange) []byte {
 	return rec(0, 3).i32(id).i8(0).id(topicID(byte(id))).i64(epoch).uvarint(2).str("PLAINTEXT").str("h").i16(9092).i16(0).uvarint(0).
 		spans(features).uvarint(0).i8(fenced).i8(0).uvarint(0).b
 }
 
-// controllerOf registers a controller that supports these levels.
+// controllerOf encodes the registration of a controller that supports the given feature levels.
 func controllerOf(id int32, features []featureRange) []byte {
 	return rec(27, 0).i32(id).id(topicID(byte(id))).i8(0).uvarint(2).str("CONTROLLER").str("h").i16(9093).i16(0).uvarint(0).spans(features).uvarint(0).b
 }
@@ -127,7 +127,8 @@ func fenceRec(id int32, epoch int64, fenced int8) []byte {
 	return rec(17, 2).i32(id).i64(epoch).uvarint(1).tag(0, new(writer).i8(fenced)).b
 }
 
-// restartOthers stops all brokers but leader uncleanly, makes it the leader of t-0, and restarts the others.
+// restartOthers applies records to s that simulate an unclean restart of every broker except the given leader,
+// which is elected for partition t-0 in the meantime.
 func restartOthers(s *State, leader int32, at int64) {
 	gone, back := [][]byte{uncleanRec(topicID(9), nil, leader)}, [][]byte(nil)
 	for _, b := range s.Brokers {

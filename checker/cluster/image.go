@@ -2,9 +2,9 @@ package cluster
 
 import "fmt"
 
-// image is the result of replaying metadata records, as text by key, with an order-independent checksum. A
-// snapshot's image must equal that of the log it replaces (I31). For an unknown record type, the image notes
-// only that the record exists.
+// image is the state that results from replaying metadata records, stored as a map of text entries with an
+// order-independent checksum. A snapshot's image must equal that of the log it replaces (I31). For an unknown
+// record type, the image notes only that the record exists.
 type image struct {
 	entries map[string]string
 	sum     uint64
@@ -114,8 +114,8 @@ func (m *image) setOrDrop(key, value string, drop bool) {
 	}
 }
 
-// brokerChange applies a change. For an unregistered broker it creates an entry without an epoch, which
-// matches no valid log.
+// brokerChange applies r to a broker's registration. For an unregistered broker it creates an entry without an
+// epoch, so that the image differs from that of any valid log.
 func (m *image) brokerChange(r brokerChange) {
 	b := m.brokers[r.id]
 	b.id = r.id
@@ -137,8 +137,8 @@ func (m *image) setBroker(b registerBroker) {
 		b.incarnation, b.epoch, b.migrating, b.lists, b.rack, b.rackless, b.fenced, b.shutting, b.dirs))
 }
 
-// partitionChange applies a change. For an unknown partition it creates an entry without replicas, which
-// matches no valid log.
+// partitionChange applies r to a partition. For an unknown partition it creates an entry without replicas, so
+// that the image differs from that of any valid log.
 func (m *image) partitionChange(r partitionChange) {
 	p := m.parts[partKey{r.topic, r.index}]
 	p.topic, p.index = r.topic, r.index

@@ -14,8 +14,8 @@ type Loss struct {
 	// Unclean means that the topic allows unclean elections, and that a leader was elected from outside the ISR
 	// and ELR since the last checked election.
 	Unclean bool
-	// Wiped means that the leader's disk was replaced. After an unclean recovery, it may be another replica's
-	// disk.
+	// Wiped means that the leader's disk was replaced. If an unclean recovery elected the leader, the replaced
+	// disk may be another replica's.
 	Wiped bool
 	// Empty means that the leader's log starts at Offset, without records or producer state.
 	Empty bool
@@ -70,13 +70,15 @@ func (r *Replicas) checkLeader(m *Partition, node, epoch int32) {
 }
 
 // Losses checks the new leaders whose epochs the committed metadata has reached, and returns their losses. A
-// leader that starts below a reported high watermark violates I4, except in these cases:
+// leader that starts below a reported high watermark violates I4, except in three cases.
 //
-//   - The topic allows unclean elections, and a leader was elected from outside the ISR and ELR
-//     since the last checked election.
-//   - The leader lost the records in a crash, and min.insync.replicas replicas have crashed since
-//     they were last in the ISR. One crash suffices if ELR is off, or was off when the others left.
-//   - The leader was elected by an unclean recovery, and that many replicas lost records.
+// First, the topic allows unclean elections, and a leader was elected from outside the ISR and ELR since the
+// last checked election.
+//
+// Second, the leader lost the records in a crash, and enough replicas have crashed since they were last in the
+// ISR. Enough means min.insync.replicas, or one if ELR is off or was off when the other replicas left the ISR.
+//
+// Third, the leader was elected by an unclean recovery, and enough replicas, in the same sense, lost records.
 func (r *Replicas) Losses() (losses []Loss) {
 	for _, p := range r.list {
 		m := r.State.Find(p.id, index(p.name))
@@ -180,7 +182,7 @@ func (p *replicated) ownFrom(b leaderStart) int64 {
 	return from
 }
 
-// lostRecords counts the replicas that a crash took records from.
+// lostRecords returns the number of replicas that lost records in a crash.
 func (p *replicated) lostRecords() (n int) {
 	for _, c := range p.lossy {
 		if c.lost {
@@ -273,7 +275,8 @@ func (r *Replicas) LedAnew(name string) map[int32]int64 {
 	return led
 }
 
-// LedBefore is the newest epoch of a partition in which a node had begun to lead before at, or -1.
+// LedBefore returns the newest epoch in which node began to lead the named partition, or -1. It considers only
+// calls of [Replicas.Began] with an event number < at.
 func (r *Replicas) LedBefore(name string, id ID, node int32, at uint64) int32 {
 	newest := int32(-1)
 	if p := r.parts[name]; p != nil && p.id == id {
@@ -286,8 +289,8 @@ func (r *Replicas) LedBefore(name string, id ID, node int32, at uint64) int32 {
 	return newest
 }
 
-// Reelected reports whether node has begun to lead the named partition in an epoch above after, with an epoch
-// start offset at or below offset.
+// Reelected reports whether node has begun to lead the named partition with a leader epoch > after and an
+// epoch start offset <= offset.
 func (r *Replicas) Reelected(name string, node, after int32, offset int64) bool {
 	if p := r.parts[name]; p != nil {
 		for epoch, t := range p.began { //order: any of them
@@ -299,7 +302,8 @@ func (r *Replicas) Reelected(name string, node, after int32, offset int64) bool 
 	return false
 }
 
-// Led reports whether a node became a partition's leader before event at, in epoch from or later.
+// Led reports whether node became the leader of the named partition with a leader epoch >= from and an event
+// number < at (see [Replicas.Began]).
 func (r *Replicas) Led(name string, node, from int32, at uint64) bool {
 	p := r.parts[name]
 	if p == nil {

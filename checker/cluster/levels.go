@@ -20,8 +20,8 @@ var versions = map[uint64][]int16{
 	17: {7, 17, 30},    // BrokerRegistrationChangeRecord
 }
 
-// tooNew returns a message if the metadata.version level does not allow the record's version, or else "". A
-// log without a level is being bootstrapped, and is not checked.
+// tooNew returns a message if the given metadata.version level does not allow the version of the record b, or
+// else "". A log that has no level yet is being bootstrapped, and is not checked.
 func tooNew(b []byte, level int16) string {
 	r := &reader{b: b}
 	r.uvarint() // the frame version
@@ -42,17 +42,17 @@ func tooNew(b []byte, level int16) string {
 	return ""
 }
 
-// checkVersion compares a record with the level that is finalized before it.
+// checkVersion checks that the currently finalized metadata.version allows the version of the record b.
 func (s *State) checkVersion(b []byte, at int64) {
 	if s.loading {
-		return // a snapshot is compared as a whole
+		return // Quorum.checkVersions checks the records of a snapshot
 	}
 	if why := tooNew(b, s.features[metadataVersion]); why != "" {
 		s.v.Failf(checker.FeatureLevelsFit, "metadata log", "%s (metadata offset %d)", why, at)
 	}
 }
 
-// checkVersions compares all records of a snapshot with the level in it.
+// checkVersions checks that the metadata.version stored in a snapshot allows the versions of all its records.
 func (q *Quorum) checkVersions(where string, batches []logfile.Batch, got *image) {
 	level, _ := strconv.ParseInt(got.entries["feature "+metadataVersion], 10, 16)
 	for i := range batches {
@@ -88,7 +88,8 @@ func supports(spans []featureRange, name string, level int16) bool {
 
 // checkLevels runs after a batch that changed a feature level or registered a broker. Every registered broker
 // must support all finalized levels, even if fenced, because it may be unfenced at any time. A controller must
-// support the levels that are finalized while it is registered. One that registers later checks them itself.
+// support the levels that are finalized while it is registered. Levels finalized before it registered are not
+// checked here, because the controller verifies those itself.
 func (s *State) checkLevels(at int64) {
 	for name, level := range s.features { //order: each is judged alone
 		for _, b := range s.Brokers {

@@ -2,7 +2,8 @@ package cluster
 
 import "slices"
 
-// epochStart is the first offset of a leader epoch in a log. A lineage is the list of them in a leader's log.
+// epochStart is the first offset of a leader epoch in a log. The epochStarts of a leader's log, in order, are
+// called its lineage.
 type epochStart struct {
 	epoch int32
 	start int64
@@ -42,8 +43,9 @@ func divergence(lineage, log []epochStart, end int64) int64 {
 	return max(end, lineage[0].start)
 }
 
-// adoptLineage makes a new leader's log the current lineage. It returns where that log diverges from the
-// previous leader's, which need not be on any disk by now. A leader of an older epoch changes nothing.
+// adoptLineage sets p.lineage from the log of a new leader, and returns the offset at which that log diverges
+// from the previous leader's. This works even if the previous leader's log is no longer on any disk. A leader
+// of an older epoch changes nothing.
 func (p *replicated) adoptLineage(node, epoch int32, offset int64) int64 {
 	if n := len(p.lineage); n > 0 && p.lineage[n-1].epoch > epoch {
 		return offset
@@ -53,7 +55,7 @@ func (p *replicated) adoptLineage(node, epoch int32, offset int64) int64 {
 	return at
 }
 
-// lineageOf lists the epochs in the log of a leader that begins at an offset, its own included.
+// lineageOf lists the epochs in node's log below offset, followed by the given epoch, which node starts there.
 func (p *replicated) lineageOf(node, epoch int32, offset int64) []epochStart {
 	log := epochs(p.log(node).entries, offset)
 	if n := len(log); n == 0 || log[n-1].epoch != epoch {

@@ -141,9 +141,9 @@ func (q *Quorum) AdvanceAcknowledged(leader int32, end int64) {
 	}
 }
 
-// See records and checks a machine's current metadata log. start is its first segment's base offset, below
-// which a snapshot has the records. batches[:kept] are unchanged since the last call. Offsets below durable
-// survive a power loss.
+// See records and checks the current metadata log of node id. The log's first segment begins at offset start,
+// and earlier records are in a snapshot. batches[:kept] are unchanged since the last call. Offsets < durable
+// would survive a power loss.
 func (q *Quorum) See(id int32, start int64, batches []logfile.Batch, kept int, durable int64) {
 	l := &q.logs[id-1]
 	where := fmt.Sprintf("metadata log of node %d", id)
@@ -257,7 +257,8 @@ func countBelow(batches []logfile.Batch, end int64) int {
 	return i
 }
 
-// commit extends the committed log to end from one of the logs. It returns false if none of them continues it.
+// commit extends the committed log up to the offset end, with batches from one of the given logs. It returns
+// false if none of them has the necessary batches.
 func (q *Quorum) commit(of []*metadataLog, end int64) bool {
 	for _, l := range of {
 		from := countBelow(l.batches, q.Committed())

@@ -43,8 +43,8 @@ type replicated struct {
 	superseded [][]epochStart
 	// cuts counts how often a new leader of the partition lacked committed records.
 	cuts int
-	// forced counts the operators' requests for an unclean election that are still unused. Each excuses one
-	// election.
+	// forced is the number of unclean elections that operators have requested and that the checker has not yet
+	// matched to an election. Each permits one election that would otherwise be a violation.
 	forced int
 }
 
@@ -91,11 +91,11 @@ func (p *replicated) log(node int32) *replica {
 	return &p.logs[node-1]
 }
 
-// See records a replica's current log and checks I2. start is its first segment's base offset, and
-// entries[:kept] are unchanged since the last call.
+// See records the current log of node's replica of the named partition, and checks I2. The log's first segment
+// begins at offset start, and entries[:kept] are unchanged since the last call.
 //
-// A node that is down or lagging may still have a deleted topic's log. See ignores it if the name now belongs
-// to a new topic.
+// A node that is down or lagging may still have a deleted topic's log. See ignores that log if the name now
+// belongs to a new topic.
 func (r *Replicas) See(node int32, name string, id ID, start int64, entries []Entry, kept int) {
 	if p := r.parts[name]; p != nil && p.id != id && r.State.deleted[id] {
 		return
@@ -172,7 +172,8 @@ func (r *Replicas) HighWatermark(name string) int64 {
 	return 0
 }
 
-// Crashed records a node's unclean shutdown. lost reports whether its replica of a partition lost records.
+// Crashed records a node's unclean shutdown. The callback lost(name) reports whether the node's replica of the
+// named partition lost records.
 func (r *Replicas) Crashed(node int32, lost func(name string) bool) {
 	epoch := int64(-1)
 	if b := r.State.Broker(node); b != nil {
@@ -253,14 +254,14 @@ func (r *Replicas) Check(pending func(topic ID, index int32) bool, usable func(n
 	r.CheckReplicas(pending, func(node int32, _ string) bool { return usable(node) })
 }
 
-// CheckReplicas is like [Replicas.Check], but calls usable for each replica instead of for each node.
+// CheckReplicas is like [Replicas.Check], but its callback "usable" selects replicas instead of whole nodes.
 func (r *Replicas) CheckReplicas(pending func(topic ID, index int32) bool, usable func(node int32, partition string) bool) {
 	for _, p := range r.list {
 		m := r.State.Find(p.id, index(p.name))
 		if m == nil {
 			continue
 		}
-		// A new leader's loss is known only once its start, or a successor's, has been checked.
+		// The records that a new leader lost are known only once Losses has checked that leader or a later one.
 		if pending(p.id, m.Index) || m.outsiderEpoch > p.checkedEpoch || len(p.unjudged) > 0 {
 			r.v.Count(checker.Electable, 1)
 			r.v.Excuse(checker.Electable, checker.PendingChange)
@@ -290,7 +291,7 @@ func (r *Replicas) HasCrashed(node int32, name string) bool {
 	return p != nil && slices.ContainsFunc(p.lossy, func(c crash) bool { return c.node == node })
 }
 
-// crashed reports whether a crash of the replica may have taken some of its log.
+// crashed reports whether node's replica may have lost records in a crash, and has not yet recovered.
 func (p *replicated) crashed(node int32) bool {
 	return slices.ContainsFunc(p.lossy, func(c crash) bool { return c.node == node && c.lost })
 }
@@ -302,9 +303,9 @@ func (p *replicated) heal(s *State, m *Partition) {
 	})
 }
 
-// rejoined reports whether a crashed replica has registered again and another leader has added it to the ISR.
-// If the replica was itself elected, as the last ISR or ELR member, it counts once its start as leader has
-// been checked.
+// rejoined reports whether the broker of the crash c has registered again, and another broker, as leader, has
+// added it to the ISR. If the broker was itself elected, as the last ISR or ELR member, it counts as having
+// rejoined once [Replicas.Losses] has checked that election.
 func (p *replicated) rejoined(s *State, m *Partition, c crash) bool {
 	b := s.Broker(c.node)
 	if b == nil || b.Epoch <= c.epoch || !slices.Contains(m.ISR, c.node) || m.Leader < 0 {
@@ -349,7 +350,8 @@ func position(entries []Entry, off int64) int {
 // checkReplica compares a replica with the committed log.
 func (p *replicated) checkReplica(v *checker.Verdict, node int32, invariant string) {
 	l := p.log(node)
-	// Recovery restarts a log at its start offset if a power loss took deleted records below it.
+	// If a power loss leaves the log's end below its log start offset, recovery restarts the log at the log start
+	// offset.
 	if e := max(l.end(), l.floor); e < p.reported {
 		v.Failf(invariant, p.name, "node %d is electable, but its log ends at %d, below the offset %d that clients saw as committed", node, e, p.reported)
 		p.reported = e // report this only once
@@ -403,7 +405,7 @@ func (p *replicated) crashes() string {
 	return "[" + out + " ]"
 }
 
-// index is the partition's number in a directory's name.
+// index returns the partition index in a directory name, such as 3 for "orders-3".
 func index(name string) int32 {
 	n := int32(0)
 	for i := len(name) - 1; i >= 0 && name[i] >= '0' && name[i] <= '9'; i-- {
@@ -460,10 +462,10 @@ func (l *replica) firstOffset() int64 {
 // above returns the batches that end at or above an offset.
 func (l *replica) above(offset int64) []Entry { return l.entries[position(l.entries, offset):] }
 
-// Synced checks I4 for a partition whose topic syncs records before it acknowledges them. durable reports
-// whether a node has synced all offsets less than below, and must be true for every ISR member. Synced skips
-// members that lost records in a crash and have not rejoined. It skips the whole partition while it has an
-// uncommitted metadata change, or a new leader that [Replicas.Losses] has not checked.
+// Synced checks I4 for a partition whose topic syncs records before it acknowledges them. The callback
+// durable(node) reports whether node has synced all offsets < below, and must return true for every ISR
+// member. Synced skips members that lost records in a crash and have not rejoined. It checks nothing while the
+// partition has an uncommitted metadata change, or a new leader that [Replicas.Losses] has not checked.
 func (r *Replicas) Synced(m *Partition, below int64, pending func(topic ID, index int32) bool, durable func(node int32) bool) {
 	p := r.parts[m.Name()]
 	if p == nil || p.id != m.ID || below > p.reported {

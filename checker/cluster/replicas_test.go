@@ -41,7 +41,7 @@ func TestReplicasFindLostAndChangedLogs(t *testing.T) {
 	isr := func(r *Replicas, members ...int32) {
 		r.State.apply([][]byte{changeRec(id, members, nil, nil, nil, nil, members[0])}, 50)
 	}
-	// begins starts a leader whose epoch the metadata has reached.
+	// begins advances the metadata to the given epoch, and then makes node begin to lead at offset.
 	begins := func(r *Replicas, node int32, epoch int32, offset int64) {
 		for p := r.State.Named("t-0"); p.LeaderEpoch < epoch; {
 			r.State.apply([][]byte{changeRec(id, nil, nil, nil, nil, nil, node)}, 70)
@@ -50,7 +50,7 @@ func TestReplicasFindLostAndChangedLogs(t *testing.T) {
 		r.Losses()
 	}
 	again := func(r *Replicas, node int32) { r.State.apply([][]byte{brokerRec(node, 90, 0)}, 90) }
-	// alone leaves one stopped member in the ISR, with records beyond the reported high watermark.
+	// alone makes node the only ISR member and fences it. Its log extends beyond the reported high watermark.
 	alone := func(r *Replicas, node int32) {
 		r.See(node, "t-0", id, 0, entries(12, 0), 10)
 		r.State.apply([][]byte{changeRec(id, []int32{node}, nil, nil, nil, nil, -1), fenceRec(node, int64(node), 1)}, 50)
@@ -59,7 +59,7 @@ func TestReplicasFindLostAndChangedLogs(t *testing.T) {
 		r.State.apply([][]byte{configRec("t", "unclean.leader.election.enable", "true")}, 60)
 	}
 	away := func(r *Replicas, leader int32) { restartOthers(r.State, leader, 55) }
-	// skipped advances the metadata by a snapshot with this leader and epoch.
+	// skipped loads a metadata snapshot in which t-0 has the given leader and epoch.
 	skipped := func(r *Replicas, leader, epoch int32) {
 		unclean, _ := r.State.Config("t", "unclean.leader.election.enable")
 		image := append(world(1), configRec("t", "unclean.leader.election.enable", unclean))
@@ -454,8 +454,8 @@ func TestALeaderWithARestartedLogIsReported(t *testing.T) {
 	wantViolation(t, &v, "")
 }
 
-// The last ISR member loses records in a crash. The election of another leader before it leads again must not
-// make the checker think that it has caught up and rejoined the ISR.
+// The last ISR member loses records in a crash. Another leader is elected before that member leads again. The
+// checker must not conclude from that election that the member has caught up and rejoined the ISR.
 func TestTheLastMemberOfAnISRNeverLeftIt(t *testing.T) {
 	var v checker.Verdict
 	r := replicated3(&v, 0)

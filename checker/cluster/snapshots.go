@@ -24,7 +24,8 @@ func (q *Quorum) replay(base int64, records []logfile.Record) {
 	}
 }
 
-// saveState saves the current state as that at offset end, and checks the snapshots that waited for it.
+// saveState stores a summary of the replayed state in q.at[end], and checks any pending snapshots that the
+// committed log has now reached.
 func (q *Quorum) saveState(end int64) {
 	q.at[end] = replayed{q.image.sum, q.voters}
 	q.compareSnapshots()
@@ -99,8 +100,8 @@ func (q *Quorum) compareSnapshot(s *snapshot) {
 	}
 }
 
-// diffImage describes how got differs from a replay of the committed log up to end. It returns "" if the start
-// of that log is no longer known.
+// diffImage describes how the given image differs from a replay of the committed records with offsets < end.
+// It returns "" if the start of the committed log is no longer known.
 func (q *Quorum) diffImage(got *image, end int64) (s string) {
 	if q.from > 0 {
 		return ""

@@ -18,20 +18,22 @@ type Partition struct {
 	// Adding and Removing are not empty during a reassignment.
 	Adding, Removing           []int32
 	Leader, LeaderEpoch, Epoch int32
-	// Placed is the metadata offset at which its replicas changed last.
+	// Placed is the metadata offset of the latest change to Replicas.
 	Placed int64
 	// ExpiredBelow is the offset below which tombstones and markers may expire.
 	ExpiredBelow int64
 	// maxElectable is the largest combined size of the ISR and ELR since ELR was enabled. Only that many replicas
 	// are sure to have the committed records.
 	maxElectable int
-	// joined is the metadata offset at which each member joined the ISR, or 0 if a snapshot hides it.
+	// joined is the metadata offset at which each member joined the ISR, or 0 if the checker learned of the member
+	// from a snapshot.
 	joined map[int32]int64
 
 	// outsiderEpoch is the latest epoch whose leader came from outside the ISR and ELR, by an unclean election or
 	// as the last known leader. It is -1 if there is none.
 	outsiderEpoch int32
-	// outsiderSpans lists all epochs with such leaders, and those whose elections a snapshot hides.
+	// outsiderSpans lists all epochs whose leader came from outside the ISR and ELR, and those whose elections the
+	// checker missed by loading a snapshot.
 	outsiderSpans []epochSpan
 	// wasISR and wasEligible are the ISR and the other electable replicas before the current batch.
 	wasISR, wasEligible []int32
@@ -39,7 +41,7 @@ type Partition struct {
 	recovering bool
 	// wasELR is the ELR before the current batch.
 	wasELR []int32
-	// replaced are the members of the ELR that got a new directory for a lost one in this batch.
+	// replaced lists the ELR members whose lost directory the current batch replaces with a new one.
 	replaced []int32
 	// wasEpoch is the leader epoch before the present batch of records.
 	wasEpoch int32
@@ -53,7 +55,7 @@ type Partition struct {
 // Name returns the partition's directory name, such as "orders-0".
 func (p *Partition) Name() string { return p.Topic + "-" + strconv.Itoa(int(p.Index)) }
 
-// Member reports whether a broker is in the ISR or an eligible leader.
+// Member reports whether broker id is in the ISR or the ELR.
 func (p *Partition) Member(id int32) bool {
 	return slices.Contains(p.ISR, id) || slices.Contains(p.ELR, id)
 }
@@ -95,7 +97,7 @@ type State struct {
 	// AskedUnclean lists the topics for which an operator has requested an unclean election.
 	AskedUnclean []string
 
-	Partitions []*Partition // in the order of their creation, without the deleted
+	Partitions []*Partition // in creation order; excludes deleted partitions
 	Brokers    []*Broker
 
 	topics   map[ID]string
@@ -125,8 +127,8 @@ func NewState(v *checker.Verdict) *State {
 	return &State{DefaultMinISR: 1, topics: make(map[ID]string), deleted: make(map[ID]bool), parts: make(map[partKey]*Partition), features: make(map[string]int16), controllers: make(map[int32][]featureRange), configs: make(map[string]string), v: v}
 }
 
-// load resets the state before a snapshot is replayed. Checks wait until loaded is called, because a snapshot
-// has its own order: settings follow their partitions.
+// load resets the state before a snapshot is replayed. Checks are postponed until [State.loaded], because a
+// snapshot orders its records differently from the log: a topic's settings come after its partitions.
 func (s *State) load() {
 	fresh := NewState(s.v)
 	fresh.DefaultMinISR, fresh.DefaultUnclean, fresh.loading, fresh.beforeSnapshot = s.DefaultMinISR, s.DefaultUnclean, true, s.parts
@@ -142,9 +144,9 @@ func (s *State) loaded(end int64) {
 	s.loading, s.beforeSnapshot = false, nil
 }
 
-// skipEpochs handles the leader epochs of p, up to now, that were skipped by loading a snapshot. Their
-// elections are unknown, so it marks them as possibly unclean. Any lost records are found when the start of
-// the last of those leaders is checked.
+// skipEpochs handles the leader epochs of p that the checker skipped by loading a snapshot. The parameter
+// "now" is p's leader epoch in the snapshot. The skipped elections are unknown, so they are marked as possibly
+// unclean. Any lost records are found when [Replicas.Losses] checks the last of those leaders.
 func (s *State) skipEpochs(p *Partition, now int32, leads bool) {
 	above := int32(-1)
 	if was := s.beforeSnapshot[partKey{p.ID, p.Index}]; was != nil {
@@ -160,10 +162,10 @@ func (s *State) skipEpochs(p *Partition, now int32, leads bool) {
 	}
 }
 
-// Find is a partition by topic id and index, or nil.
+// Find returns the partition with the given topic id and index, or nil.
 func (s *State) Find(topic ID, index int32) *Partition { return s.parts[partKey{topic, index}] }
 
-// Named is a partition by the name of its directory, or nil.
+// Named returns the partition with the given directory name, or nil.
 func (s *State) Named(name string) *Partition {
 	for _, p := range s.Partitions {
 		if p.Name() == name {
@@ -173,7 +175,7 @@ func (s *State) Named(name string) *Partition {
 	return nil
 }
 
-// Broker is a registered broker, or nil.
+// Broker returns the registered broker with the given id, or nil.
 func (s *State) Broker(id int32) *Broker {
 	for _, b := range s.Brokers {
 		if b.ID == id && !b.gone {
@@ -189,7 +191,7 @@ func (s *State) ELR() bool { return s.features["eligible.leader.replicas.version
 // Level is the finalized level of a feature.
 func (s *State) Level(feature string) int16 { return s.features[feature] }
 
-// Config is a setting of a topic, or of all brokers.
+// Config returns the topic's value of the named setting, or else the dynamic default for all brokers.
 func (s *State) Config(topic, name string) (string, bool) {
 	for _, key := range []string{"2/" + topic + "/" + name, "4//" + name} {
 		if v, ok := s.configs[key]; ok {
@@ -204,7 +206,7 @@ func (s *State) MinISR(p *Partition) int {
 	return min(s.TopicMinISR(p.Topic), len(p.Replicas)-len(p.Adding))
 }
 
-// TopicMinISR is a topic's min.insync.replicas, however many replicas it has.
+// TopicMinISR returns a topic's min.insync.replicas, without capping it at the number of replicas.
 func (s *State) TopicMinISR(topic string) int {
 	n := s.DefaultMinISR
 	if v, ok := s.Config(topic, "min.insync.replicas"); ok {
@@ -251,7 +253,7 @@ func (s *State) apply(values [][]byte, at int64) {
 	}
 }
 
-// judge checks the changes of the batch at an offset.
+// judge checks the changes made by the batch that was just applied at the given metadata offset.
 func (s *State) judge(at int64) {
 	for _, p := range s.touched {
 		s.checkPartition(p, at)

@@ -6,7 +6,7 @@ import (
 	"seedlog/checker"
 )
 
-// world is three unfenced brokers and a topic of one partition.
+// world returns the metadata records for three unfenced brokers and a topic with one partition.
 func world(elr int16) [][]byte {
 	id := topicID(9)
 	return [][]byte{

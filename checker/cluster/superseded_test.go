@@ -9,9 +9,9 @@ import (
 	"seedlog/checker"
 )
 
-// Node 2 is elected uncleanly with 3 of 10 records, and learns of it only after a second unclean
-// election has chosen node 1. What node 2 acknowledges from offset 3 on is lost, whichever of the
-// two begins to lead first.
+// Node 2 is elected uncleanly while it has only 3 of 10 records. It learns of its election only after a second
+// unclean election has chosen node 1. The records that node 2 acknowledges from offset 3 on are lost,
+// whichever node begins to lead first.
 func TestUncleanElectionDiscardsTheLogOfASupersededLeader(t *testing.T) {
 	for _, order := range [][]int32{{2, 1}, {1, 2}} {
 		var v checker.Verdict

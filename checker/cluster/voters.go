@@ -129,7 +129,8 @@ func (q *Quorum) Made(topic ID) bool {
 	return n > len(q.voters)/2
 }
 
-// createsTopic reports whether the synced part of the log creates a topic at or after offset from.
+// createsTopic reports whether the synced part of the log creates the topic at an offset >= from. It assumes
+// so if a snapshot has replaced some of those offsets.
 func (l *metadataLog) createsTopic(topic ID, from int64) bool {
 	if l.start > from {
 		return true

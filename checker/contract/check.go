@@ -7,7 +7,7 @@ import (
 	"seedlog/checker"
 )
 
-// Check judges a complete history.
+// Check checks the complete history of a run against the durability guarantees.
 func Check(history []Op) checker.Verdict {
 	j := judge{ops: map[Kind][]*Op{}, txns: map[string]*transaction{}}
 	partitions := map[string][]*Op{}
@@ -44,7 +44,7 @@ type judge struct {
 // transaction describes a transaction that the application tried to commit, and did not then abort.
 type transaction struct {
 	commit *Op
-	// proof is the first operation whose result shows that it committed, or nil.
+	// proof is the first operation whose result shows that the transaction committed, or nil.
 	proof *Op
 }
 
@@ -64,7 +64,7 @@ func (j *judge) endTransactions() {
 	}
 }
 
-// mayShow reports whether a read of committed data may return a write.
+// mayShow reports whether a read_committed read is allowed to return the data of the given write.
 func (j *judge) mayShow(read, write *Op) bool {
 	txn := j.txns[write.Txn]
 	return write.Call <= read.Return && (write.Txn == "" || txn != nil && txn.commit.Call <= read.Return)
@@ -83,8 +83,8 @@ func (j *judge) committed(write *Op) bool {
 	return write.Txn == "" || j.txns[write.Txn] != nil && j.txns[write.Txn].proof != nil
 }
 
-// checkFatalErrors accepts two causes: a transaction that outlasted its timeout, and a newer
-// producer with the same transactional ID.
+// checkFatalErrors checks that each fatal client error has one of two legitimate causes: a transaction that
+// outlasted its timeout, or a newer producer with the same transactional ID.
 func (j *judge) checkFatalErrors() {
 	inits := j.ops[InitTxn]
 	for _, op := range j.ops[Fatal] {

@@ -8,7 +8,7 @@ import (
 	"seedlog/checker"
 )
 
-// script is a history whose operations have names. It runs them one after another.
+// script builds a history of sequential operations, and names each so that tests can modify it.
 type script struct {
 	names []string
 	ops   []Op
@@ -46,11 +46,11 @@ func (s *script) records(ids ...string) (records []Record) {
 	return records
 }
 
-// returns replaces the result of a read.
+// returns makes the named read return the records with the given IDs.
 func (s *script) returns(read string, ids ...string) { s.op(read).Records = s.records(ids...) }
 
-// correct has the partitions p (plain), k (compacted), d (with a deletion), and x and y (transactional).
-// A record is named after its partition and offset.
+// correct returns a history without violations. Its partitions are p (plain), k (compacted), d (with a
+// deletion), and x and y (transactional). A record is named after its partition and offset.
 func correct() *script {
 	s := new(script)
 	s.send("producer", "p", "", Record{ID: "p0"})
@@ -96,7 +96,8 @@ func correct() *script {
 
 type changes map[string]func(*script)
 
-// expect checks that each change of the correct history violates exactly these clauses.
+// expect applies each case to the history from correct(), and checks that exactly the guarantees listed in
+// "want" are violated.
 func expect(t *testing.T, cases changes, want ...string) {
 	for name, change := range cases {
 		t.Run(name, func(t *testing.T) {

@@ -64,7 +64,7 @@ type Op struct {
 	// Call and Return are read from a clock that all applications share.
 	Call   time.Duration `json:"call"`
 	Return time.Duration `json:"return"`
-	// OK is set if the call reported success. Any other call may take effect at any later time, or never.
+	// OK is set if the call reported success. A call without OK may take effect at any later time, or never.
 	OK bool `json:"ok,omitempty"`
 
 	Partition string   `json:"partition,omitempty"`

@@ -6,7 +6,8 @@ import (
 	"seedlog/checker"
 )
 
-// sources returns the commits of one partition that an offset fetch may have returned.
+// sources returns the commits in ops that could have written the offset that fetch returned. All of ops belong
+// to one partition.
 func (j *judge) sources(fetch *Op, ops []*Op) (commits []*Op) {
 	for _, op := range ops {
 		if op.Kind == Commit && op.Group == fetch.Group && op.Offset == fetch.Offset && j.mayShow(fetch, op) {

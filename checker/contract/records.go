@@ -16,14 +16,15 @@ type log struct {
 	sends, reads, deletes []*Op
 	byID                  map[string]*Op
 	byKey                 map[string][]*Op
-	// at and offsetOf hold each record whose offset was acknowledged or read. offsets lists those offsets in order.
+	// The maps "at" and "offsetOf" link each send to its offset, if that offset was acknowledged or read. The
+	// slice "offsets" lists those offsets in order.
 	at       map[int64]*Op
 	offsetOf map[*Op]int64
 	offsets  []int64
 	failed   bool
 }
 
-// newLog finds the offset of each record, and checks that there is only one.
+// newLog builds the log of a partition from its ops, and checks that no record has more than one offset.
 func (j *judge) newLog(name string, ops []*Op) *log {
 	l := &log{judge: j, name: name, byID: map[string]*Op{}, byKey: map[string][]*Op{}, at: map[int64]*Op{}, offsetOf: map[*Op]int64{}}
 	for _, op := range ops {
@@ -51,7 +52,7 @@ func (j *judge) newLog(name string, ops []*Op) *log {
 	return l
 }
 
-// fail reports the first violation of the partition. The others mostly follow from it.
+// fail reports a violation, unless the partition already has one. Later ones mostly follow from the first.
 func (l *log) fail(invariant, format string, args ...any) {
 	if !l.failed {
 		l.Failf(invariant, l.name, format, args...)
@@ -117,8 +118,8 @@ func (l *log) checkOrder() {
 	}
 }
 
-// deletedBelow returns the deletion offsets that apply to a read. The read must not return records below
-// acknowledged, and may omit those below requested.
+// deletedBelow returns the deletion offsets that apply to a read. The read must not return offsets <
+// acknowledged, and is allowed to omit offsets < requested.
 func (l *log) deletedBelow(read *Op) (acknowledged, requested int64) {
 	for _, d := range l.deletes {
 		if d.precedes(read) && (read.Current || read.Kind == FinalRead) {
@@ -131,7 +132,7 @@ func (l *log) deletedBelow(read *Op) (acknowledged, requested int64) {
 	return acknowledged, requested
 }
 
-// checkRead checks that a read repeats, skips and revives no record.
+// checkRead checks that a read does not repeat a record, skip one, or return a deleted one.
 func (l *log) checkRead(read *Op) {
 	deleted, start := l.deletedBelow(read)
 	next, end := read.From, read.To
@@ -187,7 +188,7 @@ func (l *log) mayBeCompacted(send *Op, at time.Duration) bool {
 	})
 }
 
-// checkKeys checks that the last record of each key is the newest one.
+// checkKeys checks that the last value that the read returned for each key is that key's newest committed one.
 func (l *log) checkKeys(read *Op) {
 	seen := map[string]bool{}
 	for _, r := range slices.Backward(read.Records) {

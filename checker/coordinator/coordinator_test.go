@@ -11,7 +11,7 @@ import (
 	"seedlog/checker/logfile"
 )
 
-// batch holds one record. A producer above 0 makes it transactional.
+// batch returns a batch with one record. The batch is transactional if producer > 0.
 func batch(offset, producer int64, control bool, key, value []byte) *logfile.Batch {
 	r := kmsg.Record{Key: key, Value: value}
 	body := r.AppendTo(nil)[1:] // without the length
@@ -79,7 +79,7 @@ func TestGroupSteps(t *testing.T) {
 	gained := Member{Epoch: 2, Target: p, Assigned: p}
 	for _, c := range []struct {
 		before, after Group
-		want          string // in the error; "" for none
+		want          string // a substring of the expected error; "" for no error
 	}{
 		{Group{}, classic(1, "a"), ""},
 		{classic(1, "a"), classic(2, "a", "b"), ""},

@@ -126,8 +126,9 @@ func checkEpochs(before, after Group) error {
 	return nil
 }
 
-// stillRevokes reports whether a member that changed from was to m has yet to finish revoking. In a streams
-// group each revocation has its own epoch, so only tasks that was already had to revoke count.
+// stillRevokes reports whether a member has yet to finish revoking partitions or tasks. The parameter "was" is
+// its previous state, and m its new one. In a streams group each revocation has its own epoch, so only the
+// tasks that were already in was.Revoking count.
 func stillRevokes(g Group, was, m Member) bool {
 	if g.IsStreams() && len(was.Revoking)+len(was.Replicas) > 0 {
 		return slices.ContainsFunc(was.Revoking, func(task Assigned) bool { return slices.Contains(m.Revoking, task) })
@@ -149,7 +150,7 @@ func replaces(before, after Group, m Member) bool {
 // other member.
 func checkOwners(before, after Group) error {
 	if !before.Consumer {
-		return nil // the assignments come from the leader of a classic group
+		return nil // when a classic group is upgraded, its leader computed the assignments, not the coordinator
 	}
 	ids := slices.Sorted(maps.Keys(after.Members))
 	for _, id := range ids {

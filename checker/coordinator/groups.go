@@ -23,7 +23,8 @@ type Group struct {
 	Epoch, TargetEpoch int32
 	Members            map[string]Member
 
-	// Readers is set for a streams group, which counts as a consumer group. It gives the subtopology of each input topic.
+	// Readers maps each input topic of a streams group to the subtopology that reads it. It is nil for other
+	// groups. This package treats a streams group as a kind of consumer group.
 	Readers map[string]string
 
 	Offsets map[Partition]Offset
@@ -281,7 +282,7 @@ func SortAssigned(list []Assigned) []Assigned {
 	return list
 }
 
-// Subscribes reports whether a member of a consumer group names a topic.
+// Subscribes reports whether any member of the consumer or streams group subscribes to topic by name.
 func (g Group) Subscribes(topic string) bool {
 	for _, m := range g.Members { //order: any match gives the same result
 		if _, reads := g.Readers[topic]; reads || slices.Contains(m.Topics, topic) {

@@ -14,10 +14,10 @@ import (
 
 // ShareGroup is the stored state of a share group (KIP-932). It is never changed in place.
 type ShareGroup struct {
-	// Membership has the epochs and members. Its Consumer field says that the record of the epoch exists.
+	// Membership has the epochs and members. Its Consumer field is set if the record with the group epoch exists.
 	Membership Group
-	// Initializing and Initialized list partitions by the progress of their share state, sorted. Deleting lists
-	// the topics whose state is being deleted.
+	// Initializing and Initialized are sorted lists of the partitions whose share state is being initialized, and
+	// has been initialized. Deleting lists the topics whose share state is being deleted.
 	Initializing, Initialized []Assigned
 	Deleting                  [][16]byte
 }
@@ -32,7 +32,7 @@ const (
 	shareTopicsRecord
 )
 
-// ShareGroup returns the group's records as a share group. The result is empty if it has none.
+// ShareGroup returns the share group state of g, or the zero value if g has no share group records.
 func (g Group) ShareGroup() ShareGroup {
 	if g.share == nil {
 		return ShareGroup{}
@@ -40,7 +40,8 @@ func (g Group) ShareGroup() ShareGroup {
 	return *g.share
 }
 
-// HasTopic reports whether the group has share state of a topic, or may have.
+// HasTopic reports whether the group has share state for topic, including state that is being initialized or
+// deleted.
 func (s ShareGroup) HasTopic(topic [16]byte) bool {
 	of := func(p Assigned) bool { return p.Topic == topic }
 	return slices.ContainsFunc(s.Initializing, of) || slices.ContainsFunc(s.Initialized, of) || slices.Contains(s.Deleting, topic)

@@ -34,7 +34,7 @@ type Share struct {
 	Stamp [2]int64
 }
 
-// ShareRange is a state batch.
+// ShareRange is a range of offsets with the same delivery state and count. Kafka calls it a state batch.
 type ShareRange struct {
 	First, Last int64
 	Delivery
@@ -64,8 +64,8 @@ func (s *Share) At(offset int64) (d Delivery) {
 	return d
 }
 
-// Covers reports whether s has come at least as far as o: in its start offset, and from there on in the
-// state and count of every offset.
+// Covers reports whether s has progressed at least as far as o. That means that s.StartOffset >=
+// o.StartOffset, and that no offset from s.StartOffset on has a lower delivery state or count in s than in o.
 func (s *Share) Covers(o *Share) bool {
 	for _, r := range slices.Concat(s.Ranges, o.Ranges) {
 		for _, offset := range [...]int64{r.First, r.Last + 1} {
@@ -164,7 +164,8 @@ func (s *Share) resetBy(next *Share) bool {
 		(next.StateEpoch > s.StateEpoch || !s.Advanced || next.StartOffset > s.StartOffset)
 }
 
-// CheckShareStep checks what one record did to a share-partition (I43). nil is no state.
+// CheckShareStep checks the change that one record made to a share-partition (I43). A nil argument means that
+// the share-partition has no stored state.
 func CheckShareStep(before, after *Share) error {
 	var err error
 	switch {

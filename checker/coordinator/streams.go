@@ -24,9 +24,9 @@ const (
 // [Member].
 type Thread struct {
 	Process string
-	// Replicas lists its standby and warm-up tasks, also those that it is giving up.
+	// Replicas lists the member's standby and warm-up tasks, including those that it is giving up.
 	Replicas []Assigned
-	// Since holds the epoch in which it received each active task.
+	// Since holds the member epoch in which the member received each active task.
 	Since map[Assigned]int32
 }
 
@@ -39,8 +39,8 @@ func TaskOf(subtopology string, partition int32) Assigned {
 // IsStreams reports whether the group is a streams group.
 func (g Group) IsStreams() bool { return g.Readers != nil }
 
-// HeldSince reports whether member, of a streams group, has the active task that reads p, and received it in
-// epoch or earlier.
+// HeldSince reports whether the given streams group member has the active task that reads p, and received that
+// task in the given epoch or earlier.
 func (g Group) HeldSince(member string, p Partition, epoch int32) bool {
 	subtopology, read := g.Readers[p.Topic]
 	since, held := g.Members[member].Since[TaskOf(subtopology, p.Index)]

@@ -26,7 +26,7 @@ func (t *Transaction) String() string {
 	return fmt.Sprintf("%v of producer %d in epoch %d with %v", t.State, t.ProducerID, t.ProducerEpoch, t.Partitions)
 }
 
-// Is reports whether the id exists and is in one of the states.
+// Is reports whether t is non-nil and in one of the given states.
 func (t *Transaction) Is(states ...kmsg.TransactionState) bool {
 	return t != nil && slices.Contains(states, t.State)
 }
@@ -82,7 +82,8 @@ func (s Transactions) Apply(b *logfile.Batch) (next Transactions, touched []stri
 	return next, touched, nil
 }
 
-// CheckTransactionStep checks what one record did to a transactional id (I22). nil is no record.
+// CheckTransactionStep checks the change that one record made to a transactional id (I22). A nil argument
+// means that the id has no stored state.
 func CheckTransactionStep(before, after *Transaction) error {
 	if err := checkStep(before, after); err != nil {
 		return fmt.Errorf("it goes from %v to %v: %w", before, after, err)
@@ -115,7 +116,7 @@ func checkStep(before, after *Transaction) error {
 	return checkEpochStep(before, after)
 }
 
-// follows reports whether Kafka's coordinator may write one state after another.
+// follows reports whether Kafka's transaction coordinator allows the state transition before -> after.
 func follows(before, after *Transaction) bool {
 	switch {
 	case before == nil:

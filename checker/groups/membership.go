@@ -8,8 +8,9 @@ import (
 	"seedlog/checker"
 )
 
-// Lease is a time in which a member certainly owned a partition. It had received the partition at
-// From, and had not given it up when it sent a commit at Until that the coordinator accepted.
+// Lease is an interval of event numbers during which a member certainly owned a partition. The member had
+// received the partition by From. At Until it still held the partition, and sent an offset commit that the
+// coordinator accepted.
 type Lease struct {
 	Partition   string
 	Member      string

@@ -8,15 +8,15 @@ type Kind string
 // The kinds of operations.
 const (
 	Commit         Kind = "commit"
-	CommitExpiring Kind = "commit-expiring" // with a retention that may end at any moment
+	CommitExpiring Kind = "commit-expiring" // a commit with such a short retention that the offset may expire at any moment
 	Stage          Kind = "stage"           // TxnOffsetCommit
 	CommitTxn      Kind = "commit-txn"
 	AbortTxn       Kind = "abort-txn"
-	Delete         Kind = "delete"      // of the offset or of its group
+	Delete         Kind = "delete"      // deletes the offset or its whole group
 	Subscribe      Kind = "subscribe"   // the group has a member that reads the topic
-	Unsubscribe    Kind = "unsubscribe" // the member may be gone
+	Unsubscribe    Kind = "unsubscribe" // the subscribed member may have left
 	Read           Kind = "read"
-	ReadStable     Kind = "read-stable" // with require_stable, and not refused
+	ReadStable     Kind = "read-stable" // a successful OffsetFetch with require_stable
 )
 
 // Op is one successful operation. Offset is what was written or read; -1 is none.
@@ -41,7 +41,7 @@ type offsetModel struct {
 	readEarly  bool  // a stable read succeeded while staged was pending
 }
 
-// Check reports the first operation that the earlier ones do not explain.
+// Check reports the first operation whose result is inconsistent with the earlier operations.
 func (h *Offsets) Check() (v checker.Verdict) {
 	m := offsetModel{value: -1, staged: -1}
 	for i, op := range h.Ops {

@@ -70,8 +70,8 @@ type Send struct {
 	// LeaderEpoch is the latest epoch that the acknowledging broker had led at the time of the request, or -1 if
 	// unknown.
 	LeaderEpoch int32
-	// Reelected means that the broker began a later epoch at or below Offset before the response, so it
-	// may have appended in either.
+	// Reelected means that, before it responded, the broker became the leader again in an epoch that starts at or
+	// below Offset. It may have appended the record in LeaderEpoch or in that later epoch.
 	Reelected bool
 }
 
@@ -102,7 +102,8 @@ type Poll struct {
 	HighWatermark  int64
 	LogStart       int64
 	Records        []Seen // those at or above From
-	// Next is the offset after the last batch, or 0. Compaction may have removed the records before it.
+	// Next is the offset after the last returned batch, or 0. It can exceed the last record's offset + 1, because
+	// compaction may have removed the batch's final records.
 	Next int64
 	// Seek means that the client chose a new From instead of continuing after its last poll.
 	Seek bool
@@ -150,11 +151,11 @@ type Cut struct {
 	// Empty means that the new leader had no records and no producer state.
 	Empty bool
 	// Before, if set, holds the lost records as they were just before the fault. Operations that had returned by
-	// then are checked against it instead of the final log.
+	// then are checked against these records instead of the final log.
 	Before *Witness
 }
 
-// Witness is the end of a log as it was right before a fault that could lose records.
+// Witness is a copy of a log's last records, taken right before a fault that could lose them.
 type Witness struct {
 	At Stamp
 	Log
@@ -219,15 +220,15 @@ type History struct {
 	Compacted func(partition int, offset int64) bool
 	// ProducersExpire means that a broker may have forgotten producers by their age.
 	ProducersExpire bool
-	// Expired, if set, narrows ProducersExpire: it reports whether a replica expired producers between two
-	// appends.
+	// Expired, if set, narrows ProducersExpire: it reports whether a replica expired producers between the appends
+	// at the two given offsets.
 	Expired func(partition int, first, second int64) bool
 	// Final means that the last poll of each partition by FinalClient read it to the end.
 	Final       bool
 	FinalClient int
 }
 
-// Check judges the history.
+// Check checks the history and returns the violations that it finds.
 func (h *History) Check() checker.Verdict {
 	var v checker.Verdict
 	c := newJudge(h, &v)

@@ -244,7 +244,7 @@ func TestEachAnomalyIsNamed(t *testing.T) {
 			h.Logs[0] = Log{Start: 1, End: 2, Records: []Seen{{1, 0xb}}}
 			h.Removals = []Removal{{Before: 1}}
 		}},
-		{"I4", writtenAgain}, // deleting a batch does not delete its producer
+		{"I4", writtenAgain}, // deleting a batch does not delete its producer's state
 		{"", func(h *History) {
 			// A delayed request arrived after its producer had expired.
 			writtenAgain(h)
@@ -262,7 +262,7 @@ func TestEachAnomalyIsNamed(t *testing.T) {
 			h.Logs[0].Records = append([]Seen{{0, 0xa}}, h.Logs[0].Records...)
 		}},
 		{"I24", func(h *History) {
-			// Records return after their deletion was acknowledged.
+			// Records reappear after their deletion was acknowledged.
 			h.Removals = []Removal{{Before: 1, Acked: true}}
 		}},
 		{"", func(h *History) {

@@ -49,14 +49,16 @@ func (j *judge) where(p int) string {
 	return fmt.Sprintf("%s-%d", j.h.Partitions[p].Topic, j.h.Partitions[p].Index)
 }
 
-// excuses reports whether c may have removed the record that a response reported at offset off. The request
-// was sent at event since, to the leader of epoch or a later one (-1 if unknown). Normally the request must
-// precede the cut. After an unclean election, however, the old leader may go on reporting lost offsets.
+// excuses reports whether c may have removed the record that a response reported at offset off. The parameter
+// "since" is the event at which the request was sent, and "epoch" is a lower bound of the responding leader's
+// epoch, or -1. Normally the request must precede the cut. After an unclean election, however, the old leader
+// may go on reporting lost offsets.
 func (c *Cut) excuses(off int64, since Stamp, epoch int32) bool {
 	return off >= c.Offset && (c.At > since || c.Unclean && epoch < c.Epoch)
 }
 
-// lost reports whether a permitted loss removed the offset.
+// lost reports whether a permitted loss may have removed offset off of partition p. See [Cut.excuses] for the
+// other parameters.
 func (j *judge) lost(p int, off int64, since Stamp, epoch int32) bool {
 	return slices.ContainsFunc(j.cuts[p], func(c Cut) bool { return c.excuses(off, since, epoch) })
 }
@@ -102,7 +104,7 @@ func (j *judge) keptLeader(s *Send) bool {
 	return false
 }
 
-// lostSynced is like lost, but counts only losses that can remove synced records.
+// lostSynced is like [judge.lost], but counts only losses that can remove synced records.
 func (j *judge) lostSynced(p int, off int64, since Stamp, epoch int32) bool {
 	return slices.ContainsFunc(j.cuts[p], func(c Cut) bool { return (c.Unclean || c.Wiped) && c.excuses(off, since, epoch) })
 }
@@ -128,13 +130,14 @@ func (j *judge) removed(p int, off int64) bool {
 	return false
 }
 
-// expired reports whether a replica may have expired producers between two appends.
+// expired reports whether a replica of partition p may have expired producers between the appends at the two
+// given offsets.
 func (j *judge) expired(p int, first, second int64) bool {
 	return j.h.ProducersExpire && (j.h.Expired == nil || j.h.Expired(p, first, second))
 }
 
-// forgot reports whether a record may be stored at both offsets first and second, because its producer may
-// have expired in between. If so, it records the exemption.
+// forgot reports whether the same record is allowed at both of the given offsets, because its producer may
+// have expired between the two appends. If so, it records the exemption.
 func (j *judge) forgot(p int, first, second int64) bool {
 	return j.expired(p, first, second) && j.v.Excuse(checker.Sends, checker.ExpiredProducer)
 }
@@ -228,8 +231,8 @@ func (j *judge) checkRejections() {
 	}
 }
 
-// mayReject returns the exemption, if any, under which the broker may have lacked the producer's previous
-// batch.
+// mayReject reports whether the broker was allowed to reject s as out of order, because it may have lacked the
+// producer's previous batch. If so, it also returns the exemption that applies.
 func (j *judge) mayReject(s *Send) (why checker.Exemption, ok bool) {
 	previous := int64(-1) // the offset of the record that s follows
 	lost := false         // whether that record was lost; a superseded leader may respond before its loss is known

@@ -2,7 +2,7 @@ package history
 
 import "testing"
 
-// loseLast is a history whose second record a power loss took at event 8.
+// loseLast returns a history in which a power loss at event 8 removed the second record.
 func loseLast(before *Witness) *History {
 	h := validHistory()
 	h.Logs[0], h.Cuts = Log{End: 1, Records: []Seen{{0, 0xa}}}, []Cut{{At: 8, Offset: 1, Before: before}}

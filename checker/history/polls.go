@@ -141,15 +141,16 @@ func (j *judge) checkWatermarks() {
 	}
 }
 
-// mayRegress reports whether a poll may show a lower high watermark or log start offset than an earlier poll.
-// It may if records were lost in between (lost) or the leader changed (lags). It records the exemption used.
+// mayRegress reports whether a poll is allowed to show a lower high watermark or log start offset than an
+// earlier poll, and records the exemption used. One of the two flags must be set: "lost" means that records
+// were lost between the polls, and "lags" that a leader change explains the lower value.
 func (j *judge) mayRegress(lost, lags bool) bool {
 	return lost && j.v.Excuse(checker.Watermarks, checker.LostRecords) || lags && j.v.Excuse(checker.Watermarks, checker.NewLeaderLag)
 }
 
-// mayLag reports whether poll b may show a lower high watermark than the earlier poll high. An old leader may
-// not know that it was replaced. A new leader lags until its followers have fetched, but not once its high
-// watermark has reached the start of its epoch.
+// mayLag reports whether poll b is allowed to show a lower high watermark than the earlier poll "high". A
+// replaced leader can lag, because it might not know that it was replaced. A new leader can lag until its high
+// watermark has reached the start of its epoch, which requires its followers to fetch.
 func (j *judge) mayLag(p int, high, b *Poll) bool {
 	if p >= len(j.h.Replicated) || !j.h.Replicated[p] {
 		return false
@@ -168,8 +169,9 @@ func (j *judge) mayLag(p int, high, b *Poll) bool {
 	return true
 }
 
-// startMayLag reports whether poll b may show a lower log start offset than the earlier poll start. Followers
-// learn the offset only with their next fetch, and one may become the leader before that.
+// startMayLag reports whether poll b is allowed to show a lower log start offset than the earlier poll
+// "start". Followers learn a new log start offset only with their next fetch, and one may become the leader
+// before that.
 func (j *judge) startMayLag(p int, start, b *Poll) bool {
 	return p < len(j.h.Replicated) && j.h.Replicated[p] && (start.LeaderEpoch < 0 || b.LeaderEpoch != start.LeaderEpoch)
 }

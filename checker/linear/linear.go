@@ -1,9 +1,10 @@
-// Package linear uses porcupine to check the linearizability of topic metadata and committed offsets. It can
-// also cross-check partition logs whose outcomes are resolved.
+// Package linear uses the Porcupine library to check the linearizability of topic metadata and committed
+// offsets. It can also cross-check appends to and reads of a partition, once the final log has shown where
+// each append was stored.
 //
-// An operation's interval is closed and given in event numbers. An operation with an unknown outcome never
-// returns. A search that times out counts as a violation. The limit is far above the usual time, so that
-// machine load does not change a verdict.
+// An operation's interval is closed and given in event numbers. An operation with an unknown outcome is
+// modeled as never returning. A search that times out counts as a violation. The time limit is far above the
+// usual search time, so that machine load does not change a verdict.
 package linear
 
 import (
@@ -16,10 +17,11 @@ import (
 	"seedlog/checker"
 )
 
-// searchLimit is wall time; the histories of a run take milliseconds.
+// searchLimit is the wall-clock timeout of a search. Checking the histories of a run normally takes
+// milliseconds.
 const searchLimit = 60 * time.Second
 
-// Never is the return of an operation whose outcome stayed unknown.
+// Never is the Return event number of an operation whose outcome stayed unknown.
 const Never = int64(1) << 62
 
 // TopicOp is one operation on one topic name.
@@ -34,7 +36,7 @@ type TopicOp struct {
 	Exists     bool
 	OK         bool
 	ID         [16]byte // of a successful create or describe
-	Partitions int32    // asked for, or described
+	Partitions int32    // the partition count that was requested, or that a describe returned
 }
 
 // TopicKind is the kind of a TopicOp.
@@ -136,7 +138,8 @@ type OffsetOp struct {
 	Unknown        bool
 	Offset         int64 // committed, or read; -1 for none
 
-	// fallback makes this a permitted loss, after which the offset has one of these values.
+	// If fallback is set, the operation stands for a permitted loss of records, after which the committed offset
+	// has one of these values.
 	fallback *[]int64
 	excused  bool
 }
@@ -156,7 +159,7 @@ func CheckOffsets(ops []OffsetOp) checker.Verdict {
 		if !o.Unknown && o.fallback == nil {
 			v.Count(checker.OffsetOrder, 1)
 		}
-		if o.excused || o.fallback != nil { // a loss counts as one excused read: the next may return several values
+		if o.excused || o.fallback != nil { // a loss counts as one excused read, because the read after it has several valid results
 			v.Excuse(checker.OffsetOrder, checker.LossWindow)
 		}
 	}
@@ -208,8 +211,8 @@ func offsetsProblem(ops []OffsetOp) problem {
 	return problem{model, h, "committed offsets"}
 }
 
-// LogOp is a resolved append of Count records at Offset, or a read that saw the log up to
-// (not including) Offset.
+// LogOp is either an append of Count records that the final log shows at Offset, or a read that saw the log up
+// to, but not including, Offset.
 type LogOp struct {
 	Client         int
 	Log            string
@@ -220,8 +223,8 @@ type LogOp struct {
 	Count          int64
 }
 
-// CheckLogs checks that resolved logs are linearizable: appends happen at the log end, and no read goes beyond
-// it.
+// CheckLogs checks that the operations on each log are linearizable: appends happen at the log end, and no
+// read goes beyond it.
 func CheckLogs(ops []LogOp) checker.Verdict { return logsProblem(ops).check() }
 
 func logsProblem(ops []LogOp) problem {

@@ -8,8 +8,8 @@ import (
 	"github.com/anishathalye/porcupine"
 )
 
-// Visualize returns porcupine's HTML view of the history that a violation is about, or "" if that
-// history is linearizable. where is the violation's Where.
+// Visualize returns Porcupine's HTML view of the history that a violation is about, or "" if that history is
+// linearizable. The first argument is the violation's [checker.Violation.Where].
 func Visualize(where string, topics []TopicOp, offsets []OffsetOp, logs []LogOp) (string, error) {
 	var page strings.Builder
 	for _, p := range []problem{topicsProblem(topics), offsetsProblem(offsets), logsProblem(logs)} {
@@ -39,7 +39,7 @@ func numberLanes(h []porcupine.Operation) {
 	}
 }
 
-// label describes an operation briefly enough for a box.
+// label returns a short description of an operation, for its box in Porcupine's HTML view.
 func label(in, _ any) string {
 	switch o := in.(type) {
 	case OffsetOp:

@@ -40,10 +40,10 @@ type Batch struct {
 // Size is the batch's size in bytes.
 func (b *Batch) Size() int64 { return int64(len(b.Raw)) }
 
-// IsControl reports a control batch.
+// IsControl reports whether b is a control batch.
 func (b *Batch) IsControl() bool { return b.Attributes&0x20 != 0 }
 
-// LogAppendTime reports that the batch was stamped by the broker.
+// LogAppendTime reports whether the broker set the batch's timestamp.
 func (b *Batch) LogAppendTime() bool { return b.Attributes&0x08 != 0 }
 
 // LastSequence is the sequence of the last record; sequences wrap from 2³¹-1 to 0.
@@ -59,7 +59,7 @@ const headerSize = 61
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
 // Scan parses the valid batches at the start of b, and returns the position where they end. If that is not the
-// end of b, why describes the invalid bytes there.
+// end of b, the string result describes what is wrong with the bytes there.
 func Scan(b []byte) (batches []Batch, end int64, why string) {
 	pos := 0
 	for pos < len(b) {
@@ -117,7 +117,7 @@ type Header struct {
 	Value []byte
 }
 
-// maxInflated bounds what a batch may inflate to; simulated workloads stay far below.
+// maxInflated limits the decompressed size of a batch. Simulated workloads stay far below it.
 const maxInflated = 64 << 20
 
 var errRecord = errors.New("malformed record")

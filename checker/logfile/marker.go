@@ -2,7 +2,7 @@ package logfile
 
 import "encoding/binary"
 
-// IsTransactional reports a batch of a transaction, or its marker.
+// IsTransactional reports whether b is a transactional data batch or a transaction marker.
 func (b *Batch) IsTransactional() bool { return b.Attributes&0x10 != 0 }
 
 // Marker is the control record that ends a transaction.

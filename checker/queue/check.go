@@ -35,8 +35,8 @@ func (h *History) Check() (v checker.Verdict) {
 	return v
 }
 
-// holds reports whether the acquisition lock that g gave on offset was certainly still held when the grant
-// later was made: its member had not given it up, and it cannot have timed out.
+// holds reports whether g's member certainly still held its acquisition lock on offset at the time of the
+// later grant: the member had not given the lock up, and the lock cannot have timed out.
 func (j *judge) holds(g *Grant, offset int64, later *Grant) bool {
 	lock := j.LockDuration / 10 * 9 // clocks drift
 	until := g.Requested + lock
@@ -52,7 +52,8 @@ func (j *judge) holds(g *Grant, offset int64, later *Grant) bool {
 	return later.Time < until
 }
 
-// checkLocks checks I44: a record has one holder in a leader epoch, and no batch begins beyond the lock limit.
+// checkLocks checks I44: within a leader epoch, only one member at a time holds a record's lock, and no
+// granted batch begins beyond the limit of MaxLocks locked records.
 func (j *judge) checkLocks(g *Grant, earlier []*Grant) {
 	j.Count(checker.ShareLocks, 1)
 	for _, e := range earlier {
@@ -122,9 +123,9 @@ func (j *judge) grantOf(a *Ack) *Grant {
 	return nil
 }
 
-// mayHaveLost reports whether one of j.StateLosses may have undone acknowledgement a before the grant later.
-// The loss may have removed the share state that recorded a. Or it may have removed a newer leader epoch, so
-// that a stale leader was not fenced and could confirm a.
+// mayHaveLost reports whether one of j.StateLosses may have undone the acknowledgement before the later grant.
+// The loss may have removed the share state that recorded the acknowledgement. Or it may have removed a newer
+// leader epoch, so that a stale leader was not fenced and could confirm the acknowledgement.
 func (j *judge) mayHaveLost(a *Ack, later *Grant) bool {
 	if j.StateLosses.Overlap(j.firstGranted(a.Offset), a.Confirmed) {
 		return true
@@ -166,8 +167,8 @@ func (j *judge) sent(offset int64, kind Kind) bool {
 	return slices.ContainsFunc(j.acks[offset], func(a *Ack) bool { return a.Kind == kind })
 }
 
-// checkFinished checks I46: the start offset has passed only records that were accepted or have a dead letter, and each dead
-// letter has a reason.
+// checkFinished checks I46: the group's start offset has passed only records that were accepted or have a dead
+// letter. A record with a dead letter must have been rejected or have reached the delivery limit.
 func (j *judge) checkFinished() {
 	letters := map[int64]DeadLetter{}
 	for _, d := range j.DeadLetters {

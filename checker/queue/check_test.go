@@ -7,8 +7,8 @@ import (
 	"seedlog/checker"
 )
 
-// validHistory returns a history in which member a accepts offset 0 and releases offset 1, which b then
-// rejects.
+// validHistory returns a history in which member "a" accepts offset 0 and releases offset 1. Member "b" then
+// rejects offset 1.
 func validHistory() (*History, *Partition) {
 	p := &Partition{Name: "t-0", Finished: 2, Records: []Record{{0, []byte("x")}, {1, []byte("y")}}, DeadLetters: []DeadLetter{{Record{1, []byte("y")}, 2}},
 		Grants: []*Grant{

@@ -19,11 +19,11 @@ type History struct {
 	MaxLocks      int64
 	LockDuration  time.Duration
 	ReadCommitted bool
-	// CopiesRecords means that dead letters have the values of their records.
+	// CopiesRecords means that each dead letter carries the value of the original record.
 	CopiesRecords bool
 
 	Partitions []*Partition
-	// Alive has, by session, the event at which its last successful request was sent.
+	// Alive maps each share session to the event at which its last successful request was sent.
 	Alive map[int]int64
 	// LetterLosses are the permitted losses of the group's dead letters.
 	LetterLosses checker.Losses
@@ -35,14 +35,16 @@ type Partition struct {
 	Grants []*Grant
 	Acks   []*Ack
 
-	// Finished is the group's start offset at the end. Deleted is the highest log start offset that a leader has had.
+	// Finished is the group's start offset at the end of the run. Deleted is the highest log start offset that a
+	// leader has had.
 	Finished, Deleted int64
 	// Records are the records that every replica must have had. Markers maps a transactional record's offset to
 	// its marker.
 	Records     []Record
 	Markers     map[int64]Marker
 	DeadLetters []DeadLetter
-	// Losses are the permitted losses of its records, and StateLosses those of the log that stores its state.
+	// Losses are the permitted losses of the partition's records. StateLosses are those of the __share_group_state
+	// partition that stores its share state.
 	Losses, StateLosses checker.Losses
 	// Compacted reports whether compaction removed a record from any replica. It may be nil.
 	Compacted func(offset int64) bool
@@ -63,7 +65,7 @@ type Grant struct {
 	First, Last int64
 	Count       int16
 
-	// The rest is set if the response has arrived.
+	// The remaining fields are set only if the member received the response.
 	Session   int
 	Requested time.Duration
 	// Offsets lists the offsets in the range that have records. LastBatch is the base offset of the batch that
@@ -107,7 +109,8 @@ type Marker struct {
 	Abort  bool
 }
 
-// DeadLetter is a record of the dead-letter topic, with the offset and the delivery count of its headers.
+// DeadLetter is a record of the dead-letter topic. Offset and Count are the original record's offset and
+// delivery count, as given in the dead letter's headers.
 type DeadLetter struct {
 	Record
 	Count int16

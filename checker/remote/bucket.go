@@ -42,7 +42,7 @@ type Log struct {
 // Listed returns the segments that the manifest lists.
 func (l *Log) Listed() []*Segment { return l.Segments[len(l.Segments)-len(l.Entries):] }
 
-// BatchAt returns the uploaded batch that has an offset, or nil.
+// BatchAt returns the uploaded batch that contains offset, or nil.
 func (l *Log) BatchAt(offset int64) *logfile.Batch {
 	for _, s := range slices.Backward(l.Segments) {
 		if i := slices.IndexFunc(s.Batches, func(b logfile.Batch) bool { return b.Base <= offset && offset <= b.Last }); i >= 0 {
@@ -213,7 +213,8 @@ func readSegment(e Entry, batches, indexObject []byte) (*Segment, error) {
 	return s, nil
 }
 
-// CheckEvicted checks I36 for a batch that a replica removes without moving its log start.
+// CheckEvicted checks I36 for a batch whose local copy a replica deletes without moving its log start: the
+// remote log must hold an identical batch, unless b is below the remote log's start.
 func (l *Log) CheckEvicted(b *logfile.Batch) error {
 	switch uploaded := l.BatchAt(b.Last); {
 	case b.Last < l.Start:

@@ -28,7 +28,8 @@ func frame(magic string, id ID, body ...any) []byte {
 	return encode(b, crc32.Checksum(b, castagnoli))
 }
 
-// batch has the offsets [base, end) and the largest timestamp 5. Its records are left out.
+// batch encodes a batch header, without records, for the offsets [base, end) and with a maximum timestamp of
+// 5.
 func batch(base, end int64, epoch int32) []byte {
 	covered := encode(int16(0), int32(end-base-1), int64(5), int64(5), int64(-1), int16(-1), int32(-1), int32(end-base))
 	return encode(base, int32(9+len(covered)), epoch, int8(2), crc32.Checksum(covered, castagnoli), covered)

@@ -21,7 +21,7 @@ type Location struct {
 	Partition  int32
 }
 
-// Prefix begins the keys of the location's objects.
+// Prefix returns the common key prefix of the location's objects.
 func (l Location) Prefix() string {
 	return fmt.Sprintf("%s%x/%d/%d/", Root, l.Topic, l.Generation, l.Partition)
 }
@@ -99,7 +99,8 @@ type Manifest struct {
 	Start, End  int64
 	Epochs      []Epoch
 	Pages       []Span
-	// Entries includes those of the pages, and leaves out those that end at or below Start.
+	// Entries lists the remote segments, including those that are listed in separate page objects. It omits
+	// segments that end at or below Start.
 	Entries []Entry
 }
 

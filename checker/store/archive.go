@@ -15,7 +15,8 @@ type Archive struct {
 	removed map[int64]bool // offsets of records
 	decoded map[batchID][]logfile.Record
 	end     int64
-	// expired lists the tombstones and markers that the last checked swap removed for their age.
+	// expired lists the offsets of the tombstones and markers that the last checked [Swap] removed because they
+	// had expired.
 	expired []int64
 	// OnEmptied, if set, is called when a batch is accepted because a repair emptied it.
 	OnEmptied func()
@@ -47,7 +48,7 @@ type archived struct {
 // Removed reports whether compaction removed the record at an offset from any replica.
 func (a *Archive) Removed(offset int64) bool { return a != nil && a.removed[offset] }
 
-// RemovedWithin reports whether compaction removed all records in [from, to), and [Archive.End] is above to.
+// RemovedWithin reports whether compaction removed all records in [from, to), and a.End() > to.
 func (a *Archive) RemovedWithin(from, to int64) bool {
 	for from < to && a.Removed(from) {
 		from++
@@ -60,7 +61,7 @@ func (a *Archive) Dropped(b *logfile.Batch) bool {
 	return a != nil && slices.ContainsFunc(a.byLast[b.Last], func(e *archived) bool { return e.dropped && e.original.Epoch == b.Epoch })
 }
 
-// End is the offset below which some replica has replaced its segments.
+// End returns the highest offset up to which any replica has replaced its segments with compacted ones.
 func (a *Archive) End() int64 {
 	if a == nil {
 		return 0
@@ -68,8 +69,8 @@ func (a *Archive) End() int64 {
 	return a.end
 }
 
-// Expired returns the offsets of the tombstones and markers that the last checked swap removed for
-// their age.
+// Expired returns the offsets of the tombstones and markers that the last checked [Swap] removed because they
+// had expired.
 func (a *Archive) Expired() []int64 { return a.expired }
 
 // ExpiryMs returns the lowest timestamp that a replica may use for batch b when it decides whether b's
@@ -86,7 +87,7 @@ func (p *Partition) ExpiryMs(b *logfile.Batch) int64 {
 }
 
 // mayLack reports whether compaction dropped or emptied b on some replica, so that a follower of that replica
-// may not know b's producer and sequence. A batch that keeps any record keeps those too.
+// might never learn b's producer and sequence. A batch that keeps at least one record still carries both.
 func (a *Archive) mayLack(b *logfile.Batch) bool {
 	e := a.find(b)
 	return e != nil && (e.dropped || e.emptied)
@@ -133,15 +134,15 @@ func (a *Archive) insideDropped(b *logfile.Batch) bool {
 	return false
 }
 
-// emptied reports whether b is the transactional batch was without its records. The repair of a damaged log
-// writes such a batch for an aborted one that compaction had dropped locally, but that the source replica
-// still has.
+// emptied reports whether b is a copy, without records, of the transactional batch "was". The repair of a
+// damaged log writes such a copy of an aborted batch that compaction had dropped locally, but that the source
+// replica still has.
 func emptied(was, b *logfile.Batch) bool {
 	return b.Count == 0 && b.IsTransactional() && !was.IsControl() && b.Base == was.Base && b.Epoch == was.Epoch &&
 		b.ProducerID == was.ProducerID && b.ProducerEpoch == was.ProducerEpoch && b.BaseSequence == was.BaseSequence
 }
 
-// add notes that compaction replaced a batch by another, or by nothing if now is nil.
+// add records that compaction replaced the first batch with the second, or dropped it if the second is nil.
 func (a *Archive) add(was, now *logfile.Batch) {
 	e := a.find(was)
 	if e == nil && a.insideDropped(was) {
@@ -158,7 +159,7 @@ func (a *Archive) add(was, now *logfile.Batch) {
 	}
 }
 
-// records decodes a batch once. A malformed batch yields fewer records than it counts.
+// records returns the records of b, and caches them. A malformed batch yields fewer than b.Count records.
 func (a *Archive) records(b *logfile.Batch) []logfile.Record {
 	list, ok := a.decoded[idOf(b)]
 	if !ok {
@@ -168,10 +169,10 @@ func (a *Archive) records(b *logfile.Batch) []logfile.Record {
 	return list
 }
 
-// Restore undoes compaction: it returns batches with changed batches replaced by their originals, and dropped
-// ones put back. next is the offset at which the result should begin, and epoch is the leader epoch of the
-// batch before next, or -1. A restored batch gets the file position of the stored batch that replaced or
-// follows it.
+// Restore undoes compaction: in the list that it returns, changed batches are replaced by their originals, and
+// dropped ones are put back. The first two arguments are the offset at which the result should begin, and the
+// leader epoch of the batch before that offset, or -1. A restored batch gets the file position of the stored
+// batch that replaced or follows it.
 func (a *Archive) Restore(next int64, epoch int32, batches []logfile.Batch) []logfile.Batch {
 	if a == nil {
 		return batches
@@ -236,7 +237,7 @@ func (p *Partition) Restored(a *Archive) *Partition {
 	return &r
 }
 
-// Stored undoes Restored.
+// Stored returns the partition as it is on disk, undoing [Partition.Restored].
 func (p *Partition) Stored() *Partition {
 	if p.stored != nil {
 		return p.stored

@@ -23,8 +23,8 @@ type Swap struct {
 	// Expired, if set, narrows ProducersExpire: it reports whether a producer that last wrote at lastMs may have
 	// expired.
 	Expired func(lastMs int64) bool
-	// IdleSince, if set, narrows ProducersExpire by the broker's clock. offset is that of the producer's last
-	// batch.
+	// IdleSince, if set, narrows ProducersExpire: it reports whether a producer whose last batch is at offset may
+	// have been idle long enough to expire, by the broker's clock.
 	IdleSince func(offset int64) bool
 }
 
@@ -52,7 +52,7 @@ func (a *Archive) CheckSwap(p *Partition, s Swap) (reliesOn int64, v checker.Ver
 	}
 	epoch := int32(0)
 	if first := p.Segments[0]; first.Base > 0 && len(first.Batches) > 0 {
-		epoch = first.Batches[0].Epoch // retention may have deleted its first batch during the pass
+		epoch = first.Batches[0].Epoch // retention may have deleted this epoch's first batch during the compaction
 	}
 	if p.Segments[0].Base > 0 {
 		epoch = math.MaxInt32 // the first batch of the first epoch may have been deleted
@@ -159,7 +159,8 @@ func (c *swapCheck) noteKept(b *logfile.Batch) {
 	}
 }
 
-// compare checks what became of a batch. now is nil if it was dropped.
+// compare checks a batch as it was before the compaction against its new version, which is nil if the batch
+// was dropped.
 func (c *swapCheck) compare(was, now *logfile.Batch) {
 	if now != nil && bytes.Equal(was.Raw, now.Raw) {
 		c.noteKept(now)
@@ -214,7 +215,7 @@ func (c *swapCheck) compareHeaders(was, now *logfile.Batch, records []logfile.Re
 	}
 }
 
-// checkRemoval requires a reason why a record is gone.
+// checkRemoval checks that compaction was allowed to remove record r from batch b.
 func (c *swapCheck) checkRemoval(b *logfile.Batch, r logfile.Record) {
 	expired := hasHorizon(b) && b.BaseTs <= c.LatestMs
 	writes := c.writes[string(r.Key)]

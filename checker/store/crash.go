@@ -37,8 +37,8 @@ func (p *Partition) CheckSealed(recoveryPoint int64, o Options) checker.Verdict 
 	return v
 }
 
-// CheckTail checks that recovery removed the torn tail that the crash left (I16). after may already hold newer
-// batches.
+// CheckTail checks that recovery removed the torn tail that the crash left (I16). The argument is the
+// recovered partition, which may already hold newer batches.
 func (r Recovered) CheckTail(after *Partition) checker.Verdict {
 	var v checker.Verdict
 	if r.Corrupt != "" || len(after.Segments) == 0 {
@@ -56,8 +56,8 @@ func (r Recovered) CheckTail(after *Partition) checker.Verdict {
 	return v
 }
 
-// CheckUntouched checks I16 for a log that is damaged below its recovery point: nothing of it is
-// cut.
+// CheckUntouched checks I16 for a log that is damaged below its recovery point: recovery must not truncate or
+// delete any of it. The argument is the partition after recovery.
 func (r Recovered) CheckUntouched(after *Partition) checker.Verdict {
 	var v checker.Verdict
 	for i := range r.before.Segments {
@@ -76,7 +76,7 @@ func (r Recovered) CheckUntouched(after *Partition) checker.Verdict {
 func (p *Partition) checkSizes(v *checker.Verdict, o Options) {
 	for i := range p.Segments {
 		if slices.ContainsFunc(p.Segments[i].Batches, func(b logfile.Batch) bool { return hasHorizon(&b) }) {
-			continue // a delete horizon lengthens the timestamps of its batch
+			continue // setting a delete horizon makes a batch's timestamp deltas take more bytes
 		}
 		if n := int64(len(p.Segments[i].Log)); o.SegmentBytes > 0 && n > o.SegmentBytes {
 			v.Failf(checker.SegmentsRoll, fmt.Sprintf("%s/%020d.log", p.Name, p.Segments[i].Base), "has %d bytes, more than segment.bytes (%d)", n, o.SegmentBytes)

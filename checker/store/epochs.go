@@ -10,7 +10,7 @@ import (
 type EpochEnd struct {
 	Asked, Epoch int32
 	End          int64
-	// Closed means that a later epoch was known by then, so that End is final.
+	// Closed means that a later epoch was known at the time of the response, so that End is final.
 	Closed bool
 	// Committed is a high watermark that the client had received before the request.
 	Committed int64

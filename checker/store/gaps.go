@@ -10,8 +10,8 @@ import (
 // be missing from any replica.
 func (a *Archive) Drop(b logfile.Batch) { a.add(&b, nil) }
 
-// AddGap notes that the offsets [from, to) were compacted away before the run began. A restored log
-// has one batch without records in their place.
+// AddGap records that the offsets [from, to) were compacted away before the run began. [Archive.Restore] fills
+// them with one batch without records.
 func (a *Archive) AddGap(from, to int64, epoch int32) {
 	raw := make([]byte, 61)
 	binary.BigEndian.PutUint64(raw, uint64(from))

@@ -12,7 +12,7 @@ import (
 	"seedlog/checker/logfile"
 )
 
-// Snapshot is a parsed .snapshot: the producers whose state it keeps, at an offset.
+// Snapshot is a parsed .snapshot file, which holds the state of a partition's producers at Offset.
 //
 //	version 2 | crc-32c 4 | count 4 | count × entry
 //	entry: producer id 8 | epoch 2 | last sequence 4 | last offset 8 | offset delta 4 |
@@ -67,9 +67,9 @@ func parseSnapshot(offset int64, b []byte) (Snapshot, error) {
 	return s, nil
 }
 
-// forgot reports whether the leader that appended b may have had no state for last, the producer's previous
-// batch, so that b may have any sequence number. If so, it records the exemption. lastMs is the producer's
-// timestamp before b.
+// forgot reports whether the leader that appended b may have had no state for the producer's previous batch
+// (the parameter "last"), so that b is allowed any sequence number. If so, it records the exemption. lastMs is
+// the producer's timestamp before b.
 func (p *Partition) forgot(v *checker.Verdict, o *Options, last, b *logfile.Batch, lastMs int64) bool {
 	between := func(off int64) bool { return last.Base < off && off <= b.Base }
 	emptied := slices.ContainsFunc(o.Forgot, between)
@@ -87,13 +87,13 @@ func (o *Options) expired(lastMs, after, upTo int64) bool {
 type Forgetting struct {
 	// RemovedAt is where the log ended when a periodic expiry removed the producer, or math.MaxInt64.
 	RemovedAt int64
-	// Loaded is set if the replica has reloaded its producer state since. A reload does not report which producers
-	// it drops.
+	// Loaded is set if the replica reloaded its producer state when the producer may already have been due to
+	// expire. A reload does not report which producers it drops.
 	Loaded bool
 }
 
-// forgetting returns how the replica may have expired the producer of batch last. lastMs is the timestamp that
-// expiry uses.
+// forgetting returns how the replica may have expired the producer of the given batch. lastMs is the timestamp
+// that expiry uses.
 func (o *Options) forgetting(last *logfile.Batch, lastMs int64) Forgetting {
 	if o.ProducersExpire && o.Forgotten != nil {
 		return o.Forgotten(last.ProducerID, lastMs, last.Last)
@@ -101,9 +101,9 @@ func (o *Options) forgetting(last *logfile.Batch, lastMs int64) Forgetting {
 	return Forgetting{RemovedAt: math.MaxInt64, Loaded: o.expired(lastMs, last.Last, math.MaxInt64)}
 }
 
-// checkSequences checks I18: per producer and epoch sequences are contiguous, modulo their wrap,
-// and none repeats; the epoch of a producer never goes back. Where producer state may have
-// expired, or a permitted loss left none, any epoch and first sequence are accepted again.
+// checkSequences checks I18. For each producer and epoch, sequence numbers are contiguous, apart from wrapping
+// around, and none repeats. A producer's epoch never decreases. Where producer state may have expired, or a
+// permitted loss left none, the next batch is allowed any epoch and sequence number.
 func (p *Partition) checkSequences(v *checker.Verdict, o Options) {
 	type state struct {
 		id     int64

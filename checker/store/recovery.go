@@ -10,7 +10,7 @@ import (
 
 // Recovered is the expected result of recovering a partition after a crash.
 type Recovered struct {
-	// LogEndOffset is where the log ends afterwards.
+	// LogEndOffset is where the log ends after recovery.
 	LogEndOffset int64
 	// Corrupt describes damage below the recovery point, or is empty. Such a log must not be truncated, and a sole
 	// replica goes offline.
@@ -20,7 +20,7 @@ type Recovered struct {
 	// Restarted is set if the stored batches end below the log start. The log then forgets its producers.
 	Restarted bool
 	before    *Partition
-	// kept are the batches below the end.
+	// kept holds the batches below LogEndOffset.
 	kept []stored
 }
 
@@ -83,8 +83,8 @@ func (r Recovered) damaged(recoveryPoint int64, clean bool, why string) Recovere
 }
 
 // CheckRecovered checks I16: the recovered log has exactly the batches that were on disk below the expected
-// end. after may already hold newer batches. If failed is set, the directory went offline during recovery, so
-// the log may also be unchanged.
+// end. The first argument is the recovered partition, which may already hold newer batches. The flag "failed"
+// means that the log directory went offline during recovery, in which case an unchanged log is accepted too.
 func (r Recovered) CheckRecovered(after *Partition, failed bool) checker.Verdict {
 	var v checker.Verdict
 	if r.Corrupt != "" || failed && same(flatten(r.before), flatten(after)) {

@@ -21,7 +21,8 @@ func CompareBatches(replicas []Replica) (shared int64, v checker.Verdict) {
 	return shared, v
 }
 
-// sameFrom compares two logs backwards, as far as both reach.
+// sameFrom compares two logs backwards from their ends until either runs out. It returns the offset after the
+// last batch in which they differ, or 0.
 func sameFrom(a, b []stored) int64 {
 	for i, j := len(a)-1, len(b)-1; i >= 0 && j >= 0; i, j = i-1, j-1 {
 		if !bytes.Equal(a[i].raw, b[j].raw) {

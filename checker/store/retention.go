@@ -14,8 +14,8 @@ type Policy struct {
 	DeleteRetentionMs, MinCompactionLagMs int64
 }
 
-// CheckRetention checks I24 for a log start offset that is about to move: one of the policies must
-// allow that each record in [from, to) is deleted. latestMs is the most that the broker's clock showed.
+// CheckRetention checks I24 for a log start offset that is about to move: for each record in [from, to), one
+// of the policies must allow its deletion. latestMs is the latest time that the broker's clock has shown.
 func (p *Partition) CheckRetention(from, to int64, policies []Policy, latestMs int64) (v checker.Verdict) {
 	p.Stored().Batches(func(b *logfile.Batch) {
 		if b.Last < from || b.Base >= to || !v.OK() {
@@ -54,8 +54,8 @@ func (p *Partition) bytesAbove(offset int64) (most int64) {
 	return most
 }
 
-// CheckRetained checks I24 for a log that has been committed and idle for a check interval before
-// nowMs: retention has nothing left to delete.
+// CheckRetained checks I24: retention must have nothing left to delete at nowMs. The log must have been fully
+// committed and idle for one retention check interval before nowMs.
 func (p *Partition) CheckRetained(x Policy, nowMs int64) (v checker.Verdict) {
 	p = p.Stored()
 	if !x.Delete || len(p.Segments) == 0 || len(p.Segments[0].Batches) == 0 {
@@ -71,9 +71,10 @@ func (p *Partition) CheckRetained(x Policy, nowMs int64) (v checker.Verdict) {
 	return v
 }
 
-// CheckRetainedSince is like [Partition.CheckRetained], where idle is the log as it was at nowMs, and p is the
-// same log later, possibly without its first segments. Retention deletes segments only from the front, so the
-// check passes if any segment that is gone from p was not yet due at nowMs.
+// CheckRetainedSince is like [Partition.CheckRetained], but takes two copies of a log: "idle" is the log at
+// nowMs, and p is the same log later, possibly without its first segments. Retention deletes segments only
+// from the front, so the check passes if any segment that is gone from p was not yet due for deletion at
+// nowMs.
 func (p *Partition) CheckRetainedSince(idle *Partition, x Policy, nowMs int64) checker.Verdict {
 	left := p.Stored().Segments
 	for rest := idle.Stored().Segments; len(rest) > 0 && len(left) > 0 && rest[0].Base < left[0].Base; rest = rest[1:] {

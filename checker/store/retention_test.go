@@ -6,7 +6,8 @@ import (
 	"seedlog/checker/logfile"
 )
 
-// The leader's log start removes a follower's first segment after the follower's last check.
+// After its last retention check, a follower deletes its first segment because the leader's log start has
+// moved. The expired second segment is overdue only if the first had also expired at that check.
 func TestAnOldSegmentIsDueOnlyWithThoseBeforeIt(t *testing.T) {
 	segment := func(offset, ms int64) Segment {
 		return Segment{Base: offset, Batches: []logfile.Batch{{Base: offset, Last: offset, MaxTs: ms}}}

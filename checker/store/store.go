@@ -39,7 +39,8 @@ type Segment struct {
 	Index     []byte
 	TimeIndex []byte
 	Batches   []logfile.Batch
-	// End is where the batches end; Why is empty if that is the end of the file.
+	// End is the file position at which the valid batches end. Why describes the invalid bytes there, and is empty
+	// at the end of the file.
 	End int64
 	Why string
 	// HasIndex and HasTimeIndex report which index files exist.
@@ -171,8 +172,8 @@ func (p *Partition) parseEpochs(text string) error {
 
 // Options describes what may be expected of the directory.
 type Options struct {
-	// IndexIntervalBytes is the index.interval.bytes that held for the partition's whole
-	// life; 0 if it changed, and rebuilt indexes are then not compared.
+	// IndexIntervalBytes is the partition's index.interval.bytes, or 0 if that setting ever changed. If it is 0,
+	// indexes are not compared with rebuilt ones.
 	IndexIntervalBytes int64
 	// SegmentBytes is the segment.bytes that held for the partition's whole life, or 0.
 	SegmentBytes int64
@@ -186,18 +187,19 @@ type Options struct {
 	// Expired, if set, narrows ProducersExpire to one producer. It reports whether a replica expired producers
 	// that last wrote at lastMs, while its log end offset was in (after, upTo].
 	Expired func(lastMs, after, upTo int64) bool
-	// Forgotten, if set, replaces Expired for the snapshots of this replica. It says how the replica may
-	// have expired a producer that last wrote at lastMs, after its log had passed an offset.
+	// Forgotten, if set, is used instead of Expired to check this replica's producer snapshots. It returns how the
+	// replica may have expired a producer that last wrote at lastMs. Only expiries at a log end offset > after
+	// count.
 	Forgotten func(producer, lastMs, after int64) Forgetting
-	// Unindexed has the base offsets of the segments from which a fault took an index. Repaired has those
-	// that an offline repair has indexed, with the default interval.
+	// Unindexed has the base offsets of the segments that lost an index file to an injected fault. Repaired has
+	// those of the segments whose indexes an offline repair rebuilt, using the default index.interval.bytes.
 	Unindexed, Repaired []int64
 	// Deprecated: LostEpochs has no effect. A closed log without a checkpoint has an empty cache.
 	LostEpochs bool
 	// Forgot lists the offsets at which a leader started with an empty log. It had no producer state, although
 	// another replica may have the earlier batches.
 	Forgot []int64
-	// Lost are the offsets at which permitted losses ended the log.
+	// Lost lists the offsets at which permitted losses truncated the log.
 	Lost []int64
 	// Anew gives, by leader epoch, the offset at which the leader's log restarted without producer state.
 	//
@@ -207,7 +209,7 @@ type Options struct {
 	Shared int64
 }
 
-// Check judges a parsed directory.
+// Check checks the partition's files and returns the violations that it finds.
 func (p *Partition) Check(o Options) checker.Verdict {
 	var v checker.Verdict
 	p.checkOffsets(&v)
@@ -223,8 +225,8 @@ func (p *Partition) Check(o Options) checker.Verdict {
 	return v
 }
 
-// checkOffsets checks I11: offsets strictly increase and, in a log that was never compacted, are
-// without gaps; a file's base is its first possible offset; counts are right.
+// checkOffsets checks I11. Offsets strictly increase and, in a log that was never compacted, have no gaps. No
+// offset in a segment is below the segment's base offset, and each batch has the right record count.
 func (p *Partition) checkOffsets(v *checker.Verdict) {
 	next := int64(-1)
 	for i := range p.Segments {
@@ -272,9 +274,9 @@ func (p *Partition) checkRecords(v *checker.Verdict, where string, b *logfile.Ba
 	}
 }
 
-// checkEpochs checks I12: the cache strictly increases in both columns and equals a rebuild
-// from the batches plus the leader's own start entries, which may name epochs without
-// batches. It also keeps the epoch of the record just below the log start.
+// checkEpochs checks I12 for the leader epoch cache. Its epochs and start offsets must strictly increase, and
+// must match the epochs of the batches. It may also list epochs without batches, since a leader adds an entry
+// when it is elected. The cache must keep the epoch of the record just below the log start.
 func (p *Partition) checkEpochs(v *checker.Verdict, o Options) {
 	if !p.HasEpochs && !o.Closed {
 		return
@@ -384,8 +386,8 @@ func differ[E comparable](a, b []E) int {
 	return min(len(a), len(b))
 }
 
-// checkTimeIndex checks a segment's time index (I13). Both columns increase, and an entry's timestamp is the
-// largest of all batches up to the one with its offset.
+// checkTimeIndex checks a segment's time index (I13). Timestamps and offsets both increase. An entry's
+// timestamp is the largest in all batches up to the one that contains the entry's offset.
 func (p *Partition) checkTimeIndex(v *checker.Verdict, i int) {
 	s := &p.Segments[i]
 	where := fmt.Sprintf("%s/%020d.timeindex", p.Name, s.Base)

@@ -276,7 +276,7 @@ func TestEpochEndsMustMatchTheBatches(t *testing.T) {
 	}
 }
 
-// A repair of offsets 2 and 3, which were deleted meanwhile, wrote only a batch for the last one.
+// Offsets 2 and 3 were deleted while they were being repaired, so the repair wrote a batch only for offset 3.
 func TestRecoveryAcceptsAGapBelowTheLogStart(t *testing.T) {
 	before, _ := Parse("t-0", []File{{logName(0, "log"), join(batch(0, 2, 0, -1, -1), batch(3, 1, 0, -1, -1), batch(4, 1, 0, -1, -1))}})
 	if r := before.Recover(4, 4, false); r.LogEndOffset != 5 || r.Corrupt != "" {

@@ -18,7 +18,7 @@ func (p *Partition) After(remote []Segment) *Partition {
 	return whole.Restored(p.archive)
 }
 
-// Local undoes After.
+// Local returns the partition without the remote segments that [Partition.After] added.
 func (p *Partition) Local() *Partition {
 	if p.local != nil {
 		return p.local
@@ -55,7 +55,7 @@ type Eviction struct{ Generation, Below int64 }
 // EvictionFile is the name of the file that holds an [Eviction].
 const EvictionFile = "remote-log-checkpoint"
 
-// ParseEviction reports false if the file is missing or malformed.
+// ParseEviction parses the contents of an [EvictionFile]. It returns false if they are empty or malformed.
 func ParseEviction(file []byte) (e Eviction, ok bool) {
 	if len(file) == 0 {
 		return e, false

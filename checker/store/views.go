@@ -73,8 +73,8 @@ func (w view) offset(key string) int64 {
 	return -1
 }
 
-// commonEnd is the offset below which all replicas had the same batches appended. What coordinators
-// write while their nodes stop may reach only some.
+// commonEnd returns the offset below which the same batches were appended to all replicas. Their ends can
+// differ, because a batch that a coordinator writes while the nodes shut down may reach only some replicas.
 func commonEnd(replicas []Replica) int64 {
 	end, epochs := int64(math.MaxInt64), map[int64]int32{}
 	for _, r := range replicas {

@@ -182,10 +182,11 @@ func (j *judge) checkCycles() {
 
 // checkOffsets checks that each committed transaction began consuming at the offset that the previous one with
 // its transactional id had committed. Such transactions cannot overlap, so their start order is their commit
-// order. final has each id's offset after all of them. checkOffsets returns the transactions that it could
-// check.
+// order. The argument maps each transactional id to its committed offset at the end of the run. checkOffsets
+// returns the transactions that it could check.
 func (j *judge) checkOffsets(final map[string]int64) (judged []*Txn) {
-	// possible holds the offset of the last committed transaction, and those of excused ones since.
+	// possible lists, by transactional id, the values that the committed offset may have: the offset sent by the
+	// last committed transaction, and those sent by later transactions whose outcome a loss made uncertain.
 	possible := map[string][]int64{}
 	for _, x := range j.txns {
 		possible[x.ID] = []int64{-1}

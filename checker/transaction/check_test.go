@@ -9,7 +9,7 @@ import (
 	"seedlog/checker/logfile"
 )
 
-// run builds a history and its logs. Transaction a belongs to producer 0, b to producer 1.
+// run builds a history and its logs. Transaction run.a belongs to producer 0, and run.b to producer 1.
 type run struct {
 	History
 	data, state Log
@@ -49,7 +49,7 @@ func (r *run) store(state kmsg.TransactionState, epoch int16) {
 func TestAnomaliesAreFound(t *testing.T) {
 	for name, c := range map[string]struct {
 		want string
-		// then plays the rest of the case, after transaction r.a has written its first record.
+		// This function runs the rest of the test case, after transaction r.a has written its first record.
 		then func(r *run, first Record)
 	}{
 		"interleaved transactions": {"", func(r *run, first Record) {

@@ -67,7 +67,8 @@ type Txn struct {
 	number int
 	// began and wrote are the event numbers of its start and of its first acknowledged write, or 0.
 	began, wrote int64
-	// judged and offsetJudged are set once CheckBeforeLoss has judged its outcome and the offset that it found.
+	// CheckBeforeLoss sets "judged" once it has checked the transaction's outcome, and offsetJudged once it has
+	// checked From.
 	judged, offsetJudged bool
 }
 
@@ -78,16 +79,16 @@ type Poll struct {
 	Log                       string
 	From, Next                int64
 	LastStable, HighWatermark int64
-	Records                   []Record // without those that the aborted list names
-	// Invoke is the event number of the request, and LeaderEpoch that of the last batch.
+	Records                   []Record // excludes records of the transactions that the response lists as aborted
+	// Invoke is the event number of the request. LeaderEpoch is the leader epoch of the last returned batch.
 	Invoke      int64
 	LeaderEpoch int32
 }
 
 // History is what the clients of a run did. The zero value is empty.
 type History struct {
-	// Offsets, States and Tables are read at the end, when no transaction is open: the committed offset
-	// and the coordinator's state by transactional id, and the records of each compacted log.
+	// These maps are filled at the end of the run, when no transaction is open. Offsets has the committed offset,
+	// and States the coordinator's state, of each transactional id. Tables has the records of each compacted log.
 	Offsets map[string]int64
 	States  map[string]State
 	Tables  map[string][]Record
@@ -125,7 +126,7 @@ func (h *History) Begin(id string) *Txn {
 	return x
 }
 
-// Write records a write before it is sent, and gives it its value.
+// Write records a write of x, and assigns it a unique value. Call it before sending the record.
 func (h *History) Write(x *Txn, log, key string) *Write {
 	w := &Write{log, Record{-1, key, fmt.Sprintf("%d.%d", x.number, len(x.Writes))}}
 	x.Writes = append(x.Writes, w)

@@ -46,8 +46,9 @@ func (h *History) CheckBeforeLoss(data, tables []Log) []checker.Violation {
 	return j.Violations
 }
 
-// hasSuccessor reports whether a later transaction of x's client has an acknowledged write. Beginning one
-// proves nothing: EndTxn returns before the markers are written.
+// hasSuccessor reports whether a later transaction of x's client has an acknowledged write, which proves that
+// x's markers were written. The mere start of a later transaction does not, because EndTxn returns before the
+// markers are written.
 func (h *History) hasSuccessor(x *Txn) bool {
 	return slices.ContainsFunc(h.txns[x.number:], func(o *Txn) bool { return o != x && o.Producer == x.Producer && o.wrote > 0 })
 }
@@ -109,9 +110,9 @@ func (h *History) overlaps(x *Txn, losses checker.Losses) bool {
 	return losses.Overlap(x.began, over)
 }
 
-// reusesEpoch reports whether x began after its coordinator's loss with a producer epoch that may already have
-// been used: by a transaction or marker from before the loss, or by another producer. Such an epoch does not
-// fence them.
+// reusesEpoch reports whether x began after its coordinator lost records, and got a producer epoch that may
+// already have been used. The other user may be a transaction or marker from before the loss, or another
+// producer. A reused epoch does not fence that other user.
 func (h *History) reusesEpoch(x *Txn, loss checker.Loss) bool {
 	return x.began > loss.Last && slices.ContainsFunc(h.txns, func(o *Txn) bool {
 		return o.ID == x.ID && o.ProducerID == x.ProducerID &&

@@ -11,12 +11,12 @@ import (
 
 // State is the coordinator's state of a transactional id. An unknown id has the zero State.
 type State struct {
-	Name       string // as DescribeTransactions has it
+	Name       string // the state's name in DescribeTransactions, such as "Ongoing"
 	ProducerID int64
 	Epoch      int16
 }
 
-// follows reports whether Kafka's coordinator may write the state next after before.
+// follows reports whether Kafka's transaction coordinator allows the state transition before -> next.
 func follows(before, next string) bool {
 	switch before {
 	case "":

@@ -21,7 +21,7 @@ import (
 type Options struct {
 	// Chaos, if not zero, seeds random yields before locks.
 	Chaos uint64
-	// WallOffset is added to the wall clock, for tests that open data of another date.
+	// WallOffset is added to the wall clock, for tests that open data that was written on another date.
 	WallOffset time.Duration
 }
 
@@ -59,8 +59,8 @@ type parker struct {
 	timer *time.Timer
 }
 
-// Start runs fn as a goroutine. A task that ends by a panic or by runtime.Goexit ends the
-// process, and its name is in the report.
+// Start runs fn as a goroutine. If the task ends by a panic or by runtime.Goexit, the process crashes with a
+// message that names the task.
 func (rt *Runtime) Start(t *task.T, fn func(t *task.T)) {
 	t.Impl = &parker{token: make(chan struct{}, 1)}
 	go func() {
@@ -117,8 +117,8 @@ func (rt *Runtime) Wake(t *task.T) {
 	}
 }
 
-// Main runs fn as the task "main" of a new group, from a plain goroutine, which it blocks.
-// When fn returns the group is stopped, and Main returns when all its tasks have ended.
+// Main runs fn as the task "main" of a new group. Call it from a goroutine that is not a task. When fn
+// returns, the group is stopped. Main blocks until all of the group's tasks have ended.
 func Main(rt *Runtime, fn func(t *task.T)) {
 	done := make(chan struct{})
 	g := task.NewGroup(rt, "main")

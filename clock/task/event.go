@@ -77,8 +77,8 @@ func (s *Signal) Raise() {
 	s.mu.Unlock()
 }
 
-// Wait waits until the generation is past seen (Woken), the deadline passes or the group
-// stops.
+// Wait waits until the generation is greater than the argument "seen", and then returns Woken. It returns
+// early if the deadline passes or t's group stops.
 func (s *Signal) Wait(t *T, seen uint64, until clock.Instant) Reason {
 	return await(t, &s.mu, &s.waiters, func() bool { return s.gen > seen }, until)
 }

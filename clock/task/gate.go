@@ -51,7 +51,7 @@ func (g *Gate) TryEnter(t *T) bool {
 	return ok
 }
 
-// Leave hands the gate to the longest waiter.
+// Leave releases the gate, and hands it to the task that has waited longest, if any.
 func (g *Gate) Leave(t *T) {
 	g.mu.Lock()
 	if g.holder != t {

@@ -30,8 +30,8 @@ func (g *Group) Runtime() Runtime { return g.rt }
 // Name returns the group's name, as shown in task dumps.
 func (g *Group) Name() string { return g.name }
 
-// Sub returns a new group that stops when g stops, but is awaited separately. g keeps a reference to the new
-// group until that is stopped, so stop it even if all its tasks have ended.
+// Sub returns a child group that stops when g stops, but that g.Wait does not wait for. The parent keeps a
+// reference to the child until the child is stopped, so stop the child even if all its tasks have ended.
 func (g *Group) Sub(name string) *Group {
 	c := NewGroup(g.rt, name)
 	c.parent = g
@@ -143,8 +143,8 @@ func (g *Group) Len() int {
 	return n
 }
 
-// Wait waits until every task of the group itself has ended, whether t's own group stops
-// or not. t must not belong to g.
+// Wait blocks t until every task of g has ended, even if t's own group stops. It does not wait for the tasks
+// of sub-groups. t must not belong to g.
 func (g *Group) Wait(t *T) {
 	if t.group == g {
 		panic("task: " + t.name + " waits for its own group: " + g.name)

@@ -2,8 +2,8 @@ package task
 
 import "sync/atomic"
 
-// Published is a pointer that one task publishes and others read without a lock: the
-// metadata image, a copy-on-write list. What it points at is never changed after Store.
+// Published is a pointer that one task publishes and others read without a lock. Examples are the metadata
+// image and copy-on-write lists. The value that it points to must not change after Store.
 type Published[V any] struct {
 	p      atomic.Pointer[V]
 	policy Policy
@@ -45,5 +45,5 @@ func (i *Int64) Store(v int64) { i.v.Store(v) }
 // Add adds d and returns the sum.
 func (i *Int64) Add(d int64) int64 { return i.v.Add(d) }
 
-// CompareAndSwap publishes next if the value is old, and reports whether it did.
+// CompareAndSwap is like [atomic.Int64.CompareAndSwap].
 func (i *Int64) CompareAndSwap(old, next int64) bool { return i.v.CompareAndSwap(old, next) }

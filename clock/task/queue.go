@@ -13,7 +13,7 @@ type Queue[V any] struct {
 	empty  waiters // waiting to pop
 }
 
-// NewQueue returns a queue that holds at most capacity values, at least one.
+// NewQueue returns a queue with room for max(capacity, 1) values.
 func NewQueue[V any](rt Runtime, class string, capacity int) *Queue[V] {
 	q := &Queue[V]{buf: make([]V, max(capacity, 1))}
 	q.mu.Init(rt, class)

@@ -11,7 +11,7 @@ type Parallel interface {
 	Cores() int
 }
 
-// Cores is the number of tasks that rt may run at once. It only sizes pools and shards. In
+// Cores returns the number of tasks that rt may run at once. Use it only to size pools and shards. In
 // simulation it does not depend on the machine.
 func Cores(rt Runtime) int {
 	if p, ok := rt.(Parallel); ok {
@@ -106,7 +106,7 @@ func (m *Map[K, V]) Delete(k K) {
 	delete(s.entries, k)
 }
 
-// Len counts the keys. It is exact if the caller excludes changes.
+// Len returns the number of keys. It is exact only if the map is not modified concurrently.
 func (m *Map[K, V]) Len() (n int) {
 	for s := range m.shards.All() {
 		s.mu.Lock()

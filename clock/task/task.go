@@ -44,8 +44,8 @@ type Runtime interface {
 	Park(t *T, until clock.Instant) Reason
 	// Yield lets other runnable tasks run. t stays runnable, and a pending wake-up stays pending.
 	Yield(t *T)
-	// Wake lets t's current or next park return. Any task may call it, and so may the
-	// adapters' own goroutines. It never blocks.
+	// Wake makes t's current or next Park return. Any task may call it, and so may goroutines that are not tasks,
+	// such as those of the real disk and network implementations. It never blocks.
 	Wake(t *T)
 	// Policy returns the observer of locks, or nil in production.
 	Policy() Policy
@@ -119,8 +119,8 @@ func (t *T) Park(until clock.Instant) Reason {
 	return r
 }
 
-// ParkHard waits until t is woken, even if its group stops. It is for short waits, such as for a Gate or for
-// disk admission, where stopping must not interrupt a sequence of writes. It may return spuriously.
+// ParkHard waits until t is woken, even if its group stops. It is for short waits, such as for a Gate or for a
+// turn to do disk I/O, where stopping must not interrupt a sequence of writes. It may return spuriously.
 func (t *T) ParkHard() { t.rt.Park(t, clock.Never) }
 
 // Yield lets other runnable tasks run first. Use it before a costly operation that they could share, such as a

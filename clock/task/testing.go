@@ -6,21 +6,21 @@ import "fmt"
 // evaluates its assertions. Each method backs the function of the same name in this file. Without a Tester,
 // those functions cost only a call and a nil check.
 type Tester interface {
-	// Knob returns the run's value for a size or threshold, from least to usual.
+	// Knob returns the run's value for the named size or threshold, in the range [least, usual].
 	Knob(name string, least, usual int64) int64
 	// Buggify reports whether to take a rare path now.
 	Buggify(name string) bool
 	// Violated fails the run because an invariant does not hold.
 	Violated(invariant, text string)
-	// Audit registers assertions about an idle process.
+	// Audit registers a function that checks assertions while the simulated process is idle.
 	Audit(check func())
-	// Report passes a fact to checks outside the process.
+	// Report passes a fact about the node's state to the simulator's checkers.
 	Report(fact any)
 }
 
-// Knob returns the value of the named size or threshold. In production that is usual. In simulation some seeds
-// get a smaller value, down to least, which must be positive. A name has one value for a whole run, on all
-// nodes.
+// Knob returns the value of the named size or threshold. In production it returns the argument "usual". In
+// simulation some seeds get a smaller value from the range [least, usual], whose lower bound must be positive.
+// A name has one value for a whole run, on all nodes.
 func Knob[N ~int | ~int32 | ~int64](rt Runtime, name string, least, usual N) N {
 	if x, ok := rt.Policy().(Tester); ok {
 		return N(x.Knob(name, int64(least), int64(usual)))
@@ -28,9 +28,9 @@ func Knob[N ~int | ~int32 | ~int64](rt Runtime, name string, least, usual N) N {
 	return usual
 }
 
-// Buggify reports whether the caller should take a rare but correct code path, identified by name, so that the
-// path gets tested. It is always false in production. In simulation some seeds enable name, and it is then
-// true at random until the run stops injecting faults.
+// Buggify reports whether the caller should take the named code path, which is rare but correct, so that the
+// path gets tested. It always returns false in production. In simulation some seeds enable the path, and
+// Buggify then returns true at random until the run stops injecting faults.
 func Buggify(rt Runtime, name string) bool {
 	x, ok := rt.Policy().(Tester)
 	return ok && x.Buggify(name)
@@ -42,17 +42,17 @@ func Checked(rt Runtime) bool {
 	return ok
 }
 
-// Violated fails a simulated run with an invariant of docs/invariants.md. It does nothing in
-// production, and may be called with locks held.
+// Violated fails a simulated run, reporting a violation of the given invariant from docs/invariants.md. It
+// does nothing in production, and may be called with locks held.
 func Violated(rt Runtime, invariant, format string, args ...any) {
 	if x, ok := rt.Policy().(Tester); ok {
 		x.Violated(invariant, fmt.Sprintf(format, args...))
 	}
 }
 
-// Audit has the simulator call check now and then while the process is idle: every task waits,
-// and none for the disk. No change is half done then, and no wake-up is on its way. check runs
-// outside any task; it may lock a Mutex and must not wait. Production never calls it.
+// Audit registers a function that the simulator calls occasionally while the process is idle. Idle means that
+// every task is waiting, but none for the disk, so no change is half done and no wake-up is pending. The
+// function runs outside any task; it may lock a Mutex and must not wait. In production it is never called.
 func Audit(rt Runtime, check func()) {
 	if x, ok := rt.Policy().(Tester); ok {
 		x.Audit(check)

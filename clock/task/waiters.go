@@ -54,8 +54,9 @@ func (w *waiters) wakeAll() {
 	}
 }
 
-// await parks t in w until done returns true. It calls done under mu, and code that makes done true must wake
-// w under mu. If done is true it returns Woken, even if the deadline has passed or the group is stopping.
+// await parks t in w until done() returns true. It calls done() with mu held, and code that makes the
+// condition true must wake w with mu held. If the condition is true, await returns Woken even if the deadline
+// has passed or the group is stopping.
 func await(t *T, mu *Mutex, w *waiters, done func() bool, until clock.Instant) Reason {
 	mu.Lock()
 	for !done() {

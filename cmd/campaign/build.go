@@ -22,11 +22,13 @@ import (
 // mutantDir is the directory of the patches, relative to the repository's root.
 const mutantDir = "testdata/mutants"
 
-// build holds the executables that worker processes run. Workers use the running executable if possible. New
-// ones are compiled only if it lacks a requested mutant (a bug injected by a patch) or the coverage counters.
+// build holds the executables that worker processes run. Workers use the running executable if possible.
+// Others are compiled only if the running one lacks a requested mutant (a bug injected by a patch) or the
+// coverage counters.
 type build struct {
 	self string
-	// shared is the executable for the unmodified code and for the mutants in switched.
+	// shared is the executable for the unmodified code, and for the mutants that can be switched on at run time.
+	// The set "switched" names those mutants.
 	shared   string
 	switched map[string]bool
 	// own maps each other mutant to its executable.
@@ -36,10 +38,10 @@ type build struct {
 	tmp      string
 }
 
-// newBuild prepares the shared executable. The caller must then call include for each mutant.
+// newBuild prepares the shared executable. The caller must then call [build.include] for each mutant.
 //
 // If any mutant is compiled from the source tree, so is the shared executable. The running executable may be
-// older, and the runs with and without a patch must differ only in the patch.
+// older than the tree, and the runs with and without a patch must differ only in the patch.
 func newBuild(counters bool, mutants ...*mutant.Mutant) (b *build, err error) {
 	b = &build{counters: counters, own: make(map[string]string), switched: make(map[string]bool)}
 	if b.self, err = os.Executable(); err != nil {
@@ -70,7 +72,8 @@ func newBuild(counters bool, mutants ...*mutant.Mutant) (b *build, err error) {
 	return b, nil
 }
 
-// needsTree reports whether this executable lacks the counters or the current version of a mutant.
+// needsTree reports whether workers must be compiled from the source tree, because the running executable
+// lacks the requested branch counters or the current version of a mutant.
 func needsTree(counters bool, mutants []*mutant.Mutant) bool {
 	return counters && len(guard.Sites()) == 0 || slices.ContainsFunc(mutants, func(m *mutant.Mutant) bool { return !mutantswitch.Includes(m.ID) })
 }
@@ -96,7 +99,7 @@ func buildWith(counters bool, name string) (*build, *mutant.Mutant, error) {
 	return b, m, nil
 }
 
-// include compiles a mutant that the shared executable cannot switch on.
+// include compiles a separate executable for m, unless the shared executable can switch m on.
 func (b *build) include(m *mutant.Mutant) error {
 	if b.switched[m.Name] {
 		return nil
@@ -112,7 +115,7 @@ func (b *build) include(m *mutant.Mutant) error {
 	return nil
 }
 
-// exclude deletes the executable that include compiled.
+// exclude deletes the executable that [build.include] compiled for m.
 func (b *build) exclude(m *mutant.Mutant) {
 	if binary := b.own[m.Name]; binary != "" {
 		os.Remove(binary)
@@ -130,8 +133,8 @@ func (b *build) compile(name string, files overlay.Files) (binary string, err er
 	// An interrupt also kills the compiler. Callers must not mistake that for a compile error and try a fallback.
 	ctx, stop := interruptible()
 	defer stop()
-	// Corpora and shards are tied to the executable's hash. Without VCS information, commits and untracked files
-	// do not change it.
+	// Saved corpora and shards are tied to the executable's hash. With -buildvcs=false, new commits and untracked
+	// files do not change that hash.
 	if err = compileSimulator(binary, files, b.counters, "-buildvcs=false"); ctx.Err() != nil {
 		err = errInterrupted
 	}
@@ -156,7 +159,7 @@ func (b *build) remove() {
 	}
 }
 
-// worker returns a worker with the named mutant, or without any for "".
+// worker returns a worker that runs with the named mutant, or runs the unmodified code if mutantName is "".
 func (b *build) worker(mutantName string) *worker {
 	if binary := b.own[mutantName]; binary != "" {
 		return workerOf(binary)
@@ -191,7 +194,8 @@ func treeHash() (string, error) {
 	return fmt.Sprintf("%.6x", sum.Sum(nil)), err
 }
 
-// buildCommand writes an executable that needs no compiler for guided campaigns or for most mutants.
+// buildCommand implements "campaign build". It writes an executable that can run coverage-guided campaigns and
+// most mutants on a machine without a Go compiler.
 func buildCommand(args []string) error {
 	f := flag.NewFlagSet("build", flag.ExitOnError)
 	out := f.String("o", "bin/campaign", "executable to write")

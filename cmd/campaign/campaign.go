@@ -25,12 +25,12 @@ const (
 	logEvery = 30 * time.Second
 )
 
-// campaign runs one shard on several workers.
+// campaign runs one shard, a subset of the planned seeds, on several worker processes.
 type campaign struct {
 	build                  *build
 	dir                    string
 	duration, shrinkBudget time.Duration
-	store                  *results.Store // nil without dir
+	store                  *results.Store // nil if dir is ""
 	// origin is the start time minus the time that the shard ran before it was resumed.
 	origin time.Time
 
@@ -193,19 +193,20 @@ func (c *campaign) runJob(ctx context.Context, w *worker, j job) error {
 	return err
 }
 
-// shrink reduces a group's first run, and writes its replay file and its page.
+// shrink minimizes the first failing run of the failure group g, and writes the result as a replay file and an
+// HTML page.
 func (c *campaign) shrink(ctx context.Context, w *worker, g *results.Group, run scenarios.Replay) error {
 	base := filepath.Join(c.dir, results.BaseName(run))
 	fmt.Fprintf(os.Stderr, "shrinking seed %d of %s\n", run.Seed, run.Scenario)
 	shrunk, err := c.build.shrinkRun(ctx, w, run, c.shrinkBudget)
 	if ctx.Err() != nil {
-		return nil // the resumed campaign shrinks the run
+		return nil // the run will be shrunk when the campaign is resumed
 	}
 	if err == nil {
 		if err := writeShrunk(base+".json", shrunk); err != nil {
 			return err
 		}
-		// Only report the error. Otherwise the campaign would fail here each time that it resumes.
+		// Print the error instead of returning it. Otherwise the campaign would fail here each time that it resumes.
 		if err := writePage(base+".html", w, shrunk.Replay, runpage.Zoom{}); err != nil {
 			fmt.Fprintf(os.Stderr, "note: cannot write %s.html: %v\n", base, err)
 		}
@@ -218,7 +219,8 @@ func (c *campaign) shrink(ctx context.Context, w *worker, g *results.Group, run 
 	return c.save()
 }
 
-// save is called with mu held, or after the workers have ended.
+// save writes the shard's state to c.store, if there is one. The caller must hold c.mu unless the workers have
+// ended.
 func (c *campaign) save() error {
 	c.saved, c.shard.Elapsed = time.Now(), time.Since(c.origin)
 	if c.store == nil {

@@ -27,7 +27,8 @@ import (
 	"seedlog/scenarios"
 )
 
-// coverageCommand lists the lines and guards in node and storage that the random scenarios do not reach.
+// coverageCommand implements "campaign coverage". It lists the lines and the guards (see package guard) under
+// node/ and storage/ that the random scenarios do not reach.
 func coverageCommand(args []string) error {
 	f := flag.NewFlagSet("coverage", flag.ExitOnError)
 	seeds := f.String("seeds", "1-300", "seeds, A-B; each runs on a single broker, on a cluster and in the mix")

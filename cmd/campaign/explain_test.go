@@ -15,7 +15,8 @@ import (
 	"seedlog/sim/timeline"
 )
 
-// explain writes a page only if recording the timeline leaves the trace unchanged, so this tests that too.
+// "campaign explain" writes a page only if recording the timeline leaves the run's trace unchanged, so this
+// test also checks that the trace is unchanged.
 func TestExplainDrawsEveryNode(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "run.html")
 	if err := explainCommand([]string{"-seed=0", "-scenario=cluster-of-three", "-ops=50", "-o", path}); err != nil {

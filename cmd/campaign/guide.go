@@ -15,7 +15,7 @@ import (
 // saveCorpusEvery is longer than saveEvery because the file is large, and losing some of it is harmless.
 const saveCorpusEvery = time.Minute
 
-// guide is the corpus of a campaign, with its file.
+// guide holds the corpus of a coverage-guided campaign, and the path of the file that it is saved in.
 type guide struct {
 	*corpus.Corpus
 	path  string // "" if the corpus is not saved
@@ -82,7 +82,7 @@ func (b *build) checkSameTrace(run scenarios.Replay) error {
 	return err
 }
 
-// sites lists the branches that the workers of a mutant count.
+// sites lists the branches that have coverage counters in the worker executable for the named mutant.
 func (b *build) sites(mutantName string) ([]guard.Site, error) {
 	w := b.worker(mutantName)
 	defer w.close()

@@ -25,7 +25,8 @@ type hunter struct {
 	mutants []*mutant.Mutant
 	build   *build // nil until a mutant needs it
 	workers int
-	// budget and shrinkBudget are processor time for each mutant. Judging a failure is not counted.
+	// budget and shrinkBudget limit the CPU time per mutant for searching and for shrinking. The time spent
+	// deciding whether the mutant caused a failure is not counted.
 	budget, shrinkBudget time.Duration
 	// randomOnly skips scripted scenarios, and lets a violation of any invariant catch the mutant. This measures
 	// what the random search finds without hints from the patch.
@@ -75,8 +76,8 @@ type scenarioShare struct {
 	spent    time.Duration
 }
 
-// hunt runs the scripts that the patch names, and then random scenarios, until the mutant is caught
-// or the budget is spent.
+// hunt runs the scripted scenarios that the mutant's patch names, and then random scenarios, until the mutant
+// is caught or g.budget is spent.
 func (g *hunter) hunt(h *hunt) error {
 	search, err := g.newSearch(h.m)
 	if err != nil {
@@ -179,7 +180,8 @@ type search struct {
 	corpus  *corpus.Corpus // nil unless the search is guided
 }
 
-// sharesOf divides a hunt among scenarios. A random-only hunt takes no hint from the patch.
+// sharesOf divides the CPU time for m among scenarios. If g.randomOnly is set, it ignores the scenario that
+// m's patch names.
 func (g *hunter) sharesOf(m *mutant.Mutant) (shares []*scenarioShare) {
 	names := []string{cmp.Or(m.Swarm, scenarios.Swarm)}
 	if g.scenarios != nil {

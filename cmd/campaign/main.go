@@ -1,4 +1,4 @@
-// Command campaign runs many seeds.
+// Command campaign runs the simulator on many seeds, and analyzes the failures.
 //
 //	campaign run     -seeds A-B [-workers W] [-scenario NAME]   run, and report
 //	campaign run     -duration D -shard I/N -out DIR            run one shard of a long campaign
@@ -10,8 +10,8 @@
 //	campaign mutants [-only NAMES]                              check that injected bugs are caught
 //	campaign coverage -seeds A-B                                list guards and lines that random runs miss
 //	campaign build   -o FILE                                    compile branch counters and mutants in
-//	campaign real    -seed N -duration D [-nodes N]             the same against real processes
-//	campaign real    -failover K                                how long failovers take
+//	campaign real    -seed N -duration D [-nodes N]             inject faults into real processes
+//	campaign real    -failover K                                measure how long failovers take
 //	campaign contract -client NAME -seed N -duration D          check the contract with a real client library
 //	campaign scenarios                                          list the named scenarios
 package main

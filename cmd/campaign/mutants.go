@@ -21,8 +21,8 @@ import (
 	"seedlog/scenarios"
 )
 
-// mutantsCommand applies each patch of testdata/mutants through an overlay, and runs seeds until the patch
-// causes a failure.
+// mutantsCommand implements "campaign mutants". It compiles each patch in testdata/mutants with "go build
+// -overlay", and runs seeds until the injected bug causes a failure.
 func mutantsCommand(args []string) error {
 	f := flag.NewFlagSet("mutants", flag.ExitOnError)
 	g := new(hunter)
@@ -85,7 +85,7 @@ func mutantsCommand(args []string) error {
 		if err == nil {
 			fmt.Println(h.line())
 		}
-		h.printFindings(os.Stdout) // at once, since a later error or a kill must not lose them
+		h.printFindings(os.Stdout) // print now, so that the findings survive a later error or a kill
 		switch {
 		case ctx.Err() != nil && g.state != "":
 			return errResumable
@@ -110,7 +110,7 @@ func checkScenariosOf(list []*mutant.Mutant) error {
 	return nil
 }
 
-// identify sets codes, and creates the state directory.
+// identify computes g.codes and creates the directory g.state. It does nothing if g.state is "".
 func (g *hunter) identify() error {
 	if g.state == "" {
 		return nil
@@ -148,8 +148,8 @@ func (g *hunter) load(m *mutant.Mutant) (*hunt, error) {
 	return kept, nil
 }
 
-// resume hunts a mutant and shrinks its failure. It skips the steps whose results are in the state directory.
-// On an error it also returns the partial result.
+// resume searches for a run that fails with mutant m, and shrinks that run. It skips a step whose result is
+// already in the state directory. On an error it also returns the partial result.
 func (g *hunter) resume(m *mutant.Mutant) (*hunt, error) {
 	h, err := g.load(m)
 	if err != nil || h.Runs > 0 && !g.needsShrinking(h) {
@@ -183,8 +183,8 @@ func (g *hunter) statePath(m *mutant.Mutant) string {
 	return filepath.Join(g.state, name)
 }
 
-// saveHunt stores a hunt unless its last step failed or was interrupted. An unfinished hunt must not
-// count as a survivor.
+// saveHunt stores h in the state directory, unless its last step failed or was interrupted. A saved but
+// unfinished search would later look like a mutant that no run could catch.
 func (g *hunter) saveHunt(h *hunt, stepErr error) error {
 	if err := cmp.Or(stepErr, g.ctx.Err()); err != nil || g.state == "" {
 		return err
@@ -213,7 +213,8 @@ func (h *hunt) printFindings(out io.Writer) {
 	}
 }
 
-// printHunts ends a campaign of mutants with a table. A failure of the unmodified code is an error.
+// printHunts prints the final table of "campaign mutants". It returns an error if any run failed on the
+// unmodified code.
 func printHunts(out io.Writer, hunts []*hunt) (err error) {
 	known := make(map[string]bool)
 	for _, h := range hunts {

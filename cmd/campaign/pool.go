@@ -81,13 +81,13 @@ func (w *worker) start() error {
 	return w.cmd.Start()
 }
 
-// run runs one seed in the worker, and starts the process if there is none. A process that
-// dies or hangs is an outcome, not an error.
+// run runs one seed in the worker, and starts the process if there is none. If the process dies or hangs, that
+// is reported in the outcome, not as an error.
 func (w *worker) run(seed uint64, traceFile string) (*outcome, error) {
 	return w.exchange(seed, fmt.Sprintf("%d %s", seed, traceFile))
 }
 
-// send is like run, but takes a request.
+// send is like [worker.run], but takes a full request instead of a seed.
 func (w *worker) send(r request) (*outcome, error) {
 	line, err := json.Marshal(r)
 	if err != nil {
@@ -140,7 +140,8 @@ func (w *worker) close() {
 	}
 }
 
-// drive runs requests on n workers until next reports false. It calls next and handle one at a time.
+// drive runs the requests from next() on n workers, until next() returns false, and passes each outcome to
+// handle(). Calls of the two callbacks never overlap.
 func drive(n int, start func() *worker, next func() (request, bool), handle func(scenarios.Replay, *outcome) error) error {
 	if n < 1 {
 		return fmt.Errorf("-workers is %d; it must be at least 1", n)

@@ -13,7 +13,7 @@ import (
 	"seedlog/scenarios"
 )
 
-// selection is the one run that shrink, explain or replay works on.
+// selection is the one run that the subcommand "shrink", "explain" or "replay" works on.
 type selection struct {
 	run    scenarios.Replay
 	build  *build

@@ -51,8 +51,8 @@ func checkOutput(path string) error {
 	return err
 }
 
-// otherPath returns the name of the replay file for the ith run that failed differently from the original
-// during shrinking. path is the shrunk run's file.
+// otherPath returns the name of the replay file for a run that, during shrinking, failed differently from the
+// original run. Such runs are indexed by i, and path is the replay file of the shrunk run.
 func otherPath(path string, i int) string {
 	return fmt.Sprintf("%s.other-%d.json", strings.TrimSuffix(path, ".json"), i+1)
 }

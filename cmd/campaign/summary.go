@@ -99,7 +99,8 @@ func printGroups(out io.Writer, groups []*results.Group) {
 	}
 }
 
-// replayCommandLine is the command that repeats a run without a reduction.
+// replayCommandLine returns the shell command that repeats a run. The run must not have been shrunk, since
+// run.Reduction cannot be given as flags.
 func replayCommandLine(run scenarios.Replay) string {
 	if run.Mutant == "" {
 		return run.Options().Command()

@@ -17,9 +17,9 @@ import (
 	"seedlog/sim/trace"
 )
 
-// verifyCommand runs a block of seeds ascending in one process and shuffled in another, with
-// different GOMAXPROCS and GOGC, and compares the trace hashes. A mismatch names the first
-// event that differs.
+// verifyCommand implements "campaign verify", which checks that runs are deterministic. It runs each block of
+// seeds in ascending order in one process and shuffled in another, with different GOMAXPROCS and GOGC, and
+// compares the trace hashes. On a mismatch it prints the first event that differs.
 func verifyCommand(args []string) error {
 	f := flag.NewFlagSet("verify", flag.ExitOnError)
 	seeds := f.String("seeds", "1-100", "seeds, A-B")
@@ -98,7 +98,7 @@ func blocks(seeds <-chan uint64) iter.Seq[[]uint64] {
 	}
 }
 
-// compare runs a block ascending in one process and shuffled in the other.
+// compare runs a block of seeds in ascending order in one process, and shuffled in the other.
 func compare(sides *[2]side, block []uint64) error {
 	orders := [2][]uint64{block, slices.Clone(block)}
 	rng := rand.New(rand.NewPCG(block[0], uint64(len(block))))

@@ -14,7 +14,8 @@ import (
 // Wall time alone would report hangs on a busy machine.
 const watchdog = 120 * time.Second
 
-// watch makes a worker that hangs dump its stacks and exit. stop reports whether that happened.
+// watch monitors a worker process, and makes it dump its stacks and exit if it hangs. The returned function
+// ends the monitoring, and reports whether the process hung.
 func watch(p *os.Process) (stop func() (hung bool)) {
 	done, hung := make(chan struct{}), make(chan bool, 1)
 	go func() {

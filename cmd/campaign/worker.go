@@ -56,7 +56,8 @@ type outcome struct {
 	Timeline  *timeline.Timeline
 }
 
-// request asks a worker for a run. A failure's report and a timeline each need a second run.
+// request asks a worker for a run. To produce a failure's Report or a Timeline, the worker executes the run a
+// second time.
 type request struct {
 	Run              scenarios.Replay
 	Report, Timeline bool
@@ -66,7 +67,8 @@ type request struct {
 	traceFile     string
 }
 
-// maxRequestBytes is enough for a reduction with 100,000 parts.
+// maxRequestBytes limits the size of a request. It is enough for a shrunk run whose Reduction lists 100,000
+// parts.
 const maxRequestBytes = 16 << 20
 
 // workerCommand runs the seeds that it reads from standard input, a line each:
@@ -129,7 +131,7 @@ func (req request) execute() (_ *outcome, err error) {
 		defer func() { err = errors.Join(err, o.Log.Flush(), file.Close()) }()
 	}
 	cpu := cpuTime()
-	mutantswitch.Ran() // resets the flag of earlier runs
+	mutantswitch.Ran() // clears the record of patched functions that earlier runs called
 	r, hits, err := executeCounting(o, req.Guards)
 	if err != nil {
 		return nil, err
@@ -160,7 +162,8 @@ func (req request) execute() (_ *outcome, err error) {
 // patchRanAtStart is set if a patched function took part in initializing a package.
 var patchRanAtStart = mutantswitch.Ran()
 
-// executeCounting is scenarios.Execute. If counting is set, it also returns the branches that nodes took.
+// executeCounting calls scenarios.Execute. If counting is set, it also returns the code branches that the
+// nodes took.
 func executeCounting(o scenarios.Options, counting bool) (r *scenarios.Result, hits guard.Hits, err error) {
 	if !counting {
 		r, err = scenarios.Execute(o)

@@ -104,7 +104,7 @@ func queueLosesNothing(s suite, t *task.T) {
 		})
 		consumers.Go("consumer", func(t *task.T) {
 			for {
-				// Short deadlines: wakes go to tasks that time out at the same moment.
+				// The deadline is short so that some tasks are woken just as they time out.
 				v, ok := q.Pop(t, in(t, 3*time.Microsecond))
 				if ok {
 					mu.Lock()

@@ -25,7 +25,7 @@ func (s suite) check(ok bool, format string, args ...any) {
 	}
 }
 
-// Run runs every case in a world of its own.
+// Run runs every test case on a fresh runtime, by calling w once for each.
 func Run(t *testing.T, w World) {
 	cases := []struct {
 		name string

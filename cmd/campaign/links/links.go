@@ -38,7 +38,7 @@ type Rule struct {
 	Loss int
 }
 
-// Rules are the rules of all directions. They are safe for concurrent use.
+// Rules holds a [Rule] for each ordered pair of endpoints. It is safe for concurrent use.
 type Rules struct {
 	mu      sync.Mutex
 	n       int

@@ -15,5 +15,5 @@ func openInterface(byte) (io.ReadWriteCloser, error) { return nil, errNeedsLinux
 // Loopback fails, because macOS has no network namespaces.
 func Loopback() error { return errNeedsLinux }
 
-// Owner returns 0: only Linux tells which process has a socket.
+// Owner returns 0, because looking up the process that owns a socket is implemented only on Linux.
 func Owner(_, _ net.Addr, _ []int) int { return 0 }

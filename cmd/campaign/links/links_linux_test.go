@@ -16,7 +16,7 @@ import (
 
 func newRules(nodes int) *Rules { return NewRules(nodes, rand.New(rand.NewPCG(1, 2))) }
 
-// until polls cond, and fails the test after 30 seconds.
+// until polls cond until it returns true, and fails the test if that takes over 30 seconds.
 func until(t *testing.T, what string, cond func() bool) {
 	t.Helper()
 	for deadline := time.Now().Add(30 * time.Second); !cond(); runtime.Gosched() {
@@ -247,7 +247,7 @@ func (p *fakePort) Close() error {
 	return nil
 }
 
-// packetTo returns an IPv4 packet whose payload is the byte mark.
+// packetTo returns an IPv4 packet for the given host, with the argument "mark" as its one-byte payload.
 func packetTo(host, mark byte) []byte {
 	b := make([]byte, 21)
 	b[0], b[19], b[20] = 0x45, host, mark

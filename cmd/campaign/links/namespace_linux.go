@@ -25,8 +25,8 @@ func isolate(cmd *exec.Cmd) error {
 	return nil
 }
 
-// openInterface brings up the loopback and a tunnel with an address in the namespace of the
-// calling thread.
+// openInterface brings up the loopback interface and a TUN interface, both in the calling thread's network
+// namespace. The TUN interface's address ends in the given byte.
 func openInterface(host byte) (io.ReadWriteCloser, error) {
 	fd, err := unix.Open("/dev/net/tun", unix.O_RDWR|unix.O_CLOEXEC|unix.O_NONBLOCK, 0)
 	if err != nil {

@@ -148,7 +148,7 @@ func (n *relays) Advertised(node int) (broker, controller string) {
 	return x.relays[0].Addr(), x.relays[1].Addr()
 }
 
-// Start records the process ID, by which the relays recognize the node's connections.
+// Start starts a node's process and records its ID, by which the relays recognize the node's connections.
 func (n *relays) Start(node int, cmd *exec.Cmd) error {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -185,7 +185,8 @@ type loopback struct {
 	listen [][2]string
 }
 
-// NewLoopback lets nodes listen on the loopback interface, with nothing in between.
+// NewLoopback returns a Network whose nodes listen directly on the loopback interface. It cannot inject
+// faults.
 func NewLoopback(nodes int) (Network, error) {
 	n := &loopback{thread: newThread()}
 	for range nodes {
@@ -220,8 +221,8 @@ const isolatedVariable = "SEEDLOG_CAMPAIGN_ALONE"
 // Alone reports whether this process has a network namespace of its own.
 func Alone() bool { return os.Getenv(isolatedVariable) != "" }
 
-// Again runs this program with args in a new network namespace, and waits for it. started is false if the
-// process could not be started there.
+// Again runs this program again with args, in a new network namespace, and waits for it to exit. The boolean
+// result is false if the process could not be started there.
 func Again(args []string) (started bool, err error) {
 	self, err := os.Executable()
 	if err != nil {

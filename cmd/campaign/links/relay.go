@@ -30,8 +30,9 @@ const (
 	pieceMax  = 64 << 10
 )
 
-// NewRelay listens on a loopback port, and forwards connections to the node's address to. The function who
-// returns the number of the endpoint that opened a connection.
+// NewRelay listens on a loopback port, and forwards each connection to the given node. The parameter "to" is
+// the node's own address. The callback "who" returns the number of the endpoint (a node, or [Clients]) that
+// opened a connection.
 func NewRelay(rules *Rules, node int, to string, who func(accepted net.Conn) int) (*Relay, error) {
 	ln, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {

@@ -13,7 +13,8 @@ const maxPacket = 65_520
 // maxHeld limits the delayed packets of one direction. Further packets are dropped, as by a full router queue.
 const maxHeld = 4096
 
-// Switch carries IP packets between ports by the last byte of their destination.
+// Switch forwards IP packets between network interfaces, called its ports. It routes by the last byte of the
+// destination address.
 type Switch struct {
 	rules *Rules
 	ports []io.ReadWriteCloser
@@ -102,7 +103,7 @@ func (s *Switch) forward(from int) {
 	}
 }
 
-// release writes packets that were held when they are due.
+// release writes each delayed packet to s.ports[to] once its delay has passed.
 func (s *Switch) release(to int, held <-chan heldPacket) {
 	timer := time.NewTimer(0)
 	defer timer.Stop()

@@ -8,8 +8,8 @@ import (
 	"seedlog/cmd/internal/harness/child"
 )
 
-// thread is a dedicated OS thread. It never returns to the Go runtime, so its namespace and its child
-// processes end with it.
+// thread is a dedicated OS thread. The Go runtime never reuses it for other goroutines, so Close ends the
+// thread, and with it the thread's network namespace and child processes.
 type thread struct{ work chan func() }
 
 func newThread() *thread {

@@ -157,7 +157,8 @@ func (p *markdownPage) collect(node ast.Node, source []byte) {
 
 var anchorPunctuation = regexp.MustCompile(`[^\pL\pN _-]`)
 
-// addAnchor names a heading as GitHub does, with a numeric suffix for repeats.
+// addAnchor records the link anchor that GitHub generates for a heading. A repeated heading gets a numeric
+// suffix.
 func (p *markdownPage) addAnchor(heading string) {
 	base := strings.ReplaceAll(anchorPunctuation.ReplaceAllString(strings.ToLower(heading), ""), " ", "-")
 	anchor := base

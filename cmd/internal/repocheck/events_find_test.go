@@ -23,7 +23,8 @@ type loggedEvent struct {
 	fields []string
 }
 
-// eventFamily locates the names and levels of an event type that has several names.
+// eventFamily describes an event type that is logged under several names. It says where the source code
+// defines those names and their log levels.
 type eventFamily struct {
 	names       string // the declaration whose strings are the names
 	levelSwitch string // the function that switches from the index of a name to its level
@@ -48,7 +49,7 @@ type syntax struct {
 // declarations holds top-level declarations by the full names that they define.
 type declarations map[string]syntax
 
-// findEvents returns the events of all types below node that implement event.Event.
+// findEvents returns the events of all types in ./node/... that implement event.Event.
 func findEvents(t *testing.T) (events []loggedEvent) {
 	t.Helper()
 	pkgs := load(t, "./node/...", "./storage")
@@ -168,7 +169,8 @@ func (d declarations) fields(fn syntax) (keys []string) {
 	return keys
 }
 
-// valuesOf returns a string literal, or the literals that s assigns to a variable.
+// valuesOf returns the strings that e can have: its own value if it is a string literal, or the literals that
+// s assigns to it if it is a variable.
 func (s syntax) valuesOf(e ast.Expr) []string {
 	values := syntax{e, s.info}.strings()
 	for _, assign := range nodesOf[*ast.AssignStmt](s) {
@@ -181,7 +183,8 @@ func (s syntax) valuesOf(e ast.Expr) []string {
 	return values
 }
 
-// levelOfCase returns the level of the case that lists a constant, or else the last level in s.
+// levelOfCase returns the log levels in the case clause of s that lists the given constant value. If there is
+// no such clause, it returns the last level in s.
 func (d declarations) levelOfCase(s syntax, value int64) []int64 {
 	for _, clause := range nodesOf[*ast.CaseClause](s) {
 		for _, e := range clause.List {
@@ -194,7 +197,8 @@ func (d declarations) levelOfCase(s syntax, value int64) []int64 {
 	return all[len(all)-1:]
 }
 
-// levels returns the levels that s, or a function that it calls, names, in source order.
+// levels returns, in source order, the event.Level constants that appear in s or in the functions that s
+// calls.
 func (d declarations) levels(s syntax) (levels []int64) {
 	for _, name := range nodesOf[*ast.Ident](s) {
 		object := s.info.Uses[name]

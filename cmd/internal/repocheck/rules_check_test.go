@@ -23,10 +23,10 @@ type problem struct {
 
 func (p problem) String() string { return fmt.Sprintf("%s:%d: %s", p.pos.Filename, p.pos.Line, p.text) }
 
-// walker checks one pure (P) or task (T) package.
+// walker checks the rules for one package of class P (pure) or T (runs in tasks); see docs/architecture.md.
 type walker struct {
 	pkg      *packages.Package
-	path     string // without the module
+	path     string // the import path without the module prefix
 	comments map[string]map[int]string
 	stack    []ast.Node
 	problems []problem
@@ -151,7 +151,7 @@ func (w *walker) name(n *ast.SelectorExpr) {
 	}
 }
 
-// sorted reports whether the call of maps.Keys n is an argument of slices.Sorted.
+// sorted reports whether n is the maps.Keys in an expression such as slices.Sorted(maps.Keys(m)).
 func (w *walker) sorted(n *ast.SelectorExpr) bool {
 	if n.Sel.Name != "Keys" || len(w.stack) < 2 {
 		return false

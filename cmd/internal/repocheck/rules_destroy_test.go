@@ -10,9 +10,9 @@ import (
 	"golang.org/x/tools/go/packages"
 )
 
-// Records leave a log only through the policy in storage/destroy. A function that uses one of the
-// destructive functions must ask the policy before that, or be listed as destructive itself, which
-// passes the duty on to its callers.
+// Records may be removed from a log only if the policy in storage/destroy allows it. A function that uses one
+// of the functions listed in "destructive" must first call one listed in asksPolicy. Otherwise it must be
+// listed as destructive itself, and the rule then applies to its callers.
 
 // destructive functions remove records without asking the policy.
 var destructive = words(`
@@ -84,7 +84,8 @@ func TestTheRuleFindsRemovalsWithoutThePolicy(t *testing.T) {
 	}
 }
 
-// unaskedRemovals checks the functions of a package, and adds their names to declared.
+// unaskedRemovals reports the functions of pkg that use a destructive function without first consulting the
+// policy. It also adds the names of the package's functions to the set "declared".
 func unaskedRemovals(pkg *packages.Package, declared map[string]bool) (problems []problem) {
 	for _, file := range pkg.Syntax {
 		for _, decl := range file.Decls {
@@ -114,8 +115,8 @@ func mayRemove(name string) bool {
 	return slices.Contains(destructive, name)
 }
 
-// firstUnasked returns the first use of a destructive function that does not follow a checked call of the
-// policy, or nil.
+// firstUnasked returns the first use of a destructive function in body, unless a call from asksPolicy precedes
+// it. A call whose error is discarded does not count. It returns nil if there is no such use.
 func firstUnasked(info *types.Info, body *ast.BlockStmt) (use *ast.Ident) {
 	asked := false
 	ast.PreorderStack(body, nil, func(n ast.Node, stack []ast.Node) bool {

@@ -25,7 +25,7 @@ func (w *walker) locks(f *ast.File) {
 	})
 }
 
-// held are the locks held, by the text of their expression.
+// held is the set of locks that are currently held, keyed by their source text, such as "s.mu".
 type held map[string]bool
 
 // block checks the statements, and reports whether control can reach the end of the block.
@@ -186,8 +186,8 @@ func (w *walker) mutexCall(call *ast.CallExpr) (name, method string) {
 	return types.ExprString(sel.X), fn.Name()
 }
 
-// waits reports whether a call may wait: it takes a *task.T, or is a waiting method of one. Starting a task
-// does not wait.
+// waits reports whether a call may wait: it takes a *task.T, or it is T.Park, T.ParkHard or T.Sleep. Starting
+// a task does not wait.
 func (w *walker) waits(call *ast.CallExpr) bool {
 	if fn := w.callee(call); fn != nil {
 		if recv := fn.Signature().Recv(); recv != nil && isTaskType(recv.Type(), "T") {

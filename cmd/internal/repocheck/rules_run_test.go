@@ -121,7 +121,7 @@ func TestEveryBanFires(t *testing.T) {
 		dirs[i] = "./" + dirs[i]
 	}
 	for _, pkg := range load(t, dirs...) {
-		path := "storage" // stands in for any package of tasks
+		path := "storage" // any package of class T would do
 		if strings.HasSuffix(pkg.PkgPath, "/pure") {
 			path = "storage/index"
 		}
@@ -132,7 +132,7 @@ func TestEveryBanFires(t *testing.T) {
 	}
 }
 
-// compareWithWants checks that a file's problems are what its comments want, line by line.
+// compareWithWants checks, line by line, that the problems found in a file match the file's "want" comments.
 func compareWithWants(t *testing.T, file string, found []problem) {
 	text, err := os.ReadFile(file)
 	if err != nil {

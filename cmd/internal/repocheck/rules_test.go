@@ -28,7 +28,7 @@ var waiting = []string{
 	"node/internal/remote/bucket", "node/internal/remote/backup", "node/restore", "node/internal/failure/stuck", "node/internal/logs/setaside",
 }
 
-// Of contracts, adapters and the simulation, only the imports are checked.
+// In the packages of these three lists, only the imports are checked.
 var (
 	contracts  = []string{"clock", "disk", "disk/objstore", "net"}
 	adapters   = []string{"clock/live", "disk/osfs", "net/tcp", "cmd/internal/adapter/dirstore", "cmd/internal/adapter/s3store"}
@@ -89,7 +89,7 @@ var importExceptions = map[string]string{
 	"checker/logfile compress/gzip":                           "its own reader: another library than the broker's",
 }
 
-// instead names the replacement of an import or a name that is not allowed.
+// instead maps a forbidden import or identifier to the replacement that the error message suggests.
 var instead = map[string]string{
 	"os":                               "disk.Disk, or node.Host for what is not a file",
 	"io/fs":                            "disk.Disk",
@@ -190,7 +190,8 @@ func class(path string) string {
 	return ""
 }
 
-// importProblem returns the reason why package from, given without the module, must not import to, or "".
+// importProblem returns the reason why the first package must not import the second, or "" if the import is
+// allowed. The first path is given without the module prefix.
 func importProblem(from, to string) string {
 	if _, ok := importExceptions[from+" "+to]; ok {
 		return ""

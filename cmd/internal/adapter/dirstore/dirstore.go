@@ -1,9 +1,9 @@
 // Package dirstore is an object store in a local directory, which several processes may share.
 //
-// An object is a plain file at its key's path, so a copy of the directory in a bucket is the same store.
-// A Put writes and syncs a temporary file beside the target. It then checks its condition and renames
-// the file while it holds a flock on that directory. A version consists of the file's inode, size and
-// modification time, and each Put makes that time later than the previous one.
+// An object is a plain file at its key's path, so copying the directory into an S3 bucket gives an equivalent
+// store. A Put writes and syncs a temporary file in the target's directory. Then, holding a flock on that
+// directory, it checks its condition and renames the file. An object's version consists of the file's inode,
+// size and modification time, and each Put makes that time later than the previous one.
 package dirstore
 
 import (
@@ -21,8 +21,8 @@ import (
 	"seedlog/disk/objstore"
 )
 
-// Store is a directory as an object store. Its calls block the task's goroutine, so a file system that
-// hangs can hold one past its deadline.
+// Store implements objstore.Store on a directory. Its calls block the task's goroutine, so a call can overrun
+// its deadline if the file system hangs.
 type Store struct{ root string }
 
 var _ objstore.Store = (*Store)(nil)
@@ -99,8 +99,9 @@ func (s *Store) prune(dir string) {
 	}
 }
 
-// begin returns invalid, the result of checking a call's arguments, if it is not nil. Otherwise it checks the
-// root and the deadline.
+// begin runs the checks that start every call. Its last argument is the result of validating the call's
+// arguments, and is returned if it is not nil. Otherwise begin checks that the root directory exists and that
+// the deadline has not passed.
 func (s *Store) begin(t *task.T, until clock.Instant, invalid error) error {
 	if invalid != nil {
 		return invalid

@@ -22,7 +22,7 @@ func TestConformance(t *testing.T) {
 	storetest.Run(t, func(tb testing.TB) storetest.Host { return storetest.Host{Store: New(tb.TempDir()), Run: run} })
 }
 
-// increment adds one to a counter whose size never changes.
+// increment adds one to the counter in the object "a/counter". The object's size in bytes never changes.
 func increment(t *task.T, s *Store) error {
 	for {
 		data, info, err := objstore.ReadAll(t, s, "a/counter", 100, clock.Never)

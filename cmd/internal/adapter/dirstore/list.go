@@ -12,8 +12,8 @@ import (
 	"seedlog/disk/objstore"
 )
 
-// tempMaxAge is how long after its last write a temporary file counts as left behind by a crash. If its
-// writer is only stalled, that Put fails.
+// tempMaxAge is the time since its last write after which List removes a temporary file as left behind by a
+// crash. If the file belongs to a Put that was only stalled, that Put fails.
 const tempMaxAge = time.Hour
 
 // List implements objstore.Store. It also removes the temporary files that crashes left behind.

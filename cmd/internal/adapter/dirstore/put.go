@@ -123,7 +123,8 @@ func replace(temp, path string, cond objstore.Condition) (objstore.Version, erro
 	if !cond.Holds(old) {
 		return "", objstore.ErrPrecondition
 	}
-	// Inodes are reused and file times are coarse, so only a later time makes the version new.
+	// The version consists of the inode, size and modification time, and inodes are reused. So the new file needs
+	// a later time than the old one, even on a file system with coarse timestamps.
 	for step := time.Nanosecond; step < time.Minute; step *= 10 {
 		next := time.Now()
 		if least := oldTime.Add(step); next.Before(least) {

@@ -27,8 +27,9 @@ var tlsPrefixes = []string{
 	"ssl.SocketFactory.", "ssl.TrustManagerFactory.", "sun.security.certpath.", "sun.security.ssl.", "sun.security.validator.",
 }
 
-// acceptedTLS lists the properties that are applied, or that cannot make Seedlog accept a peer that
-// Kafka refuses. ssl.enabled.protocols overrides the JVM's protocols on Kafka's own connections.
+// acceptedTLS lists the properties that Seedlog applies, and those that it can ignore without accepting a peer
+// that Kafka would refuse. The JVM's protocol lists are among the latter, because ssl.enabled.protocols
+// overrides them on Kafka's own connections.
 var acceptedTLS = strings.Fields(`
 	javax.net.ssl.trustStore javax.net.ssl.trustStorePassword javax.net.ssl.trustStoreType
 	javax.net.ssl.keyStore javax.net.ssl.keyStorePassword javax.net.ssl.keyStoreType javax.net.ssl.sessionCacheSize

@@ -21,8 +21,8 @@ const JAASProperty = "java.security.auth.login.config"
 // NamesJAASFile reports whether JAASProperty is set.
 func (o *Options) NamesJAASFile() bool { return o.sources[JAASProperty] != "" }
 
-// LoginModules returns the first of the sections that the JAAS file has, or nil. Without
-// JAASProperty the file is ~/.java.login.config, which need not exist.
+// LoginModules returns the login modules of the first of the named sections that exists in the JAAS file, or
+// nil. If JAASProperty is not set, the file is ~/.java.login.config, which need not exist.
 func (o *Options) LoginModules(sections ...string) ([]sasl.LoginModule, error) {
 	var text string
 	var err error

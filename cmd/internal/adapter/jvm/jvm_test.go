@@ -147,7 +147,7 @@ func FuzzOptions(f *testing.F) {
 	f.Add(`"-Da=b`)
 	f.Fuzz(func(t *testing.T, text string) {
 		if strings.Contains(text, "@") || strings.Contains(text, "=/") {
-			return // it would read this machine's files
+			return // such options could name files, which Parse would read from this machine
 		}
 		for _, variable := range []string{"KAFKA_OPTS", "JAVA_TOOL_OPTIONS"} {
 			o, err := environment{variable: text + " -Dcom.sun.net.ssl.checkRevocation=true"}.parse()

@@ -127,7 +127,7 @@ func expandFiles(words []string) (expanded []string, err error) {
 		}
 		text, err := readFile(name)
 		if pathErr, ok := errors.AsType[*os.PathError](err); ok {
-			err = pathErr.Err // the word may be part of a password
+			err = pathErr.Err // omit the file name, because the word may really be part of a password
 		}
 		if err != nil {
 			return nil, fmt.Errorf("the file of JVM options in word %d: %w", i+1, err)
@@ -188,7 +188,7 @@ func splitQuoted(text string) ([]string, error) {
 	return words, nil
 }
 
-// describe names a property with its variable, for errors.
+// describe returns a property's name and the environment variable that sets it, for error messages.
 func (o *Options) describe(property string) string {
 	return fmt.Sprintf("-D%s in %s", property, o.sources[property])
 }

@@ -16,7 +16,8 @@ import (
 	"seedlog/node/event"
 )
 
-// loggerByPackage names the logger of the events that a package declares. The others belong to the root.
+// loggerByPackage maps a package name to the logger for the events that the package declares. Events of other
+// packages go to the root logger.
 var loggerByPackage = map[string]string{
 	"controller": "controller",
 	"quorum":     "quorum",
@@ -52,16 +53,16 @@ var levelByName = map[string]slog.Level{
 	"TRACE": slog.LevelDebug, "DEBUG": slog.LevelDebug, "INFO": slog.LevelInfo, "WARN": slog.LevelWarn, "ERROR": slog.LevelError, "FATAL": slog.LevelError + 1,
 }
 
-// loggers filters a log by levels that change at run time. Where none is set, the handler's own
-// level applies. It implements event.Loggers.
+// loggers filters log lines by per-logger levels that can change at run time. If no level is set, the
+// handler's own level applies. It implements event.Loggers.
 type loggers struct {
 	handler slog.Handler
 	mu      sync.Mutex                        // serializes changes
 	set     atomic.Pointer[map[string]string] // levels by logger; nil until the first change
 }
 
-// NewLogger returns a logger for [Host] whose level follows the node's root logger. If Host gets any other
-// logger, level changes affect only the node's events.
+// NewLogger returns a logger to pass to [Host]. Its level follows that of the node's root logger. If Host gets
+// any other logger, level changes affect only the node's events, and not lines that are logged directly.
 func NewLogger(h slog.Handler) *slog.Logger {
 	return slog.New(rootHandler{h, &loggers{handler: h}})
 }

@@ -44,8 +44,8 @@ func contains(dir, path string) bool {
 	return errors.Join(dirErr, pathErr, err) == nil && filepath.IsLocal(relative)
 }
 
-// ObjectStore returns the store that the settings name, with the prefix applied, or nil if they name
-// none. It sends no request. release closes the store's connections.
+// ObjectStore returns the object store that cfg configures, with the configured key prefix applied, or nil if
+// there is none. It sends no request. The returned function closes the store's connections.
 func ObjectStore(cfg *config.Config) (store objstore.Store, release func(), err error) {
 	if err := CheckObjectStore(cfg); err != nil {
 		return nil, nil, err

@@ -18,8 +18,8 @@ import (
 // request is the part of a call that talks to the server.
 type request func(ctx context.Context, c *minio.Core) error
 
-// call runs a request in a goroutine and waits for its end. If step is not nil, the task runs it whenever
-// it is woken, and an error from it cancels the request.
+// call runs the request in a goroutine, and parks t until the request has finished. If the callback "step" is
+// not nil, t calls it after each wake-up, and an error from it cancels the request.
 func (s *Store) call(t *task.T, until clock.Instant, step func() error, do request) error {
 	if err := expired(t, until); err != nil {
 		return err
@@ -57,8 +57,9 @@ func expired(t *task.T, until clock.Instant) error {
 	return nil
 }
 
-// attempt runs one request on a new client, because minio-go takes no context when it lists objects or waits
-// for credentials. All clients share the connections.
+// attempt runs one request on a new minio client that is bound to ctx. A shared client could not be cancelled,
+// because minio-go takes no context when it lists objects or waits for credentials. All clients share the
+// connections.
 func (s *Store) attempt(ctx context.Context, do request) error {
 	keys, err := s.credentials.get(ctx)
 	if err != nil {

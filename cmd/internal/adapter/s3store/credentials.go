@@ -128,7 +128,7 @@ func noDefaultProfile(err error) bool {
 	_, noHome := os.UserHomeDir()
 	return errors.Is(err, fs.ErrNotExist) || errors.Is(err, errIncomplete) ||
 		noHome != nil && strings.Contains(err.Error(), noHome.Error()) ||
-		strings.Contains(err.Error(), `section "default" does not exist`) // the INI parser has no error value
+		strings.Contains(err.Error(), `section "default" does not exist`) // the INI parser exports no error to match with errors.Is
 }
 
 func isSet(variable string) bool { return os.Getenv(variable) != "" }

@@ -16,8 +16,8 @@ import (
 
 const chunkBytes = 1 << 20
 
-// Put implements objstore.Store. It reads body twice: for Content-MD5, by which the server rejects a
-// damaged upload, and to send it.
+// Put implements objstore.Store. It reads body twice: first to compute Content-MD5, which lets the server
+// reject a damaged upload, and then to send it.
 func (s *Store) Put(t *task.T, key string, body objstore.Source, cond objstore.Condition, until clock.Instant) (version objstore.Version, err error) {
 	defer wrap(&err, "put", key)
 	if err := objstore.CheckPut(key, body, cond); err != nil {
@@ -47,7 +47,8 @@ func (s *Store) Put(t *task.T, key string, body objstore.Source, cond objstore.C
 	return version, err
 }
 
-// upload passes a body from the task, which alone may read it, to the HTTP client's goroutine.
+// upload passes the body of a Put in chunks from the calling task to the HTTP client's goroutine. It is needed
+// because only the task may read the body.
 type upload struct {
 	t          *task.T
 	body       objstore.Source

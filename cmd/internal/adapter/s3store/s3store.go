@@ -28,13 +28,14 @@ type Config struct {
 	Bucket string
 	// Endpoint is an http or https URL without a path. Empty means Amazon S3.
 	Endpoint string
-	// Region defaults to AWS_REGION, AWS_DEFAULT_REGION, the region in an Amazon endpoint, and us-east-1.
+	// Region defaults to the first of these that is set: $AWS_REGION, $AWS_DEFAULT_REGION, the region in an Amazon
+	// Endpoint, or us-east-1.
 	Region string
 	// InstanceMetadata allows credentials from the EC2 instance metadata service.
 	InstanceMetadata bool
 }
 
-// Store is a bucket.
+// Store implements objstore.Store on one S3 bucket.
 type Store struct {
 	bucket, region string
 	endpoint       *url.URL
@@ -44,10 +45,11 @@ type Store struct {
 
 var _ objstore.Store = (*Store)(nil)
 
-// idleConnections is above the number of uploads and downloads that a broker runs at once.
+// idleConnections is how many idle HTTP connections are kept for reuse. It exceeds the number of uploads and
+// downloads that a broker runs at once.
 const idleConnections = 128
 
-// New checks cfg. It sends no request and reads no credentials.
+// New validates cfg and returns a Store. It sends no request and reads no credentials.
 func New(cfg Config) (*Store, error) {
 	if err := s3utils.CheckValidBucketName(cfg.Bucket); err != nil {
 		return nil, fmt.Errorf("bucket %q: %w", cfg.Bucket, err)

@@ -90,7 +90,7 @@ func TestErrorsAreClassifiedAndNotRetried(t *testing.T) {
 		{503, "SlowDown", objstore.ErrThrottled},
 		{501, "NotImplemented", objstore.ErrUnsupported},
 		{503, "ServiceUnavailable", objstore.ErrUnavailable},
-		{404, "", objstore.ErrUnavailable}, // a proxy's page must not mean that the object is gone
+		{404, "", objstore.ErrUnavailable}, // a proxy's 404 page must not be mistaken for a missing object
 		{200, "", objstore.ErrUnavailable},
 	} {
 		var requests atomic.Int64
@@ -131,7 +131,7 @@ func TestAServerThatHangsCostsOnlyTheDeadline(t *testing.T) {
 
 func TestOddResponsesToARangeRequest(t *testing.T) {
 	for _, c := range []struct{ contentRange, length, body, want string }{
-		{"", "10", "0123456789", "3456"}, // the range is ignored
+		{"", "10", "0123456789", "3456"}, // the server ignores the Range header
 		{"bytes 3-6/10", "4", "34", ""},
 		{"bytes 3-4/10", "2", "34", ""},
 		{"bytes 4-7/10", "4", "4567", ""},

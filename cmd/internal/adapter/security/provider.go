@@ -23,8 +23,8 @@ type Provider struct {
 	stores  *tlsconfig.Loader
 }
 
-// NewProvider returns a provider that reads the JVM options in the environment when it first needs
-// them. Failures that the node survives go to log.
+// NewProvider returns a provider that reads the JVM options in the environment when it first needs them. It
+// reports non-fatal errors to the given logger.
 func NewProvider(log *slog.Logger) Provider {
 	return Provider{log, sync.OnceValues(jvm.FromEnvironment), new(tlsconfig.Loader)}
 }

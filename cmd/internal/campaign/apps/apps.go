@@ -13,28 +13,31 @@ import (
 const (
 	// pace is the pause between two steps of an application.
 	pace = 200 * time.Millisecond
-	// sendInterval is above each library's linger time, so that a slow broker has several batches in flight.
+	// sendInterval is the pause between two sends. It exceeds each library's linger time, so that a producer has
+	// several batches in flight when the broker is slow.
 	sendInterval = 15 * time.Millisecond
 	// stepsPerClient is the mean number of steps after which an application restarts.
 	stepsPerClient = 100
 )
 
-// app is an application that repeats one step. It replaces its client when that has died, and at random.
+// app is a test application that calls its step function in a loop. It opens a new client after a fatal client
+// error, and also at random times.
 type app struct {
 	name   string
 	config request
-	// step reports whether it succeeded.
+	// step does one unit of the application's work, and reports whether that succeeded.
 	step func(*app) bool
 	// skew is added to the clock for the timestamps of records.
 	skew time.Duration
-	// progress is the read position of the application's group. The deleter shares that of a consumer group.
+	// progress is the read position of the application's group. The application that deletes records has no group,
+	// and shares the progress of a consumer group.
 	progress *progress
 
 	run    *run
 	rand   *rand.Rand
 	client *client
 	steps  int
-	// succeeded is the time at which its last successful step began.
+	// succeeded is the time at which the application's last successful step began.
 	succeeded atomic.Int64
 }
 
@@ -66,7 +69,8 @@ func newApps() []*app {
 	return all
 }
 
-// processorID is a processor's group and transactional ID.
+// processorID returns the name that the ith processor (see [app.process]) uses as both its group ID and its
+// transactional ID.
 func processorID(i int) string { return fmt.Sprintf("processor-%d", i) }
 
 func (a *app) loop() {
@@ -137,15 +141,15 @@ func (a *app) process() bool {
 	return c.endTxn(ok && a.rand.IntN(4) > 0)
 }
 
-// trim deletes records that one group has read. The other group may still need them.
+// trim deletes records that the group tracked by a.progress has read. Another group may still be reading them.
 func (a *app) trim() bool {
 	time.Sleep(5 * pace)
 	p := pick(a.rand, partitionsOf(trimmedTopic))
 	return a.client.deleteRecords(p, max(0, a.progress.get(p)-a.rand.Int64N(20)))
 }
 
-// bookmark commits a few offsets for a group and then moves to a new group. This exposes a lost commit, which
-// an active group would soon overwrite.
+// bookmark commits an offset with the admin client, and switches to a new group every five steps. This exposes
+// a lost commit, which an active group would soon overwrite.
 func (a *app) bookmark() bool {
 	return a.client.alterOffset(fmt.Sprintf("bookmark-%d", a.steps/5), partition{plainTopic, 0}, int64(a.steps))
 }

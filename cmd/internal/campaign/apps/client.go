@@ -53,7 +53,7 @@ func (c *client) call(req request) response {
 	return response{result: result{Failure: fatal, Error: "the client has ended"}}
 }
 
-// retry repeats a call while the library allows that.
+// retry repeats a call as long as it fails with a retriable error.
 func (c *client) retry(req request) response {
 	for {
 		if resp := c.call(req); resp.Failure != retriable {
@@ -75,7 +75,7 @@ func (c *client) checkFatal(m method, r result) {
 	}
 }
 
-// begin records the start of an operation. Its outcome is unknown until end is called.
+// begin records the start of an operation. Its outcome is unknown until [client.end] is called.
 func (c *client) begin(op contract.Op) *contract.Op {
 	op.Client = c.config.Client
 	return c.run.record(op)
@@ -107,7 +107,8 @@ func (c *client) send(p partition, record contract.Record, eventTime time.Time) 
 	return op
 }
 
-// flush reports whether records were sent, and all were acknowledged.
+// flush waits for the results of the unflushed sends. It returns true if there was at least one, and all were
+// acknowledged.
 func (c *client) flush() bool {
 	sends, resp := c.unflushed, c.call(request{Method: flush})
 	c.unflushed = nil
@@ -180,7 +181,8 @@ func (c *client) beginTxn() {
 	c.call(request{Method: beginTxn})
 }
 
-// endTxn reports whether the transaction committed. It aborts one that cannot.
+// endTxn ends the transaction, and reports whether it committed. It aborts the transaction if tryCommit is
+// false or the commit fails.
 func (c *client) endTxn(tryCommit bool) (committed bool) {
 	try := func(kind contract.Kind, m method) bool {
 		if c.dead {
@@ -216,7 +218,8 @@ func (c *client) fetchOffset(group string, p partition, current bool) bool {
 	return resp.ok()
 }
 
-// readThrough makes a final read that ends with the record at an offset.
+// readThrough reads the client's partition up to and including the given offset, and records the result as a
+// contract.FinalRead.
 func (c *client) readThrough(last int64) {
 	called := c.run.now()
 	var records []contract.Record

@@ -20,7 +20,7 @@ import (
 type Franz struct {
 	// Options configure the connection to the cluster.
 	Options []kgo.Opt
-	// Log receives the clients' logs, concurrently.
+	// Log receives the clients' logs. It must be safe for concurrent use.
 	Log     io.Writer
 	clients sync.Map
 }

@@ -20,7 +20,8 @@ type Library interface {
 	do(context.Context, request) (response, error)
 }
 
-// method is a call to a client. Each constant lists the fields of request and response that it uses.
+// method names an operation on a client. In the comments below, capitalized names are the fields of [request]
+// and [response] that the method uses.
 type method string
 
 const (

@@ -8,7 +8,7 @@ import (
 )
 
 func TestAProgramThatLeavesOutAResultFailsTheRun(t *testing.T) {
-	const drain = "; exec cat >/dev/null" // ends the output, and still accepts requests
+	const drain = "; exec cat >/dev/null" // shell code that closes the script's output but keeps reading requests
 	for script, want := range map[string]string{
 		"true" + drain:                       ": EOF",
 		`printf '{"client":'` + drain:        "unexpected EOF",

@@ -38,9 +38,11 @@ type run struct {
 	unfinished error
 }
 
-// Run runs the applications and returns their history, which is incomplete after an error. Its times count from began.
+// Run runs the applications and returns their history, which is incomplete after an error. Times in the
+// history are relative to the argument "began".
 //
-// The faults come in rounds that add up to duration. Every application must succeed before each round and after the last.
+// Faults are injected in rounds that add up to duration. Every application must complete a successful step
+// before each round and after the last.
 func Run(library Library, seed uint64, began time.Time, duration time.Duration, faults Faults) ([]contract.Op, error) {
 	r := &run{library: library, began: began, apps: newApps()}
 	r.ctx, r.fail = context.WithCancelCause(context.Background())
@@ -94,13 +96,14 @@ func (r *run) history() (ops []contract.Op) {
 	return ops
 }
 
-// limit fails the run if a phase takes too long, which ends every call.
+// limit calls phase(). If that takes longer than phaseTimeout, it fails the run, which cancels all client
+// calls.
 func (r *run) limit(what string, phase func()) {
 	defer time.AfterFunc(phaseTimeout, func() { r.fail(fmt.Errorf("%s took more than %v", what, phaseTimeout)) }).Stop()
 	phase()
 }
 
-// awaitApps waits until every application has begun a step and succeeded.
+// awaitApps waits until every application has successfully completed a step that began after this call.
 func (r *run) awaitApps(when string) {
 	since := r.now()
 	for _, a := range r.apps {

@@ -19,7 +19,8 @@ const (
 	rareOdds = 20
 	// guardWeight is the weight of a guard, such as an error or epoch check, relative to other conditions.
 	guardWeight = 4
-	// One run in branchOdds is a branch. The others use fresh seeds, because a branch keeps its parent's settings.
+	// One in every branchOdds runs is a branch. The others use fresh seeds, because a branch keeps its parent's
+	// settings, so only fresh seeds try new ones.
 	branchOdds  = 3
 	maxBranches = 8
 	// Outcomes of one run that are less than samePoint apart count as one point to branch from.
@@ -36,7 +37,7 @@ type Corpus struct {
 	// Runs counts the runs that were added, and Turns the calls of Next.
 	Runs  int    `json:"runs"`
 	Turns uint64 `json:"turns"`
-	// Inherited are runs that were rare in another build. Each is tried once.
+	// Inherited lists runs that reached rare outcomes in an earlier build. Each is tried once.
 	Inherited []scenarios.Replay `json:"inherited,omitempty"`
 }
 
@@ -50,7 +51,7 @@ type Outcome struct {
 	Point *Point `json:"point,omitempty"`
 }
 
-// Point is a moment in a run that passed.
+// Point is a moment in a successful run, from which branches can start.
 type Point struct {
 	Run  scenarios.Replay `json:"run"`
 	At   time.Duration    `json:"at_ns"`
@@ -62,7 +63,8 @@ func New(build string, sites []guard.Site) *Corpus {
 	return &Corpus{Format: format, Build: build, Sites: sites, Outcomes: make([]Outcome, 2*len(sites))}
 }
 
-// Add counts a run. Only runs that passed are kept, since the branches of a failure would repeat it.
+// Add counts the outcomes that a run reached. Only a successful run is kept to branch from, since branches of
+// a failed run would repeat its failure.
 func (c *Corpus) Add(run scenarios.Replay, hits guard.Hits, passed bool) {
 	c.Runs++
 	rng := rand.New(rand.NewPCG(run.Seed, uint64(c.Runs)))
@@ -80,12 +82,14 @@ func (c *Corpus) Add(run scenarios.Replay, hits guard.Hits, passed bool) {
 }
 
 // Next proposes a run, or returns false if the caller should use a fresh seed. The proposal is based on a kept
-// run for which wanted returns true. salt seeds the choice, so that parallel searches propose different runs.
+// run for which wanted(run) is true. Parallel searches should pass different salts, so that they get different
+// runs.
 func (c *Corpus) Next(salt uint64, wanted func(scenarios.Replay) bool) (scenarios.Replay, bool) {
 	if c.Turns++; c.Turns%branchOdds != 0 {
 		return scenarios.Replay{}, false
 	}
-	// Inherited runs that wanted rejects stay in the corpus, for a later campaign that includes their scenario.
+	// An inherited run for which wanted(run) is false stays in the corpus, for a later campaign that includes its
+	// scenario.
 	if i := slices.IndexFunc(c.Inherited, wanted); i >= 0 {
 		run := c.Inherited[i]
 		c.Inherited = slices.Delete(c.Inherited, i, i+1)
@@ -125,7 +129,8 @@ func (c *Corpus) choose(rng *rand.Rand, wanted func(scenarios.Replay) bool) (cho
 
 func (c *Corpus) isRare(o Outcome) bool { return o.Point != nil && o.Runs*rareOdds <= c.Runs }
 
-// branch continues the run from the point, or sometimes from up to a second before it.
+// branch returns a run that repeats p.Run until p.At, and then makes other random choices. Sometimes it
+// diverges up to a second earlier.
 func (p *Point) branch(rng *rand.Rand) scenarios.Replay {
 	at := p.At
 	if rng.IntN(3) == 0 {

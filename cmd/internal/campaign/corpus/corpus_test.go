@@ -29,7 +29,7 @@ func hits(outcomes ...guard.Outcome) (h guard.Hits) {
 
 func seed(n uint64) scenarios.Replay { return scenarios.Replay{Scenario: scenarios.Cluster, Seed: n} }
 
-// filled returns a corpus of 100 runs, of which only seed 7 trips the fencing guard.
+// filled returns a corpus of 100 runs, of which only seed 7 reaches the outcome trippedFence.
 func filled(seed7Passes bool) *Corpus {
 	c := New("build", sites)
 	for n := range uint64(100) {

@@ -38,7 +38,7 @@ func (c *Corpus) tripped(site int) bool {
 	return c.Outcomes[2*site+1].Runs > 0 && (!holdsWithoutError || c.Outcomes[2*site].Runs > 0)
 }
 
-// Summary is a line with the share of the guards that were tripped.
+// Summary returns a line that reports how many guards were true ("tripped") in at least one run.
 func (c *Corpus) Summary() string {
 	all, tripped := make(map[guard.Kind]int), make(map[guard.Kind]int)
 	for i, s := range c.Sites {

@@ -87,8 +87,8 @@ func leaves(body []ast.Stmt) bool {
 	})
 }
 
-// directlyMentions reports whether a return, assignment or call in body matches name. It ignores nested
-// blocks.
+// directlyMentions reports whether a return, assignment or call in body contains an identifier that matches
+// the pattern. It ignores nested blocks.
 func directlyMentions(body []ast.Stmt, name *regexp.Regexp) bool {
 	return slices.ContainsFunc(body, func(s ast.Stmt) bool {
 		switch s.(type) {
@@ -99,7 +99,8 @@ func directlyMentions(body []ast.Stmt, name *regexp.Regexp) bool {
 	})
 }
 
-// mentions reports whether a plain or qualified name matches, outside function literals.
+// mentions reports whether n contains a plain or qualified identifier that matches the pattern. It ignores
+// function literals.
 func mentions(n ast.Node, name *regexp.Regexp) (found bool) {
 	ast.Inspect(n, func(n ast.Node) bool {
 		switch n := n.(type) {

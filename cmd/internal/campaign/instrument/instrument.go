@@ -1,7 +1,8 @@
-// Package instrument adds the counters of package guard to every if and switch of the broker.
+// Package instrument adds the coverage counters of package guard to every if and switch statement of the
+// broker.
 //
-// It only inserts text, and no line break before the end of a file, so line numbers stay as they
-// are. The counters draw no random number and never wait, so a run has the same trace with them.
+// It only inserts text, and adds new lines only at the end of a file, so line numbers do not change. The
+// counters draw no random numbers and never wait, so they do not change a run's trace.
 package instrument
 
 import (
@@ -18,8 +19,8 @@ import (
 	"seedlog/sim/guard"
 )
 
-// Tree instruments the packages in and below dirs, and stores the results in files. It reads a source from
-// files if it is already there.
+// Tree instruments the packages in and below dirs, and stores the results in the overlay "files". If the
+// overlay already has a file, Tree instruments that version instead of the one on disk.
 func Tree(root string, files overlay.Files, dirs ...string) error {
 	visit := func(path string, d fs.DirEntry, err error) error {
 		switch {
@@ -79,7 +80,8 @@ type file struct {
 	array string
 	// function names the function being visited.
 	function string
-	// patchEnd is the end of the last copy of a function that package mutant has added.
+	// patchEnd is where the most recently visited mutant code ends. Such code is a patched copy of a function
+	// body, inserted by mutant.Switched.
 	patchEnd   token.Pos
 	sites      []guard.Site
 	insertions []overlay.Insertion
@@ -104,7 +106,7 @@ func (f *file) visit(n ast.Node) bool {
 func (f *file) ifStatement(n *ast.IfStmt) {
 	if strings.HasPrefix(f.text(n.Cond), "_mutant.") {
 		f.patchEnd = n.End()
-		return // a search must not learn where a mutant's patch is
+		return // a counter here would tell the guided search where the mutant's patch is
 	}
 	var otherwise []ast.Stmt
 	if block, ok := n.Else.(*ast.BlockStmt); ok {
@@ -131,7 +133,7 @@ func (f *file) condition(cond ast.Expr, body []ast.Stmt) {
 	f.insert(cond.End(), "))")
 }
 
-// negated counts a guard that trips when its condition is false.
+// negated adds a counter for a guard whose exceptional case is that cond is false, such as err == nil.
 func (f *file) negated(cond ast.Expr, kind guard.Kind) {
 	f.insert(cond.Pos(), "!"+f.counter(f.add(cond, "!("+f.text(cond)+")", kind))+".If(!bool(")
 	f.insert(cond.End(), "))")
@@ -193,7 +195,7 @@ func (f *file) insert(at token.Pos, text string) {
 
 func (f *file) text(n ast.Node) string { return f.between(n.Pos(), n.End()) }
 
-// between returns a piece of the source on one line.
+// between returns the source text in [from, to), with each run of white space collapsed to one space.
 func (f *file) between(from, to token.Pos) string {
 	return strings.Join(strings.Fields(string(f.source[f.lines.Offset(from):f.lines.Offset(to)])), " ")
 }

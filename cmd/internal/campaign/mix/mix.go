@@ -3,7 +3,8 @@ package mix
 
 import "seedlog/scenarios"
 
-// Name selects the mix where a command takes a scenario. It is not a scenario itself.
+// Name can be passed to a command in place of a scenario name, to select the whole mix. It is not a scenario
+// itself.
 const Name = "mix"
 
 // Part is one scenario of the mix.
@@ -19,7 +20,7 @@ var parts = []Part{
 	// The check of the durability contract.
 	{scenarios.Contract, 20, 150},
 
-	// Models of the pure cores.
+	// Model-based tests of the broker's state machines, which do no I/O.
 	{"model-raft", 0.7, 17},
 	{"model-partition", 0.25, 9},
 	{"model-dir-move", 0.05, 3},
@@ -39,7 +40,7 @@ var parts = []Part{
 	{"model-compaction", 0.3, 17},
 	{"model-lost-files", 0.3, 16},
 
-	// Dense profiles, weighted by the size of their subsystems.
+	// Scenarios that each concentrate on one subsystem, weighted by that subsystem's size.
 	{"dense-log", 4, 62},
 	{"dense-disks", 3, 95},
 	{"dense-cleanup", 2, 160},
@@ -75,7 +76,7 @@ func Expand(name string) []Part {
 	return []Part{{Scenario: name, Share: 100}}
 }
 
-// Resolve returns the scenario that the mix runs under a seed. It returns any other name unchanged.
+// Resolve returns the scenario that the mix assigns to seed if name is [Name]. Otherwise it returns name.
 func Resolve(name string, seed uint64) string {
 	if name != Name {
 		return name

@@ -24,8 +24,8 @@ type Mutant struct {
 	// ID changes with the patch's content.
 	ID     string
 	Expect []string // a violation of any of these invariants catches the mutant
-	// Scenarios are tried first, in order. Swarm is the random scenario that follows, by default the one for a
-	// single broker.
+	// Scenarios are run first, in order, to catch the mutant. Swarm names the random scenario to run after them.
+	// It defaults to the random scenario for a single broker.
 	Scenarios []string
 	Swarm     string
 	Doc       string

@@ -13,12 +13,12 @@ import (
 	"seedlog/cmd/internal/campaign/overlay"
 )
 
-// Switched returns sources that contain many mutants at once. Each patched function starts with
-// a copy of its patched body, which runs if package mutantswitch selects that mutant. One build
-// then serves all these mutants, and also the code without any.
+// Switched returns sources that contain many mutants at once. Each patched function starts with a copy of its
+// patched body, which runs if package mutantswitch selects that mutant. One executable can then run any of
+// these mutants, or the unmodified code.
 //
-// A mutant that changes a type, a constant, a variable or a signature cannot be switched. Those
-// are left out, and included names the others.
+// A mutant that changes a type, a constant, a variable or a signature cannot be selected at run time, and is
+// left out. The returned map has the names of the mutants that the sources contain.
 func Switched(root string, list []*Mutant) (files overlay.Files, included map[string]bool, err error) {
 	files, included = make(overlay.Files), make(map[string]bool)
 	merged, declared := make(map[string]*variant), make(map[string]bool)
@@ -152,7 +152,7 @@ func parseSource(root, name string, files overlay.Files) (s *source, err error) 
 	return s, nil
 }
 
-// declarations returns all but the imports, by the first name that they declare.
+// declarations returns the file's declarations except imports, keyed by the first name that each declares.
 func (s *source) declarations() map[string]ast.Decl {
 	all := make(map[string]ast.Decl)
 	for _, decl := range s.syntax.Decls {

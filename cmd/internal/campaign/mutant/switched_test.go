@@ -17,7 +17,7 @@ func TestOneExecutableSwitchesBetweenMutants(t *testing.T) {
 		{"generic", "@@\n-\t\tif n > limit {\n+\t\tif n > limit+1 {\n", "2 70 true"},
 		{"redeclared", "@@\n+\ttotal, extra := N(5), 0\n+\t_ = extra\n next:\n", "2 80 true"},
 		{"idle", "@@\n-\treturn 1\n+\treturn 2\n", "2 30 false"},
-		// These cannot be switched, so selecting them has no effect.
+		// Switched cannot include these mutants, so selecting them has no effect.
 		{"constant", "@@\n-const limit = 3\n+const limit = 4\n", "2 30 false"},
 		{"collision", "@@\n-\tc.n += len(more)\n+\tc.n += seven()\n }\n+\n+func seven() int { return 8 }\n", "2 30 false"},
 	}

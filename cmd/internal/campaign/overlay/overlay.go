@@ -12,7 +12,8 @@ import (
 	"strconv"
 )
 
-// Files holds new contents by slash-separated path from the module's root.
+// Files maps the path of each replaced file to its new content. Paths are slash-separated and relative to the
+// module's root.
 type Files map[string][]byte
 
 // Read returns a file's new content, or else the content on disk.
@@ -23,7 +24,7 @@ func (f Files) Read(root, path string) ([]byte, error) {
 	return os.ReadFile(filepath.Join(root, path))
 }
 
-// Build runs go build in root. An error includes the compiler's output.
+// Build runs "go build" in the directory root, with f as the overlay. An error includes the compiler's output.
 func (f Files) Build(root string, args ...string) error {
 	root, err := filepath.Abs(root)
 	if err != nil {

@@ -31,7 +31,7 @@ const (
 	stopWithin    = time.Minute
 )
 
-// clusterRun is a run of several processes.
+// clusterRun is a test run against a cluster of real broker processes.
 type clusterRun struct {
 	seed    uint64
 	rng     *rand.Rand
@@ -75,7 +75,7 @@ func newClusterRun(seed uint64, duration time.Duration, verbose bool) *clusterRu
 	}
 }
 
-// logStep records a step for the report, and prints it with -v.
+// logStep records a step for the report, and also prints it if the -v flag is set.
 func (r *clusterRun) logStep(format string, args ...any) {
 	line := fmt.Sprintf("%7.2f s", time.Since(r.began).Seconds())
 	if ops := r.rec.Ops(); ops > 0 {
@@ -107,7 +107,8 @@ func (r *clusterRun) drawSettings() []string {
 	)
 }
 
-// start formats and starts the nodes. more is appended to the seed's settings.
+// start formats and starts the nodes. Its trailing arguments are broker settings to add to the randomly drawn
+// ones.
 func (r *clusterRun) start(binary, dir string, network links.Network, count int, more ...string) error {
 	static, settings := r.rng.IntN(3) == 0, append(r.drawSettings(), more...)
 	fmt.Printf("real: seed=%d nodes=%d static-voters=%v %s\n", r.seed, count, static, strings.Join(settings, " "))
@@ -304,7 +305,8 @@ func (r *clusterRun) request(addr string, req kmsg.Request) (resp kmsg.Response,
 	return resp, err
 }
 
-// pendingClients returns a condition for await that lists the clients' last responses until the workload is done.
+// pendingClients returns a condition for [clusterRun.await]. The condition returns "" once the workload is
+// done, and until then a list of the clients' last responses.
 func (r *clusterRun) pendingClients(w *scenarios.Workload) func() string {
 	return func() string {
 		if w.Done() {
@@ -337,8 +339,8 @@ func (r *clusterRun) pendingReplicas() string {
 	return ""
 }
 
-// pendingRead returns a condition for await that starts a consumer, and is pending until it has read every
-// partition to its end.
+// pendingRead returns a condition for [clusterRun.await]. The condition starts a consumer, and returns "" once
+// that consumer has read every partition to its end.
 func (r *clusterRun) pendingRead(id *int) func() string {
 	var group *task.Group
 	return func() string {

@@ -15,7 +15,7 @@ import (
 	"seedlog/scenarios/client"
 )
 
-// write writes a file of a test, with its directories.
+// write writes b to path, creating parent directories as needed.
 func write(t *testing.T, path string, b []byte) {
 	t.Helper()
 	if err := os.MkdirAll(filepath.Dir(path), 0o755); err != nil {

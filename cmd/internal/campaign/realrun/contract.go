@@ -17,12 +17,12 @@ import (
 	"seedlog/checker/contract"
 )
 
-// contractRun is one run of campaign contract.
+// contractRun is one invocation of the command "campaign contract"; see [ContractCommand].
 type contractRun struct {
 	client, binary string
 	seed           uint64
 	duration       time.Duration
-	// dir is new, and holds the history, the logs and the nodes' data.
+	// dir is a directory created for this run. It holds the history, the logs and the nodes' data.
 	dir string
 }
 
@@ -78,7 +78,7 @@ func (c contractRun) run() error {
 		return errors.Join(err, errors.New("no history was recorded"))
 	}
 	v := contract.Check(history)
-	if err != nil { // the applications had no chance to resume
+	if err != nil { // the run was aborted, so the applications had no chance to resume after the faults
 		v.Violations = slices.DeleteFunc(v.Violations, func(x checker.Violation) bool { return x.Invariant == checker.EverythingResumes })
 	}
 	if printViolations(v); !v.OK() {
@@ -88,12 +88,13 @@ func (c contractRun) run() error {
 	return errors.Join(err, writeHistory(filepath.Join(c.dir, "history.jsonl"), history))
 }
 
-// logOrigin relates the history's times to those of the logs.
+// logOrigin prints the wall-clock time from which the history's times count, so that they can be matched with
+// log timestamps.
 func logOrigin(w io.Writer, began time.Time) {
 	fmt.Fprintf(w, "the history's times count from %s\n", began.Format(time.RFC3339Nano))
 }
 
-// countOps lists the successes and the calls of each kind.
+// countOps formats, for each kind of operation, how many calls were made and how many succeeded.
 func countOps(history []contract.Op) (text string) {
 	succeeded, called := map[contract.Kind]int{}, map[contract.Kind]int{}
 	for _, op := range history {

@@ -22,7 +22,8 @@ import (
 	"seedlog/node/config"
 )
 
-// inMemory records a history of franz-go on an in-memory cluster under chaos.
+// inMemory runs the applications with franz-go against an in-memory cluster under random faults, and returns
+// their history.
 func (c contractRun) inMemory(clientLog, faultLog io.Writer) (history []contract.Op, err error) {
 	nodeLog, err := os.Create(filepath.Join(c.dir, "nodes.log"))
 	if err != nil {

@@ -23,7 +23,8 @@ const (
 	interopWork = interopDir + ".work/"
 )
 
-// onProcesses records a history of Java or librdkafka on three processes.
+// onProcesses runs the applications with the Java client or librdkafka against three broker processes, and
+// returns their history.
 func (c contractRun) onProcesses(clientLog, faultLog io.Writer) ([]contract.Op, error) {
 	program, err := c.installClient()
 	if err == nil && c.binary == "" {
@@ -83,7 +84,8 @@ func (r *clusterRun) contractFaults(seed uint64, d time.Duration) error {
 	return nil
 }
 
-// installClient returns the command of the library's program, without the brokers' addresses.
+// installClient installs the client library, and returns the command that runs its driver program. The caller
+// must add the brokers' addresses.
 func (c contractRun) installClient() (*exec.Cmd, error) {
 	if c.client == "librdkafka" {
 		return exec.Command(interopWork+"venv/bin/python", interopDir+"python/contract.py"), install("python/confluent-kafka")

@@ -17,7 +17,7 @@ import (
 	"seedlog/scenarios/client"
 )
 
-// The limits for failovers with default timeouts.
+// The longest acceptable failover times for brokers with default timeouts.
 const (
 	failoverMax           = time.Second
 	controllerFailoverMax = 2 * time.Second
@@ -284,8 +284,8 @@ func (m *failover) measureKill(n *node) ([]time.Duration, error) {
 	return took, nil
 }
 
-// firstAfter returns the time from at until a partition acknowledged a record sent after at, or 0 if it has
-// not yet.
+// firstAfter returns how long after the given time partition p first acknowledged a record that was also sent
+// after that time. It returns 0 if there is no such record yet.
 func (m *failover) firstAfter(p int, at time.Time) time.Duration {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -331,8 +331,8 @@ func (m *failover) idleSince(at time.Time) string {
 	return ""
 }
 
-// longestGap returns the longest gap between a partition's acknowledgements that overlaps the period from at
-// to end.
+// longestGap returns the longest gap between two successive acknowledgements of partition p. It considers only
+// gaps that overlap the period [at, end].
 func (m *failover) longestGap(p int, at, end time.Time) (gap time.Duration) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -345,7 +345,7 @@ func (m *failover) longestGap(p int, at, end time.Time) (gap time.Duration) {
 	return gap
 }
 
-// restart starts the victim and restores the cluster.
+// restart starts the stopped node n, and then calls [failover.restore].
 func (m *failover) restart(n *node) error {
 	if err := n.start(); err != nil {
 		return err

@@ -22,7 +22,8 @@ type faultPlan struct {
 	oneAtATime    bool
 	networkFaults int // the number of active network faults
 	healing       bool
-	// clientsReachNodes forbids cuts of the clients' links, which could deliver a request that its client has given up.
+	// clientsReachNodes forbids cutting the links between clients and nodes. When such a cut ends, a node could
+	// receive a request that its client has already given up on.
 	clientsReachNodes bool
 }
 
@@ -101,7 +102,7 @@ func (p *faultPlan) faultActive() bool {
 	return p.networkFaults > 0 || slices.ContainsFunc(p.r.nodes, func(n *node) bool { return n.state != nodeUp || n.paused })
 }
 
-// runUntil runs the scheduled actions and handles process exits until end.
+// runUntil runs the scheduled actions and handles process exits until the given time.
 func (p *faultPlan) runUntil(end time.Time) error {
 	timer := time.NewTimer(0)
 	defer timer.Stop()

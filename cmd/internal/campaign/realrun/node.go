@@ -52,8 +52,8 @@ func (n *node) data() string { return filepath.Join(n.root, "data") }
 func (n *node) file() string { return filepath.Join(n.root, "server.properties") }
 func (n *node) log() string  { return filepath.Join(n.root, "log") }
 
-// newNodes writes the settings of a cluster's nodes and formats their directories. static selects
-// controller.quorum.voters instead of a dynamic quorum.
+// newNodes writes the settings of a cluster's nodes and formats their directories. If the flag "static" is
+// set, the nodes use controller.quorum.voters instead of a dynamic quorum.
 func newNodes(binary, root string, network links.Network, count int, static bool, settings []string, exits chan<- nodeExit, formatArgs ...string) ([]*node, error) {
 	var nodes []*node
 	var controllers, voters, initial []string

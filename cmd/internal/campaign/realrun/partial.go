@@ -9,7 +9,8 @@ import (
 )
 
 const (
-	// resumeMax is how long a partial failure may stop writes with default timeouts.
+	// resumeMax is the longest that a partial network failure is allowed to block writes, on brokers with default
+	// timeouts.
 	resumeMax = 15 * time.Second
 	// partialLasts is how long each failure lasts.
 	partialLasts = resumeMax + 2*time.Second

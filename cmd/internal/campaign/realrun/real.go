@@ -1,5 +1,5 @@
-// Package realrun implements campaign real: the simulator's workloads and checkers against real
-// broker processes. It also implements campaign contract, which runs real client libraries.
+// Package realrun implements two commands. "campaign real" runs the simulator's workloads and checkers against
+// real broker processes. "campaign contract" checks the durability guarantees with real client libraries.
 package realrun
 
 import (
@@ -29,8 +29,9 @@ type realFlags struct {
 	verbose, secure   bool
 }
 
-// Command runs the simulator's workload and checkers against real processes on a real disk. It injects kill
-// -9, SIGSTOP and clean restarts. With several nodes it also cuts and delays network links.
+// Command implements "campaign real". It runs the simulator's workload and checkers against real processes on
+// a real disk, and injects SIGKILL, SIGSTOP and clean restarts. With several nodes it also cuts and delays
+// network links.
 func Command(args []string) error {
 	var o realFlags
 	f := flag.NewFlagSet("real", flag.ExitOnError)

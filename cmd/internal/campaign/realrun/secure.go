@@ -25,20 +25,21 @@ import (
 
 const rotateEvery = 5 * time.Second
 
-// security holds the state of -secure, which enables mutual TLS, SCRAM and ACLs on every listener. Each
-// rotation replaces the certificate authority too, so a node that does not reload is soon locked out.
+// security holds the state of a run with the -secure flag, which enables mutual TLS, SCRAM and ACLs on every
+// listener. Each certificate rotation also replaces the certificate authority, so a node that does not reload
+// its key store and trust store is soon locked out.
 type security struct {
 	net.Network // the underlying network, without TLS
 	dir         string
 	hosts       []string
 	password    string
-	// authorities are the previous, the current and the next one. All three are trusted.
+	// authorities holds the previous, current and next certificate authority. All three are trusted.
 	authorities [3]*testca.Authority
 	rotations   int
 	clientTLS   atomic.Pointer[tlsconfig.Config]
 }
 
-// secure writes the first stores and makes the run's clients authenticate.
+// secure writes the initial key store and trust store, and makes the run's clients authenticate.
 func (r *clusterRun) secure(dir string, network links.Network, count int) error {
 	s := &security{Network: r.net, dir: dir, password: rand.Text(), authorities: [3]*testca.Authority{nil, testca.New(), testca.New()}}
 	for id := 1; id <= count; id++ {
@@ -138,8 +139,9 @@ func (s *security) rotate() error {
 	return err
 }
 
-// rotateDuring rotates certificates while faults runs. It then rotates twice more, so that the
-// final checks reach only nodes that have reloaded without a restart. s may be nil.
+// rotateDuring calls faults(), and rotates the certificates until that call returns. It then rotates twice
+// more, so that the final checks can connect only to nodes that have reloaded their certificates without a
+// restart. If s is nil, it only calls faults().
 func (s *security) rotateDuring(faults func() error) error {
 	if s == nil {
 		return faults()

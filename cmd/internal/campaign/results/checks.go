@@ -48,7 +48,8 @@ type CheckRow struct {
 	ExcusedBy string
 }
 
-// CheckRows lists the checks that applied to something, the smallest judged share first.
+// CheckRows lists the checks that applied to at least one operation. They are sorted by the percentage of
+// operations that they verified rather than exempted, lowest first.
 func (t Totals) CheckRows() (rows []CheckRow) {
 	for _, c := range checker.Checks() {
 		if share, ok := t.Counts.Checks[c.String()]; ok {

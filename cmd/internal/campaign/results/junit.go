@@ -27,7 +27,8 @@ type junitProblem struct {
 	Text    string `xml:",chardata"`
 }
 
-// junit has one test case for the shard's completion and one for each signature.
+// junit returns the shard's results as JUnit XML, with one test case for the shard's completion and one for
+// each [Group] of failures.
 func (s *Shard) junit() ([]byte, error) {
 	name := "campaign." + s.Plan.Name()
 	suite := junitSuite{

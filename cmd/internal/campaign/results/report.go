@@ -24,8 +24,8 @@ type Report struct {
 	Warnings []string
 }
 
-// Merge reads the shards in and below the directories. Of several copies of a shard it takes the
-// most advanced, and any signature that only another has.
+// Merge reads the shards in and below dirs. If it finds several copies of a shard, it uses the one that ran
+// longest, and adds any failure groups that only the other copies have.
 func Merge(dirs []string) (*Report, error) {
 	r := new(Report)
 	for _, dir := range dirs {
@@ -95,8 +95,9 @@ func (r *Report) read(dir string) error {
 	return err
 }
 
-// mergeCopies returns the more advanced copy of a shard, with the signatures that only the other
-// has. Two guided campaigns with one plan make different runs.
+// mergeCopies returns the copy of a shard that ran longer, after adding the failure groups that only the other
+// copy has. Such groups can exist because two coverage-guided campaigns with the same plan choose different
+// runs.
 func mergeCopies(kept, other *Shard) *Shard {
 	if other.Elapsed > kept.Elapsed {
 		kept, other = other, kept

@@ -21,7 +21,7 @@ type Plan struct {
 	Mutant    string   `json:"mutant,omitempty"`
 	Scenarios []string `json:"scenarios"`
 	Ops       int      `json:"ops,omitempty"`
-	// The shard runs the seeds from First to Last that leave the remainder Index modulo Count.
+	// The shard runs the seeds in [First, Last] for which seed % Count == Index.
 	First uint64 `json:"first_seed,string"`
 	Last  uint64 `json:"last_seed,string"`
 	Index uint64 `json:"shard"`
@@ -72,7 +72,7 @@ type Shard struct {
 	// All runs below Next are counted in Totals, except those in Pending.
 	Next    uint64   `json:"next"`
 	Pending []uint64 `json:"pending"`
-	// Elapsed is the wall time of all Starts together.
+	// Elapsed is the shard's total wall-clock run time. Starts counts how often it was started or resumed.
 	Elapsed  time.Duration `json:"elapsed_ns"`
 	Starts   int           `json:"starts"`
 	Finished bool          `json:"finished"`
@@ -97,10 +97,10 @@ type Group struct {
 	NotShrunk string `json:"not_shrunk,omitempty"`
 }
 
-// maxExamples keeps the state small when most seeds fail.
+// maxExamples limits Group.Examples, to keep the saved state small when most seeds fail.
 const maxExamples = 20
 
-// Shrunk is a reduced failure.
+// Shrunk is a failing run after package shrink has minimized it.
 type Shrunk struct {
 	Before shrink.Size      `json:"before"`
 	After  shrink.Size      `json:"after"`
@@ -108,7 +108,8 @@ type Shrunk struct {
 	Report string           `json:"report"`
 	// Notes are reasons why the reduced run may show a different bug than the original.
 	Notes []string `json:"notes,omitempty"`
-	// Others are candidates that failed in another way, one for each verdict.
+	// Others lists runs that were tried during shrinking and failed differently from the original, one for each
+	// kind of failure.
 	Others []scenarios.Replay `json:"others,omitempty"`
 }
 
@@ -133,7 +134,7 @@ func (f *Findings) AddGroup(g Group) bool {
 type Totals struct {
 	Runs     int `json:"runs"`
 	Failures int `json:"failures"`
-	// Branched counts the runs with branches.
+	// Branched counts the runs that the coverage-guided search derived from earlier runs.
 	Branched int           `json:"branched"`
 	Events   uint64        `json:"events"`
 	Ops      int           `json:"operations"`

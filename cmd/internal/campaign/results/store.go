@@ -39,7 +39,8 @@ func Open(dir string, plan Plan) (*Store, *Shard, error) {
 	return &Store{base, lock}, shard, nil
 }
 
-// Lock locks base+".lock" until the file is closed, and creates its directory if needed.
+// Lock locks the file base+".lock", creating its directory if needed. Closing the returned file releases the
+// lock.
 func Lock(base string) (*os.File, error) {
 	if err := os.MkdirAll(filepath.Dir(base), 0o755); err != nil {
 		return nil, err
@@ -58,7 +59,8 @@ func Lock(base string) (*os.File, error) {
 // Close releases the lock.
 func (s *Store) Close() error { return s.lock.Close() }
 
-// Save writes the state as JSON and as JUnit XML. A kill leaves the old or the new content.
+// Save writes the shard's state as JSON and as JUnit XML. Each file is replaced atomically, in case the
+// process is killed.
 func (s *Store) Save(shard *Shard) error {
 	state, err := JSON(shard)
 	if err != nil {

@@ -101,7 +101,8 @@ func (c *chart) addLane(name string, height int) *lane {
 	return l
 }
 
-// periods calls fn with the left and right position of each visible value of a series.
+// periods calls fn for each value that the series has within the chart's time range. It passes the x positions
+// at which that value begins and ends.
 func periods[V comparable](c *chart, series *timeline.Series[V], fn func(left, right int, v V)) {
 	if series == nil {
 		return

@@ -9,11 +9,11 @@ import (
 	"seedlog/sim/timeline"
 )
 
-// DefaultZoom is the length of the close-up.
+// DefaultZoom is the default length of the period that the page shows in close-up.
 const DefaultZoom = 2 * time.Second
 
 const (
-	// magnification is how much shorter the close-up's second chart is.
+	// The close-up's second chart covers 1/magnification of the period of its first.
 	magnification = 20
 	maxEntries    = 100
 )
@@ -29,7 +29,8 @@ type closeUp struct {
 	Omitted int
 }
 
-// closeUp returns nil for a run that passed, unless Zoom names a time.
+// closeUp builds the page's close-up of a partition. It returns nil if the run passed and p.Zoom.End is not
+// set.
 func (p Page) closeUp(partition string, entries []timeline.Entry) *closeUp {
 	end, what := p.End, "the violation"
 	cited := slices.IndexFunc(entries, func(e timeline.Entry) bool { return e.Cited })

@@ -12,7 +12,7 @@ import (
 	"seedlog/scenarios"
 )
 
-// schedules is the number of other schedules under which a failing run's faults are repeated.
+// schedules is the number of other task schedules under which a failing run is repeated with the same faults.
 const schedules = 6
 
 // Result is how a run ended.
@@ -32,7 +32,7 @@ type Result struct {
 // Verdict is the reason why a failure does or does not count as catching the mutant.
 type Verdict string
 
-// The verdicts that count.
+// The verdicts under which a failure counts as catching the mutant.
 const (
 	Named      Verdict = "the patch names the invariant"
 	Repeats    Verdict = "it repeats under another schedule"
@@ -40,7 +40,7 @@ const (
 	Scripted   Verdict = "the script passes without the patch"
 )
 
-// The verdicts that do not count.
+// The verdicts under which a failure does not count as catching the mutant.
 const (
 	NotRun        Verdict = "the patched code did not run"
 	WithoutPatch  Verdict = "it fails without the patch, too"
@@ -53,14 +53,14 @@ const (
 // Counts reports whether the mutant is caught.
 func (v Verdict) Counts() bool { return v == Named || v == Repeats || v == SecondSeed || v == Scripted }
 
-// Judge judges the failures of one mutant.
+// Judge decides which failures were caused by one particular mutant.
 type Judge struct {
 	// Execute executes a run, with the patch if the run names the mutant.
 	Execute func(scenarios.Replay) (Result, error)
 	// Expect lists the invariants that the patch names.
 	Expect []string
 
-	// unconfirmed has an earlier run for each failure that was seen once.
+	// unconfirmed maps each failure that was seen only once to the run that had it.
 	unconfirmed map[string]scenarios.Replay
 	// known has the signatures of failures without the patch.
 	known map[string]bool
@@ -71,9 +71,9 @@ func (j *Judge) Decide(run scenarios.Replay, result Result, failure string) (Ver
 	if result.PatchIdle {
 		return NotRun, nil
 	}
-	// similar is applied to unpatched runs: any failure of the same name shows that the patch is not the cause.
-	// same is applied to patched runs that are to confirm the failure, and compares signatures if the name is
-	// Broad.
+	// similar() tests the results of unpatched runs: any failure with the same name shows that the patch is not
+	// the cause. same() tests the results of the patched runs that should confirm the failure. If result.Broad is
+	// set, it compares signatures instead of names.
 	similar := func(other Result) bool { return slices.Contains(other.Failures, failure) }
 	same, cause := similar, failure
 	if result.Broad {

@@ -24,18 +24,19 @@ type unit struct {
 	unitID
 	kind    scenarios.PartKind
 	repeats bool
-	// class groups the units whose number determines their prior probability.
+	// class names a group of similar units. The more units a class has, the lower the prior probability that any
+	// one of them is needed.
 	class string
 	// gain is the benefit of removing the unit. Removing one fault has a gain of 1.
 	gain   float64
 	needed float64
 }
 
-// certain is the probability above which a unit is kept without further tries.
+// A unit whose probability of being needed exceeds this threshold is kept without further tries.
 const certain = 0.9
 
-// causes is how many units of a class a failure typically needs. Each unlisted class is a kind of repeating
-// fault, which most failures do not need.
+// causes maps a class to the number of its units that a failure typically needs. Each unlisted class is a kind
+// of repeating fault, which most failures do not need.
 var causes = map[string]float64{"injection": 2.5, string(scenarios.ClientPart): 2, string(scenarios.TopicPart): 1, string(scenarios.TimingPart): 0.7}
 
 const causesOfRepeatingFault = 0.25
@@ -67,7 +68,7 @@ func (s *search) units() (units []unit) {
 		odds := prior / (1 - prior) * cmp.Or(s.evidence[u.unitID], 1)
 		units[i].needed = odds / (1 + odds)
 	}
-	// The standard clients need a topic.
+	// Never remove the last topic, because the standard clients need one.
 	return slices.DeleteFunc(units, func(u unit) bool { return u.kind == scenarios.TopicPart && sizes[u.class] == 1 })
 }
 

@@ -21,7 +21,8 @@ type Run struct {
 	// Replay.Reduction is nil for the original, unreduced run.
 	Replay scenarios.Replay
 	Parts  []scenarios.Usage
-	// Activity has the window of each action of each fault.
+	// Activity maps each fault's name to the numbers of the time windows in which it acted, with one entry per
+	// action.
 	Activity map[string][]int
 	// Length is the duration of the safety phase, in which faults are injected. Aborted is set if the violation
 	// ended that phase.
@@ -62,8 +63,8 @@ func (r Run) Size() (s Size) {
 // fewFaults is the number of faults below which the search also reduces the clients' operations.
 const fewFaults = 10
 
-// Minimize returns the smallest failing run that it finds. try runs a candidate and reports whether
-// it fails in the same way. The search ends early once exhausted reports true.
+// Minimize returns the smallest failing run that it finds. The callback try() runs a candidate and reports
+// whether it fails in the same way as the original. The search ends early once exhausted() returns true.
 func Minimize(failing Run, try func(scenarios.Replay) (Run, bool), exhausted func() bool) Run {
 	s := &search{
 		current: failing, best: failing, run: try, exhausted: exhausted, rng: rand.New(rand.NewPCG(failing.Replay.Seed, 0)),
@@ -93,8 +94,8 @@ func Minimize(failing Run, try func(scenarios.Replay) (Run, bool), exhausted fun
 }
 
 type search struct {
-	// current has the fewest parts and the tightest limits. best has the smallest Size, which also depends on
-	// timing.
+	// Of the failing runs found so far, "current" has the fewest parts and the tightest limits, and "best" has the
+	// smallest Size. They can differ because Size also depends on timing.
 	current, best Run
 	run           func(scenarios.Replay) (Run, bool)
 	exhausted     func() bool
@@ -102,15 +103,17 @@ type search struct {
 	// passed holds the candidates that did not fail.
 	passed map[string]bool
 
-	// evidence is the factor by which passes have raised the odds that a unit is needed.
+	// evidence holds, for each unit, the factor by which the candidates that passed without it have raised the
+	// odds that it is needed.
 	evidence map[unitID]float64
 	// expected is how many candidates would have reproduced the failure if timing did not matter. failed is how
 	// many did.
 	expected, failed float64
 }
 
-// try runs the current reduction with a change, and keeps the change if the run still fails. A
-// candidate that has passed before gets another schedule, and sometimes other choices of the clients.
+// try applies a change to the current reduction, runs the result, and keeps the change if the run still fails.
+// If the same candidate has passed before, it runs with another task schedule, and sometimes the clients make
+// other random choices.
 func (s *search) try(change func(*scenarios.Reduction)) bool {
 	if s.exhausted() {
 		return false
@@ -181,11 +184,11 @@ func (s *search) reduceWork() {
 	}
 }
 
-// maxSpeedup limits how much compress speeds up faults. At this value nearly every disk call fails.
+// maxSpeedup limits how much [search.compress] speeds up faults. At this value nearly every disk call fails.
 const maxSpeedup = 1000
 
-// compress tries a candidate whose faults come factor times sooner, and whose clients take 1/factor of their
-// steps. This removes operations that only pass the time until a fault.
+// compress tries a candidate in which the time to each fault, and each client's number of steps, are divided
+// by factor. This removes operations that only pass the time until a fault.
 func (s *search) compress(factor int) {
 	if s.current.Size().Ops < 2*factor {
 		return

@@ -1,5 +1,5 @@
-// Package child starts, signals and stops broker processes for `seedlog dev`, the benchmarks, the
-// campaign's real runs and tests.
+// Package child starts, signals and stops broker processes. It is used by `seedlog dev`, `campaign real`, the
+// benchmarks and tests.
 package child
 
 import (

@@ -19,7 +19,7 @@ type Client struct {
 	formatter     *kmsg.RequestFormatter
 	correlationID int32
 	in, out       []byte
-	size          [4]byte // a field, so that reading it does not allocate
+	size          [4]byte // buffer for a response's size prefix; a local variable would be allocated on every read
 }
 
 // New returns a client with a small read buffer.

@@ -34,7 +34,7 @@ func (a *Authority) KeyStore(commonName string, hosts ...string) string {
 	return a.EditedKeyStore(func(*x509.Certificate) {}, commonName, hosts...)
 }
 
-// EditedKeyStore is KeyStore with a certificate that edit changes before it is signed.
+// EditedKeyStore is like [Authority.KeyStore], but calls edit() on the certificate before signing it.
 func (a *Authority) EditedKeyStore(edit func(*x509.Certificate), commonName string, hosts ...string) string {
 	template, key := newTemplate(commonName)
 	for _, host := range hosts {

@@ -37,7 +37,7 @@ type Cluster interface {
 	LeaderReplica(key replica.Key) *replica.Partition
 }
 
-// Audit collects the evidence of one cluster.
+// Audit records the client traffic of one cluster, for [Audit.Report] to analyze.
 type Audit struct {
 	cluster Cluster
 	seed    maphash.Seed
@@ -54,7 +54,7 @@ type Audit struct {
 	transactions map[string]*transaction
 }
 
-// New returns an Audit without evidence.
+// New returns an Audit that has recorded nothing yet.
 func New(c Cluster) *Audit {
 	return &Audit{
 		cluster: c, seed: maphash.MakeSeed(), freeBytes: stateMaxBytes,
@@ -63,7 +63,8 @@ func New(c Cluster) *Audit {
 	}
 }
 
-// Observe is the observer of an intercept.Interceptor.
+// Observe records a request, and returns a Watch that records its response. Install it as the observer of an
+// intercept.Interceptor.
 func (a *Audit) Observe(r *intercept.Request) intercept.Watch {
 	a.mu.Lock()
 	defer a.mu.Unlock()
@@ -112,7 +113,8 @@ func (a *Audit) reserveMemory(bytes int) bool {
 	return a.freeBytes >= 0
 }
 
-// entry returns the value of a key, which it adds if it is new. It returns nil at the memory limit.
+// entry returns m[key], creating it if it is missing. It returns nil if the new entry, with stringBytes bytes
+// of strings, would exceed the memory limit.
 func entry[K comparable, V any](a *Audit, m map[K]*V, key K, stringBytes int) *V {
 	v := m[key]
 	if v == nil && a.reserveMemory(entryBytes+stringBytes) {

@@ -60,7 +60,7 @@ func (r *recentRecords) get(h recordHash, from int64) *sentRecord {
 	return s
 }
 
-// hashes identify a record without and with its timestamp.
+// hashes returns two hashes that identify a record. The first omits its timestamp, and the second includes it.
 func (a *Audit) hashes(partition replica.Key, r *record.Record) [2]recordHash {
 	var h maphash.Hash
 	h.SetSeed(a.seed)
@@ -80,7 +80,7 @@ func (a *Audit) hashes(partition replica.Key, r *record.Record) [2]recordHash {
 	return [2]recordHash{recordHash(content), recordHash(h.Sum64())}
 }
 
-// sending records an attempt to produce a batch. The caller passes the outcome to settle.
+// sending records an attempt to produce a batch. The caller must later report the outcome by calling settle().
 func (a *Audit) sending(r *intercept.Request, partition replica.Key, batch []byte) (attempts []*sentRecord) {
 	own := a.cluster.Replica(r.Node, partition)
 	if own == nil {
@@ -139,7 +139,7 @@ func (a *Audit) retries() map[replica.Key]map[recordHash]*retry {
 	return all
 }
 
-// findDuplicates counts the copies of retried records after the first.
+// findDuplicates scans a partition for the retried records, and counts each copy of a record except the first.
 func (r *report) findDuplicates(t *task.T, partition replica.Key, retries map[recordHash]*retry) {
 	from := int64(math.MaxInt64)
 	for _, x := range retries {

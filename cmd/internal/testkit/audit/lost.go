@@ -1,7 +1,8 @@
 package audit
 
-// An acknowledged record is identified by its offset and its leader epoch. It is lost if the current
-// leader's log has no such pair. Compaction keeps the start of every epoch but the first, so it causes no finding.
+// An acknowledged record is identified by its offset and its leader epoch. It is lost if that offset is not in
+// that epoch in the current leader's log. Compaction keeps the start offset of every epoch but the first, so
+// records that it removed are not reported as lost.
 
 import (
 	"fmt"
@@ -22,7 +23,8 @@ type ackKey struct {
 	exposure  exposure
 }
 
-// exposure is the weakest protection that records had when they were acknowledged.
+// exposure classifies acknowledged records by what most exposed them to loss, such as acks=1 or a single
+// replica.
 type exposure uint8
 
 const (
@@ -52,7 +54,8 @@ type ack struct {
 	offsets span
 }
 
-// produce tracks a Produce request and its response for all checks.
+// produce records a Produce request and its response, for detecting lost records, duplicates and open
+// transactions.
 func (a *Audit) produce(r *intercept.Request, req *kmsg.ProduceRequest) intercept.Watch {
 	counts, attempts := map[replica.Key]int64{}, map[replica.Key][]*sentRecord{}
 	for _, topic := range req.Topics {
@@ -125,7 +128,8 @@ func (a *Audit) exposure(own *replica.Partition, requiredAcks int16) exposure {
 	return unsynced
 }
 
-// findLost counts the acknowledged offsets that the leader's log does not have in their epoch.
+// findLost counts the offsets that were acknowledged in leader epoch key.epoch, but are not part of that epoch
+// in the current leader's log.
 func (r *report) findLost(key ackKey, acknowledged spans) {
 	log := r.leaderLog(key.partition)
 	if log == nil {

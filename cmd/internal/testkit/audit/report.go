@@ -38,7 +38,7 @@ func (f Finding) String() string {
 }
 
 // Report returns the findings and a list of what could not be checked. It ignores transactions that began
-// after begunBy. No node may be paused or killed while it runs.
+// after begunBy. The caller must not pause or kill a node during the call.
 func (a *Audit) Report(begunBy time.Time) (findings []Finding, unchecked []string) {
 	a.mu.Lock()
 	acknowledged, skipped, retries, full := cloneSpans(a.acknowledged), cloneSpans(a.skipped), a.retries(), !a.reserveMemory(0)
@@ -121,7 +121,7 @@ func (r *report) findings() (findings []Finding) {
 	return findings
 }
 
-// leaderLog returns nil if the topic was deleted or the partition has no leader.
+// leaderLog returns the log of the partition's leader, or nil if the topic was deleted or there is no leader.
 func (r *report) leaderLog(key replica.Key) *storage.Log {
 	if r.image.Partition(key.Topic, key.Partition) == nil {
 		return nil
@@ -140,8 +140,8 @@ func (r *report) skip(key replica.Key, why any) {
 
 const scanBytes = 1 << 20
 
-// scan calls visit for each application record of partition key in the range [offsets.from, offsets.to). It
-// reads only what is on the leader's local disk.
+// scan calls visit() for each application record of the given partition in the range [offsets.from,
+// offsets.to). It reads only what is on the leader's local disk.
 func (r *report) scan(t *task.T, key replica.Key, offsets span, visit func(*record.Header, *record.Record)) {
 	log := r.leaderLog(key)
 	if log == nil {

@@ -45,7 +45,8 @@ func (a *Audit) reader(client string, key replica.Key) *reader {
 	return entry(a, a.readers[key], client, len(client))
 }
 
-// group notes that a client belongs to a group. It returns nil at the memory limit.
+// group returns the state of the group with the given id, and records that client belongs to it. It returns
+// nil at the memory limit.
 func (a *Audit) group(id, client string) *group {
 	g := entry(a, a.groups, id, 2*entryBytes+len(id))
 	if g != nil && g.clients == nil {
@@ -139,7 +140,7 @@ func (a *Audit) offsetsCommitted(client string, req *kmsg.OffsetCommitRequest, r
 	}
 }
 
-// txnOffsetsCommitted reports whether any offset was accepted.
+// txnOffsetsCommitted records a TxnOffsetCommit, and reports whether the broker accepted any of its offsets.
 func (a *Audit) txnOffsetsCommitted(client string, req *kmsg.TxnOffsetCommitRequest, resp *kmsg.TxnOffsetCommitResponse) (accepted bool) {
 	c := commit{client, req.Group, true, map[replica.Key]int64{}}
 	for _, topic := range req.Topics {

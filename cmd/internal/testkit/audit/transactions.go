@@ -49,7 +49,7 @@ func (a *Audit) end(id *string) (responded func(code int16)) {
 	}
 }
 
-// OpenTransactions returns a finding for each open transaction that began no later than a time.
+// OpenTransactions returns a finding for each open transaction that began at or before begunBy.
 func (a *Audit) OpenTransactions(begunBy time.Time) (findings []Finding) {
 	a.mu.Lock()
 	defer a.mu.Unlock()

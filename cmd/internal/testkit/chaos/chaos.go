@@ -21,7 +21,8 @@ import (
 
 const (
 	wholePoll = 100 * time.Millisecond
-	// reportUnhealthyAfter is how long the Runner waits for a healthy cluster before it prints the reason.
+	// reportUnhealthyAfter is how long the Runner waits for a healthy cluster before it prints why the cluster is
+	// unhealthy.
 	reportUnhealthyAfter = 30 * time.Second
 )
 
@@ -60,7 +61,8 @@ func Check(c *testcluster.Cluster, cfg Config) error {
 	return nil
 }
 
-// Start begins to inject faults, and prints each to out. Check must have passed.
+// Start begins to inject faults, and prints a line for each to the given writer. Call it only if [Check]
+// returned nil.
 func Start(c *testcluster.Cluster, cfg Config, out io.Writer) *Runner {
 	ctx, cancel := context.WithCancel(context.Background())
 	r := &Runner{
@@ -91,7 +93,8 @@ func (r *Runner) Stop() error {
 	return r.err
 }
 
-// Done is closed when the Runner has ended. Before Stop, that means that a node has failed.
+// Done returns a channel that is closed when the Runner has ended. If it is closed before Stop is called, a
+// node has failed.
 func (r *Runner) Done() <-chan struct{} { return r.done }
 
 // Suspend waits for the end of the current fault, and holds back the next one until resume is called.
@@ -121,7 +124,8 @@ func (r *Runner) run(ctx context.Context, p *plan) error {
 	}
 }
 
-// awaitHealthy waits for a healthy cluster, and returns with r.turn held. It returns nil if ctx ends first.
+// awaitHealthy waits for a healthy cluster. It returns with r.turn held, and the returned function releases
+// it. It returns nil if ctx ends first.
 func (r *Runner) awaitHealthy(ctx context.Context) (resume func()) {
 	for polls := 1; ; polls++ {
 		resume = r.Suspend()

@@ -18,8 +18,8 @@ const shareStateTopic = "__share_group_state"
 // sparedMin is the minimum number of an API's responses that are delivered between two drops.
 const sparedMin = 5
 
-// inject returns a skipError if the fault has no target or the cluster cannot tolerate it. Any other error
-// stops the Runner.
+// inject injects the fault of step s. It returns a skipError if the fault has no target or the cluster cannot
+// tolerate it. Any other error stops the Runner.
 func (r *Runner) inject(ctx context.Context, s step) error {
 	switch s.kind {
 	case Kills:
@@ -36,7 +36,7 @@ func (r *Runner) inject(ctx context.Context, s step) error {
 	return r.throttle(ctx, s)
 }
 
-// kill first isolates its victim, so that it dies with records that its followers lack.
+// kill kills a node. It isolates the node first, so that the node dies with records that its followers lack.
 func (r *Runner) kill(ctx context.Context, s step) error {
 	var victims []*testcluster.Node
 	var obstacle error
@@ -65,7 +65,7 @@ func (r *Runner) kill(ctx context.Context, s step) error {
 	return n.Start(context.WithoutCancel(ctx))
 }
 
-// movable is a partition with the replicas that could lead it instead.
+// movable is a partition with its current leader and the followers that could take over.
 type movable struct {
 	testcluster.Partition
 	leader    int32
@@ -99,8 +99,8 @@ func (r *Runner) moveLeader(ctx context.Context, s step) error {
 	return skipIf(r.cluster.MoveLeader(ctx, p.Partition, int(to)))
 }
 
-// moveCoordinators moves all coordinator partitions of one node, because a single partition seldom has a
-// group.
+// moveCoordinators moves the leadership of all coordinator partitions away from one node. Moving just one
+// partition would seldom affect any of the application's groups.
 func (r *Runner) moveCoordinators(ctx context.Context, s step) error {
 	all := r.movables(true)
 	if len(all) == 0 {
@@ -163,8 +163,8 @@ func (r *Runner) rebalance(ctx context.Context, s step) error {
 	return skipIf(g.Remove(ctx, m))
 }
 
-// throttle throttles clients with interception rules. Quotas would replace the user's own, and their effect
-// would depend on the workload's rate.
+// throttle throttles clients with interception rules. It does not use Kafka quotas, because those would
+// overwrite any that the user has set, and their effect would depend on the workload's rate.
 func (r *Runner) throttle(ctx context.Context, s step) error {
 	r.announce("throttle producers and consumers for %v, by %v a request", s.long, s.short)
 	for _, api := range []kmsg.Key{kmsg.Produce, kmsg.Fetch, kmsg.ShareFetch} {

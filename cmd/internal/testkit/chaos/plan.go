@@ -84,7 +84,7 @@ func (c Config) kinds(nodes int) (used, omitted []Kind) {
 type step struct {
 	kind  Kind
 	pause time.Duration // before the fault
-	// first and second choose among the possible targets, such as a partition and its new leader.
+	// Two random numbers that choose among the possible targets, such as a partition and its new leader.
 	first, second uint32
 	// short and long are the durations of the fault's phases.
 	short, long time.Duration

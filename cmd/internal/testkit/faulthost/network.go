@@ -12,8 +12,8 @@ import (
 	"seedlog/net"
 )
 
-// Marker is the first byte on a connection that does not come from an application. No request
-// begins with it, because its size would be negative.
+// Marker is sent as the first byte of every connection that does not come from an application. No Kafka
+// request can begin with this byte, because the request's size would be negative.
 const Marker = 0xff
 
 var errSocketOfDead = fmt.Errorf("%w: the node was killed", net.ErrClosed)
@@ -134,7 +134,7 @@ func (c *accepted) Write(t *task.T, parts []net.Part, until clock.Instant) error
 
 func (c *accepted) Close() { c.client.Close() }
 
-// guardedConn obeys Pause and Kill.
+// guardedConn is a connection that blocks while its Process is paused, and fails once the Process is killed.
 type guardedConn struct {
 	net.Conn
 	p *Process

@@ -33,8 +33,8 @@ type Process struct {
 // socket is a listener or a connection.
 type socket interface{ Close() }
 
-// Wrap changes a host so that it obeys the returned Process and the links. Connections that do not
-// come from a node pass through client.
+// Wrap modifies h so that the returned Process can pause and kill node id, and links can isolate it. Each
+// accepted connection that does not come from a node is wrapped by calling client().
 func Wrap(h *node.Host, id int, links *Links, client func(net.Conn) ClientConn) *Process {
 	p := &Process{rt: h.RT, died: make(chan struct{}), sockets: map[socket]struct{}{}, files: map[disk.Closer]struct{}{}}
 	h.RT = runtime{h.RT, p}

@@ -139,6 +139,6 @@ func deadline(t *task.T, until clock.Instant) time.Time {
 	if until == clock.Never {
 		return time.Time{}
 	}
-	left := max(0, max(until, 0).Sub(t.Now())) // read t.Now first, so that a pause cannot make the deadline early
+	left := max(0, max(until, 0).Sub(t.Now())) // call t.Now before time.Now, so that a delay between the two cannot make the deadline early
 	return time.Now().Add(left)
 }

@@ -114,8 +114,9 @@ func (l *dirLock) Close(t *task.T) error {
 	return locked(l.mu, func() error { return l.sim.Close(t) })
 }
 
-// file wraps a simulated file with the disk's lock. It tracks the byte ranges that readers still use in its
-// own pins, because Truncate must wait for those readers without holding that lock.
+// file wraps a simulated file with the disk's lock. It tracks the byte ranges that readers still use in the
+// field "pins", rather than in the simulated file, because Truncate must wait for those readers without
+// holding the disk's lock.
 type file struct {
 	mu   *sync.Mutex
 	sim  disk.Pinned
@@ -160,7 +161,7 @@ func (f *file) PunchHole(t *task.T, off, n int64) error {
 	return locked(f.mu, func() error { return f.sim.PunchHole(t, off, n) })
 }
 
-// Close pins the simulated file until the last of this file's ranges is released.
+// Close closes the file. The simulated file's data stays pinned until readers have released all their ranges.
 func (f *file) Close(t *task.T) error {
 	pin := f.sim.Range(0, 0)
 	err := locked(f.mu, func() error { return f.sim.Close(t) })

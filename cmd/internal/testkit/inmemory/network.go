@@ -1,5 +1,5 @@
-// Package inmemory is a disk and a network without system calls, for nodes that run on goroutines.
-// Every wait is one that testing/synctest recognizes, so virtual time advances while they are idle.
+// Package inmemory provides a disk and a network without system calls, for nodes that run on goroutines. It
+// blocks only in ways that testing/synctest recognizes, so virtual time advances while the nodes are idle.
 package inmemory
 
 import (
@@ -34,8 +34,8 @@ type Network struct {
 	ports     int
 }
 
-// NewNetwork returns a network on which a dial and a write take latency to arrive. In virtual time that
-// must be positive, or a client that retries at once would keep the clock from advancing.
+// NewNetwork returns a network that delays each dial and each write by the given latency. In virtual time the
+// latency must be positive, or a client that retries at once would keep the clock from advancing.
 func NewNetwork(latency time.Duration) *Network {
 	n := &Network{latency: latency, listeners: map[address]*listener{}}
 	n.changed.L = &n.mu

@@ -40,7 +40,8 @@ func newPipe(latency time.Duration) *pipe {
 
 func (e *pipeEnd) expired(now time.Time) bool { return !e.deadline.IsZero() && !now.Before(e.deadline) }
 
-// read waits for data. If late is set, it returns available data even when the deadline has passed.
+// read waits for data and copies it to b. If the flag "late" is set, it returns available data even when the
+// deadline has passed.
 func (p *pipe) read(b []byte, late bool) (int, error) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -101,7 +102,8 @@ func (p *pipe) arriveAfterLatency(now time.Time) {
 	p.wakeAt(&p.reader, p.arrival)
 }
 
-// wakeAt wakes the waiters at a time or earlier. The zero time means never.
+// wakeAt arranges for the pipe's waiters to be woken no later than the given time. It does nothing for the
+// zero time.
 func (p *pipe) wakeAt(e *pipeEnd, at time.Time) {
 	if at.IsZero() || !e.alarmAt.IsZero() && !at.Before(e.alarmAt) {
 		return

@@ -17,7 +17,7 @@ const writeTimeout = time.Minute
 
 var errDropped = fmt.Errorf("%w: a response was dropped on purpose", net.ErrReset)
 
-// Conn is a client's connection as the broker uses it.
+// Conn wraps the broker's end of a client connection, and intercepts the requests and responses on it.
 type Conn struct {
 	net.Conn
 	owner *Interceptor
@@ -156,7 +156,8 @@ func (c *Conn) takeRequest(frame []byte) *Request {
 	return r
 }
 
-// postpone queues a response if it is not due, or if earlier ones wait.
+// postpone queues a response if it is not due yet or earlier responses are still queued. It reports whether it
+// did.
 func (c *Conn) postpone(t *task.T, d delivery) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()

@@ -1,6 +1,6 @@
 package intercept
 
-// These functions work on the messages of every API, by the names that kmsg gives their fields.
+// These functions handle the messages of every API through reflection, by looking for kmsg's field names.
 
 import (
 	"bytes"
@@ -10,7 +10,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// levels returns the structs of a message by their depth in its arrays. The message itself comes first.
+// levels returns the structs in a message, grouped by nesting depth. Level 0 is the message itself, level 1
+// holds the elements of its arrays, and so on.
 func levels(message any) (all [][]reflect.Value) {
 	for level := []reflect.Value{reflect.ValueOf(message).Elem()}; len(level) > 0; {
 		all = append(all, level)
@@ -82,7 +83,8 @@ func setErrorCodes(structs []reflect.Value, code int16) {
 	}
 }
 
-// removeResults removes the offsets and records that a broker does not send with an error.
+// removeResults clears the offsets and records in a response's partitions, because a real error response has
+// none.
 func removeResults(structs []reflect.Value) {
 	for _, s := range structs {
 		switch p := s.Addr().Interface().(type) {

@@ -23,11 +23,11 @@ type Request struct {
 	watch       Watch
 }
 
-// Watch follows one request. Its functions may be nil.
+// Watch holds an observer's callbacks for one request. Either may be nil.
 type Watch struct {
 	// Responded gets the broker's response before any rule applies. It must not keep the response.
 	Responded func(kmsg.Response)
-	// Finished is called last. delivered is false if the client got no response, or an injected error.
+	// Finished is called last. Its argument is false if the client got no response or got an injected error.
 	Finished func(delivered bool)
 }
 

@@ -49,14 +49,14 @@ type Rule struct {
 	API kmsg.Key
 	// Topic and ClientID match everything if they are empty.
 	Topic, ClientID string
-	// Spare is the number of matching responses that pass before the first hit.
+	// Spare is the number of matching responses to leave alone before the rule is first applied.
 	Spare int
 	// Limit is the number of hits after which the rule is removed; 0 means no limit.
 	Limit  int
 	Action Action
 	// Yields gives the rule a lower priority than all rules without this flag, even newer ones.
 	Yields bool
-	// OnHit may be nil. It is called with the Interceptor locked.
+	// OnHit, if not nil, is called each time that the rule is applied, with the Interceptor locked.
 	OnHit func(*Request)
 
 	spared int
@@ -127,7 +127,8 @@ func (i *Interceptor) matches(r *Rule, resp *response) bool {
 	return mentionsTopic(req.Body, r.Topic, id) || resp.body() != nil && mentionsTopic(resp.body(), r.Topic, id)
 }
 
-// rewrite returns false if the response has no place for the action's error code or throttle time.
+// rewrite puts the action's error code or throttle time into the response. It returns false if the response
+// has no field for it.
 func rewrite(resp *response, a Action) bool {
 	switch {
 	case a.Throttle > 0:
@@ -145,7 +146,7 @@ func rewrite(resp *response, a Action) bool {
 	return true
 }
 
-// ParseAPI returns the key of a request's name in Kafka's protocol, such as Produce.
+// ParseAPI returns the API key for a Kafka request name, such as "Produce".
 func ParseAPI(name string) (kmsg.Key, error) {
 	if name == "AlterPartitionReassignments" { // kmsg has another name
 		return kmsg.AlterPartitionAssignments, nil
@@ -161,7 +162,7 @@ func ParseAPI(name string) (kmsg.Key, error) {
 // errorCodeMax is above all of Kafka's error codes.
 const errorCodeMax = 512
 
-// ParseErrorCode returns the code of an error's name in Kafka's protocol, such as REQUEST_TIMED_OUT.
+// ParseErrorCode returns the code for a Kafka error name, such as "REQUEST_TIMED_OUT".
 func ParseErrorCode(name string) (int16, error) {
 	if name == "NOT_LEADER_OR_FOLLOWER" { // kerr has its former name
 		return kerr.NotLeaderForPartition.Code, nil

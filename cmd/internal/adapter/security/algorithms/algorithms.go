@@ -29,7 +29,8 @@ var neverUsed = strings.Fields(`
 	dsa dss *withdsa dsa_* dh dh_* dhe dhe_* diffiehellman ecdh ecdh_* sha1with* rsa_md5 *_sha1 sha224with* *_sha224
 	ffdhe* x448 ed448 sect* secp1* secp224k1 secp256k1 brainpool* x9.62`)
 
-// suiteParts maps the parts that the JVM finds in a cipher suite to patterns for the suite's name.
+// suiteParts maps the JVM's names for the components of a cipher suite, such as "cbc", to patterns that match
+// the names of all suites with that component.
 var suiteParts = map[string]string{
 	"cbc": "*_cbc_*", "aes_128_cbc": "*_aes_128_cbc_*", "aes_256_cbc": "*_aes_256_cbc_*",
 	"gcm": "*_gcm_*", "aes_128_gcm": "*_aes_128_gcm_*", "aes_256_gcm": "*_aes_256_gcm_*",
@@ -65,7 +66,7 @@ type Policy struct {
 	rsaBits, ecBits int      // minimum key sizes
 }
 
-// Parse reads the Properties among settings. Its errors do not quote a value.
+// Parse builds a Policy from those settings that [Properties] lists. Its errors never quote a setting's value.
 func Parse(settings map[string]string) (p Policy, err error) {
 	spaced := strings.NewReplacer("<=", " <= ", "<", " < ")
 	for i, entry := range split(settings[Disabled]) {
@@ -104,7 +105,8 @@ func matches(name string, patterns []string) bool {
 	})
 }
 
-// disable adds the words of one entry, and reports whether it can be applied.
+// disable adds one entry of jdk.tls.disabledAlgorithms, split into words, to p. It returns false if the entry
+// is not supported.
 func (p *Policy) disable(words []string) bool {
 	name := words[0]
 	switch {
@@ -142,7 +144,7 @@ func (p *Policy) requireBits(algorithm, operator, size string) bool {
 }
 
 func (p Policy) allowsGroup(g group) bool {
-	curve, _, _ := strings.Cut(g.name, "mlkem") // a hybrid is disabled with its curve
+	curve, _, _ := strings.Cut(g.name, "mlkem") // disabling a curve also disables the hybrid ML-KEM group that uses it
 	return !slices.Contains(p.names, g.name) && !slices.Contains(p.names, curve) && (g.bits == 0 || g.bits >= p.ecBits)
 }
 

@@ -34,7 +34,8 @@ func toDER(data []byte, depth int) (der, rest []byte, err error) {
 	return der, rest, err
 }
 
-// childrenToDER converts values up to the end of data, or up to the end marker if terminated.
+// childrenToDER converts a sequence of BER values to DER. If the flag "terminated" is set, the sequence ends
+// at an end-of-contents marker, and otherwise at the end of data.
 func childrenToDER(data []byte, terminated bool, depth int) (der, rest []byte, err error) {
 	for terminated || len(data) > 0 {
 		if rest, end := bytes.CutPrefix(data, []byte{0, 0}); end && terminated {
@@ -49,7 +50,7 @@ func childrenToDER(data []byte, terminated bool, depth int) (der, rest []byte, e
 	return der, nil, nil
 }
 
-// definiteContent reads a length and that many bytes. data is not empty.
+// definiteContent reads a BER length and then that many bytes from data, which must not be empty.
 func definiteContent(data []byte) (content, rest []byte, err error) {
 	size, data := uint64(data[0]), data[1:]
 	if size >= 0x80 {

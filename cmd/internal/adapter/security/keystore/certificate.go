@@ -33,7 +33,8 @@ func parseCertificates(ders [][]byte) ([]certificate, error) {
 	return certs, nil
 }
 
-// parseCertificate ignores what follows the certificate, such as OpenSSL's trust settings, as Java does.
+// parseCertificate parses the certificate at the start of der. Like Java, it ignores trailing data, such as
+// OpenSSL's trust settings.
 func parseCertificate(der []byte) (certificate, error) {
 	var outline struct {
 		Raw asn1.RawContent
@@ -81,7 +82,8 @@ func checkUsable(c *x509.Certificate) error {
 	return nil
 }
 
-// buildChain follows the issuers of leaf through certificates in any order.
+// buildChain returns leaf followed by its chain of issuers. It looks them up in certs, which need not be
+// sorted.
 func buildChain(leaf certificate, certs []certificate) []*x509.Certificate {
 	chain := []*x509.Certificate{leaf.Certificate}
 	for last := leaf; !last.issued(last); chain = append(chain, last.Certificate) {

@@ -35,7 +35,7 @@ type jksReader struct {
 	version uint32
 }
 
-// decodeJKS skips the integrity check if there is no password, as Java does.
+// decodeJKS decodes a JKS store. Like Java, it skips the integrity check if password is empty.
 func decodeJKS(data []byte, password string) (store contents, err error) {
 	r := jksReader{String: data}
 	var count uint32
@@ -101,7 +101,8 @@ func (r *jksReader) readBlob(out *[]byte) bool {
 	return r.ReadUint32(&size) && r.ReadBytes(out, int(size))
 }
 
-// decryptJKSKey reads a salt, the key XORed with a chain of digests, and a digest of the key.
+// decryptJKSKey decrypts a private key of a JKS store. The encrypted data consists of a salt, the key XORed
+// with a chain of SHA-1 digests, and a digest for verifying the key.
 func decryptJKSKey(der []byte, password string) (any, error) {
 	var info encryptedKey
 	if _, err := asn1.Unmarshal(der, &info); err != nil || len(info.Data) < 2*sha1.Size {

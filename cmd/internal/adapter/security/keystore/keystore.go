@@ -1,5 +1,5 @@
-// Package keystore decodes key stores and trust stores in the JKS, PKCS12 and PEM formats. It
-// detects the format from the content, as Java does for the first two.
+// Package keystore decodes key stores and trust stores in the JKS, PKCS12 and PEM formats. It detects the
+// format from the content, as Java does for JKS and PKCS12.
 package keystore
 
 import (
@@ -27,7 +27,7 @@ var (
 type contents struct {
 	keys    []keyEntry
 	trusted [][]byte
-	// unmarked are the certificates of a PKCS12 file without Java's trust attribute.
+	// unmarked holds those certificates in a PKCS12 file that lack Java's trust attribute.
 	unmarked [][]byte
 }
 
@@ -37,7 +37,7 @@ type keyEntry struct {
 	decrypt func(password string) (any, error)
 	// leaf is the certificate that the store pairs with the key, or nil.
 	leaf []byte
-	// others contain the rest of its chain, in any order.
+	// others holds further certificates in any order, among them the rest of the key's chain.
 	others [][]byte
 }
 
@@ -65,7 +65,7 @@ type KeyPair struct {
 	Chain []*x509.Certificate
 }
 
-// Keys returns the private keys of a store. A key without a password of its own has the store's.
+// Keys returns the private keys of a store. To decrypt each key, it tries keyPassword and then storePassword.
 func Keys(data []byte, storePassword, keyPassword string) ([]KeyPair, error) {
 	store, err := decode(data, storePassword)
 	if err != nil {
@@ -119,7 +119,7 @@ func (e keyEntry) open(passwords []string) (pair KeyPair, err error) {
 	return pair, nil
 }
 
-// certificates parses the leaf, if there is one, and then the others.
+// certificates parses e.leaf, if it is set, followed by e.others.
 func (e keyEntry) certificates() ([]certificate, error) {
 	if e.leaf == nil {
 		return parseCertificates(e.others)
@@ -127,8 +127,8 @@ func (e keyEntry) certificates() ([]certificate, error) {
 	return parseCertificates(slices.Concat([][]byte{e.leaf}, e.others))
 }
 
-// Trusted returns the certificates that Java trusts in a store: the trusted entries, and the
-// first certificate of each key entry. skipped gives the reason for each one that is left out.
+// Trusted returns the certificates that Java trusts in a store: the trusted entries, and the first certificate
+// of each key entry. The second result has an error for each certificate that had to be left out.
 func Trusted(data []byte, password string) (trusted []*x509.Certificate, skipped []error, err error) {
 	store, err := decode(data, password)
 	if err != nil {

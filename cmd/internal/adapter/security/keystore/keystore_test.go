@@ -11,7 +11,7 @@ import (
 	"testing"
 )
 
-// read joins files of testdata.
+// read returns the concatenated contents of files in testdata. Their names are separated by spaces.
 func read(t testing.TB, names string) (data []byte) {
 	for name := range strings.FieldsSeq(names) {
 		b, err := os.ReadFile("testdata/" + name)

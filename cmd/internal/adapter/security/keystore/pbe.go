@@ -25,7 +25,7 @@ const (
 	oidPBKDF2 = "1.2.840.113549.1.5.12"
 )
 
-// maxIterations is the JDK's limit. The fuzz targets lower it.
+// maxIterations is the JDK's limit on the iteration count of a key derivation. The fuzz targets lower it.
 var maxIterations = 5_000_000
 
 var errDecrypt = errors.New("wrong password")
@@ -69,7 +69,8 @@ var pkcs12Ciphers = map[string]cbcCipher{
 // pbes1Hashes maps the OID of each PBES1 scheme with DES to its hash.
 var pbes1Hashes = map[string]func() hash.Hash{"1.2.840.113549.1.5.3": md5.New, "1.2.840.113549.1.5.10": sha1.New}
 
-// kdfParams is PBKDF2-params of RFC 8018. Its required fields are the parameters of the older schemes.
+// kdfParams is PBKDF2-params of RFC 8018. It also parses the parameters of the PBES1 and PKCS12 schemes, which
+// have only Salt and Iterations.
 type kdfParams struct {
 	Salt       []byte
 	Iterations int
@@ -139,7 +140,8 @@ func derivePBES2(scheme pkix.AlgorithmIdentifier, password string) (block cipher
 	return block, params.Scheme.Parameters.Bytes, err
 }
 
-// derivePBKDF2 takes the key's size from the parameters if keyBytes is 0.
+// derivePBKDF2 derives a key of keyBytes bytes from password. If keyBytes is 0, the size comes from kdf's
+// parameters.
 func derivePBKDF2(kdf pkix.AlgorithmIdentifier, password string, keyBytes int) ([]byte, error) {
 	p, ok := parseKDF(kdf)
 	if keyBytes == 0 {

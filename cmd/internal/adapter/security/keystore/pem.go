@@ -9,9 +9,9 @@ import (
 	"strings"
 )
 
-// pemBlock matches a block even without line breaks, which a properties file removes from a
-// value. encoding/pem requires them. Like Kafka, it accepts any number of dashes. Its groups are the
-// label, the headers, the body and the end, which a block that is cut short lacks.
+// pemBlock matches a PEM block. Unlike encoding/pem, it needs no line breaks, which a value in a properties
+// file has lost. Like Kafka, it accepts any number of dashes. Its groups are the label, the headers, the body
+// and the END marker. The last group is empty if the block is truncated.
 var pemBlock = regexp.MustCompile(`-+ ?BEGIN\s*([A-Z0-9][A-Z0-9 .]*?) ?-+((?:\s*[\w-]+:[^\r\n]*[\r\n])*)([A-Za-z0-9+/=\s]*)(-+ ?END)?`)
 
 func decodePEM(data []byte) (store contents, err error) {

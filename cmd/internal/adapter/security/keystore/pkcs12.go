@@ -41,7 +41,7 @@ var macHashes = map[string]func() hash.Hash{
 	"2.16.840.1.101.3.4.2.6": sha512.New512_256,
 }
 
-// typedOctets is a ContentInfo of the type data, or a CertBag.
+// typedOctets is either a ContentInfo whose content type is "data", or a CertBag.
 type typedOctets struct {
 	Type asn1.ObjectIdentifier
 	Data []byte `asn1:"explicit,tag:0"`
@@ -130,7 +130,7 @@ func (m macData) start(password string) (hash.Hash, error) {
 	return hmac.New(h, key), err
 }
 
-// open returns the encoded bags of a safe.
+// open returns the encoded list of SafeBags in c, decrypting it if necessary.
 func (c contentInfo) open(password string) (plain []byte, err error) {
 	if c.Type.String() == oidData && unmarshalBER(c.Content.Bytes, &plain) == nil {
 		return plain, nil
@@ -168,7 +168,8 @@ func (b safeBag) attribute(oid string) []byte {
 	return nil
 }
 
-// collectBags skips secret keys and revocation lists, which TLS in Java does not use either.
+// collectBags extracts the private keys and certificates from bags. It skips secret keys and revocation lists,
+// which TLS in Java does not use either.
 func collectBags(bags []safeBag) (store contents, err error) {
 	var certBags []safeBag
 	var certs [][]byte
@@ -199,8 +200,8 @@ func collectBags(bags []safeBag) (store contents, err error) {
 	return store, nil
 }
 
-// findLeaf pairs a key with a certificate by its id, or else by its alias. A key without an id
-// belongs to the first certificate.
+// findLeaf returns the index in certs of the certificate for the key in b. It matches by local key id, or else
+// by alias. Failing that, a key without an id belongs to the first certificate.
 func (b safeBag) findLeaf(certs []safeBag) int {
 	for _, oid := range []string{oidLocalKeyID, oidFriendlyName} {
 		own := b.attribute(oid)

@@ -69,7 +69,8 @@ func newEndpoint(s config.Security, setting string, module sasl.LoginModule) (*e
 	return e, nil
 }
 
-// fetch returns the endpoint's content. With a form, it posts that with the given credentials.
+// fetch returns the endpoint's content. If form is not nil, fetch sends it in a POST request, authenticated
+// with user and password.
 func (e *endpoint) fetch(form url.Values, user, password string) ([]byte, error) {
 	body, err := e.open(form, user, password)
 	if err != nil {

@@ -18,7 +18,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/go-jose/go-jose/v4/json" // matches names with their case
+	"github.com/go-jose/go-jose/v4/json" // unlike encoding/json, matches field names case-sensitively
 )
 
 const (
@@ -57,7 +57,8 @@ type jwk struct {
 	Y          string   `json:"y"`
 }
 
-// parseKeySet fails only if the document is no key set. An empty set is valid.
+// parseKeySet parses a JSON Web Key Set, and skips the keys that it cannot use. It fails only if data is not a
+// key set. An empty set is valid.
 func parseKeySet(data []byte) (keys []verificationKey, skipped []skippedKey, err error) {
 	var document struct {
 		Keys []json.RawMessage `json:"keys"`
@@ -154,7 +155,8 @@ func decodeInteger(text string) *big.Int { return new(big.Int).SetBytes(decodeBa
 
 var toURLAlphabet = strings.NewReplacer("+", "-", "/", "_", "=", "", " ", "", "\t", "")
 
-// decodeBase64 accepts both alphabets, padding and white space. It returns nil for anything else.
+// decodeBase64 decodes standard or URL-safe base64, with optional padding and white space. It returns nil for
+// invalid input.
 func decodeBase64(text string) []byte {
 	data, err := base64.RawURLEncoding.DecodeString(toURLAlphabet.Replace(text))
 	if err != nil {

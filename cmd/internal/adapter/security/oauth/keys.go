@@ -10,8 +10,9 @@ import (
 	"time"
 )
 
-// The time between two requests for keys is sasl.oauthbearer.jwks.endpoint.refresh.ms, within these
-// bounds, so that tokens with unknown key ids cannot flood the identity provider.
+// The minimum time between two requests for keys is sasl.oauthbearer.jwks.endpoint.refresh.ms, clamped to
+// these bounds. It keeps tokens with unknown key ids from causing a flood of requests to the identity
+// provider.
 const (
 	minRefreshPause = 100 * time.Millisecond
 	maxRefreshPause = 10 * time.Second
@@ -35,13 +36,13 @@ type keySet struct {
 	fetched  time.Time
 }
 
-// matching returns the keys with an id, or all keys if it is empty.
+// matching returns the keys with the given id, or all keys if id is "".
 func (s *keySet) matching(id string) []verificationKey {
 	return slices.DeleteFunc(slices.Clone(s.keys), func(k verificationKey) bool { return id != "" && k.id != id })
 }
 
-// lookup refreshes the keys if they are old or lack the id. A caller whose key is cached does not
-// wait for another caller's refresh.
+// lookup returns the keys with the given id. It refreshes the cache if that is old or lacks the id. A caller
+// whose key is cached does not wait for another caller's refresh.
 func (c *keyCache) lookup(id string, now time.Time) ([]verificationKey, error) {
 	if c.endpoint.client == nil {
 		return c.lookupInFile(id, now)
@@ -62,8 +63,8 @@ func (c *keyCache) lookup(id string, now time.Time) ([]verificationKey, error) {
 	return c.current.Load().matching(id), nil
 }
 
-// lookupInFile reads the file for each token. As in Kafka, a change applies at once, and a missing
-// or damaged file verifies nothing.
+// lookupInFile is [keyCache.lookup] for a key set in a file, which it rereads on every call. As in Kafka, a
+// change applies at once, and all tokens are rejected while the file is missing or damaged.
 func (c *keyCache) lookupInFile(id string, now time.Time) ([]verificationKey, error) {
 	c.refreshing.Lock()
 	defer c.refreshing.Unlock()

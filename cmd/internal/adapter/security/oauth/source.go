@@ -60,8 +60,8 @@ func NewSource(s config.Security, module sasl.LoginModule) (*Source, error) {
 	return src, nil
 }
 
-// Token returns a token. It waits for the identity provider only if it has no valid one, and
-// otherwise renews it in the background.
+// Token returns an access token. It waits for the identity provider only if no valid token is cached. A token
+// that is still valid is renewed in the background when renewal is due.
 func (s *Source) Token(now time.Time) (string, error) {
 	if s.endpoint.client == nil {
 		data, err := s.endpoint.fetch(nil, "", "")

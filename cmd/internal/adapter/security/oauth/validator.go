@@ -15,7 +15,8 @@ import (
 	"seedlog/node/sasl"
 )
 
-// algorithms excludes "none", and HMAC, for which a public key could be misused as the secret.
+// algorithms lists the accepted signature algorithms. It excludes "none". It also excludes HMAC, because an
+// attacker could sign tokens by using a public key as the HMAC secret.
 var algorithms = []jose.SignatureAlgorithm{
 	jose.RS256, jose.RS384, jose.RS512, jose.PS256, jose.PS384, jose.PS512, jose.ES256, jose.ES384, jose.ES512, jose.EdDSA,
 }
@@ -28,8 +29,8 @@ type Validator struct {
 	userClaim string
 }
 
-// NewValidator checks the settings and fetches the keys. Skipped keys and failures of later fetches are
-// reported to log.
+// NewValidator checks the settings and fetches the keys. The Validator logs the keys that it skips, and the
+// failures of later fetches.
 func NewValidator(s config.Security, module sasl.LoginModule, log *slog.Logger) (*Validator, error) {
 	jwks, err := newEndpoint(s, "sasl.oauthbearer.jwks.endpoint.url", module)
 	if err != nil {
@@ -102,7 +103,7 @@ func (v *Validator) verify(token string, now time.Time, claims ...any) error {
 		return err
 	}
 	for _, key := range keys {
-		// As in Kafka, a key's algorithm only chooses among several keys.
+		// As in Kafka, a key's declared algorithm must match the token's only if there are several candidate keys.
 		if (len(keys) == 1 || key.algorithm == "" || key.algorithm == header.Algorithm) && parsed.Claims(key.public, claims...) == nil {
 			return nil
 		}

@@ -8,7 +8,7 @@ import (
 	"seedlog/cmd/internal/adapter/security/keystore"
 )
 
-// decodedMax bounds the stores that a Loader remembers.
+// decodedMax limits the number of decoded stores that a Loader caches.
 const decodedMax = 64
 
 // Loader decodes each store once, however many listeners use it: deriving a store's keys from its

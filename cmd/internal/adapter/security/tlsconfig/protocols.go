@@ -17,7 +17,8 @@ var protocolVersions = map[string]uint16{
 
 var tls13Suites = []uint16{tls.TLS_AES_128_GCM_SHA256, tls.TLS_AES_256_GCM_SHA384, tls.TLS_CHACHA20_POLY1305_SHA256}
 
-// selectProtocols enables the TLS versions that are listed and have a cipher suite.
+// selectProtocols enables each TLS version that ssl.enabled.protocols lists and for which a cipher suite is
+// allowed.
 func (c *Config) selectProtocols() error {
 	protocols := config.SplitList(c.settings["ssl.enabled.protocols"])
 	if len(protocols) == 0 {
@@ -49,7 +50,8 @@ func (c *Config) selectProtocols() error {
 	return nil
 }
 
-// listedSuites returns the supported suites of ssl.cipher.suites, or all if it is empty.
+// listedSuites returns the suites in ssl.cipher.suites that crypto/tls supports, or all supported suites if
+// the setting is empty.
 func (c *Config) listedSuites() []*tls.CipherSuite {
 	names, supported := config.SplitList(c.settings["ssl.cipher.suites"]), tls.CipherSuites()
 	if len(names) == 0 {

@@ -64,7 +64,8 @@ func (c *Config) checkSameIdentity(old, next *x509.Certificate) error {
 	return nil
 }
 
-// subject keeps the order of the attributes, which is part of the principal. pkix.Name sorts them.
+// subject formats the certificate's subject with its attributes in their original order, on which the
+// principal depends. pkix.Name would sort them.
 func subject(cert *x509.Certificate) string {
 	var rdns pkix.RDNSequence
 	if _, err := asn1.Unmarshal(cert.RawSubject, &rdns); err != nil {

@@ -42,7 +42,8 @@ type store struct {
 	data   []byte
 }
 
-// ClientSettings is like config.ClientSecurity, but also keeps the JVM's algorithm restrictions in props.
+// ClientSettings is like config.ClientSecurity, but also copies the JVM's algorithm restrictions from props to
+// the result.
 func ClientSettings(props map[string]string) (config.Security, error) {
 	s, err := config.ClientSecurity(props)
 	for _, name := range algorithms.Properties {
@@ -56,8 +57,8 @@ func ClientSettings(props map[string]string) (config.Security, error) {
 // Load is Loader.Load for stores that are used once.
 func Load(s config.Security, previous *Config) (*Config, error) { return new(Loader).Load(s, previous) }
 
-// Load reads the stores that the settings name. previous is the version in use, or nil. Load
-// returns it if nothing has changed, and fails if the new version cannot safely replace it.
+// Load reads the stores that s names. The second argument is the Config that is currently in use, or nil. Load
+// returns that Config if nothing has changed, and fails if the new one cannot safely replace it.
 func (l *Loader) Load(s config.Security, previous *Config) (*Config, error) {
 	c := &Config{settings: s}
 	var err error
@@ -79,7 +80,8 @@ func (l *Loader) Load(s config.Security, previous *Config) (*Config, error) {
 	return c, nil
 }
 
-// readStore reads the file that a setting names, or joins the settings with inline PEM.
+// readStore reads a store from the file named by s[location], or else from the concatenated PEM text of the
+// settings listed in "inline".
 func readStore(s config.Security, location string, inline ...string) (store, error) {
 	var pem []byte
 	for _, name := range inline {
@@ -120,7 +122,7 @@ func (c *Config) decode(l *Loader) (err error) {
 	if c.policy, err = algorithms.Parse(c.settings); err != nil {
 		return err
 	}
-	// Clients need whole responses, so small records would only cost CPU.
+	// A client cannot use a response until all of it has arrived, so small TLS records would only cost CPU.
 	c.tls = &tls.Config{DynamicRecordSizingDisabled: true, VerifyConnection: c.verifyClient, CurvePreferences: c.policy.Groups}
 	if err := c.decodeKeys(l); err != nil {
 		return fmt.Errorf("%s: %w", c.keys.source, err)
@@ -190,7 +192,7 @@ func (c *Config) Client(conn net.Conn, addr string) net.TLSConn {
 	return tcp.TLSClient(conn, c.ForServer(addr))
 }
 
-// Dial opens a TLS connection of the standard library.
+// Dial opens a TLS connection to addr, and returns it as a standard library net.Conn.
 func (c *Config) Dial(ctx context.Context, network, addr string) (stdnet.Conn, error) {
 	return (&tls.Dialer{Config: c.ForServer(addr)}).DialContext(ctx, network, addr)
 }

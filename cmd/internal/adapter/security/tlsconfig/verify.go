@@ -55,7 +55,7 @@ func (c *Config) verifyClient(state tls.ConnectionState) error {
 	if err := c.checkKeys(state.VerifiedChains); err != nil {
 		return err
 	}
-	// Java does not check the uses of a certificate that is itself in the trust store.
+	// Java does not check the key usage of a certificate that is itself in the trust store.
 	if len(state.VerifiedChains) == 0 || len(state.VerifiedChains[0]) == 1 {
 		return nil
 	}
@@ -91,7 +91,7 @@ func validityError(cert *x509.Certificate) error {
 func alternativeNames(cert *x509.Certificate) (names []asn1.RawValue) {
 	for _, e := range cert.Extensions {
 		if e.Id.Equal(asn1.ObjectIdentifier{2, 5, 29, 17}) {
-			_, _ = asn1.Unmarshal(e.Value, &names) // crypto/x509 has parsed it
+			_, _ = asn1.Unmarshal(e.Value, &names) // cannot fail, because crypto/x509 has already parsed this extension
 		}
 	}
 	return names
