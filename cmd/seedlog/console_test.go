@@ -27,7 +27,7 @@ type shell struct {
 
 func (s shell) args(command string) []string { return append(strings.Fields(command), "-b", s.addr) }
 
-// expect checks the exit code, and that standard output and error together contain want.
+// expect runs command and checks its exit code. Its standard output or standard error must contain `want`.
 func (s shell) expect(code int, stdin, command, want string) (stdout string) {
 	s.t.Helper()
 	out, errs, got := runSeedlog(s.t, stdin, s.args(command)...)
@@ -37,7 +37,7 @@ func (s shell) expect(code int, stdin, command, want string) (stdout string) {
 	return out
 }
 
-// prints checks the whole standard output.
+// prints runs command, which must succeed and print exactly `want` to standard output.
 func (s shell) prints(command, want string) {
 	s.t.Helper()
 	if out := s.expect(0, "", command, ""); out != want {
@@ -67,7 +67,7 @@ func TestProduceKeepsTheLinesBeforeAMalformedOne(t *testing.T) {
 	s.prints("consume -t t -o start -e", "1\n2\n4\n5\n")
 	s.expect(0, "", "consume t -e", "Started at the end")
 	s.prints("consume t --timeout-ms 1", "")
-	mustRunSeedlog(t, "log", "dump", filepath.Join(b.Dir, "t-0")) // its indexes are preallocated and empty
+	mustRunSeedlog(t, "log", "dump", filepath.Join(b.Dir, "t-0")) // the partition's indexes are preallocated and empty
 }
 
 func TestProduceWritesWhatTheTopicAllows(t *testing.T) {
@@ -137,7 +137,7 @@ func TestConsumeEndsAtAnEmptyBatch(t *testing.T) {
 	s.prints("consume t -o start -e -g g", "1\n2\n")
 }
 
-// await repeats a command until it succeeds and prints want.
+// await repeats command until it succeeds and its output contains `want`.
 func (s shell) await(stdin, command, want string) {
 	s.t.Helper()
 	eventually(s.t, command+" prints "+want, func() bool {

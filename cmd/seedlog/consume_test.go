@@ -90,7 +90,8 @@ func TestConsumeHonorsStartAndEndFlags(t *testing.T) {
 	consume(numbers(11, 12), "-g", "g", "-o", "start", "-e")
 }
 
-// Another member owns the only partition. It commits the end offset after the command has joined the group.
+// Another group member owns the only partition, so `seedlog consume` reads nothing. The command must still
+// exit once that member commits the end offset, which happens after the command has joined the group.
 func TestConsumeEndsWhereAnotherMemberReadsToTheEnd(t *testing.T) {
 	b, _ := runningBroker(t, "offsets.topic.num.partitions=1")
 	if _, errs, code := runSeedlog(t, numbers(1, 10), "produce", "t", "-q", "-b", b.Addr); code != 0 {

@@ -11,7 +11,7 @@ import (
 	"seedlog/node/config"
 )
 
-// awaitFailure repeats a command until it exits with 1 and prints want.
+// awaitFailure repeats command until it exits with code 1 and its output contains `want`.
 func (s shell) awaitFailure(command, want string) {
 	s.t.Helper()
 	eventually(s.t, command+" fails with "+want, func() bool {

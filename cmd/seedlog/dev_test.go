@@ -93,7 +93,7 @@ func (d *devCluster) kill(id int) {
 	}
 }
 
-// pid returns the process ID that dev last printed for a node.
+// pid returns the process ID that `seedlog dev` last printed for a node.
 func (d *devCluster) pid(id int) int {
 	d.t.Helper()
 	all := regexp.MustCompile(fmt.Sprintf(`(?m)^node %d: .* process (\d+),`, id)).FindAllStringSubmatch(d.stderr.String(), -1)
@@ -142,7 +142,7 @@ func (d *devCluster) state() (s cluster.State) {
 func (d *devCluster) run(stdin string, args ...string) (out string, code int) {
 	d.t.Helper()
 	out, errs, code := runSeedlog(d.t, stdin, append(args, "-b", strings.Join(d.brokers, ","))...)
-	if code != 0 && args[0] != "cluster" { // cluster commands are polled, so their failures are expected
+	if code != 0 && args[0] != "cluster" { // tests poll the `seedlog cluster` commands, so their failures are expected
 		d.t.Logf("%v: exit code %d: %s%s", args, code, out, errs)
 	}
 	return out, code
@@ -165,7 +165,7 @@ func (d *devCluster) health() cluster.Health {
 	return h
 }
 
-// await polls the cluster's health until holds returns true.
+// await polls `seedlog cluster health` until the result satisfies the predicate `holds`.
 func (d *devCluster) await(what string, holds func(cluster.Health) bool) {
 	d.t.Helper()
 	began := time.Now()
@@ -280,8 +280,8 @@ func numbered(from, to int) string {
 	return s.String()
 }
 
-// info returns the cluster's state, and checks its IDs and addresses. It first waits for a controller and
-// unfenced brokers, because a stalled machine can briefly lack them.
+// info returns the cluster's state, and checks its IDs and addresses. It first waits until there is a
+// controller and no broker is fenced, because a stall of the test machine can briefly break either condition.
 func (d *devCluster) info() (s cluster.State) {
 	d.t.Helper()
 	d.await("whole", func(cluster.Health) bool {

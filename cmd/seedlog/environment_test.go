@@ -11,7 +11,8 @@ import (
 	"seedlog/cmd/seedlog/internal/rig"
 )
 
-// startContainer runs `seedlog container` with a SASL_SSL listener and further variables.
+// startContainer runs `seedlog container` with a SASL_SSL listener. The callback supplies additional
+// environment variables.
 func startContainer(t *testing.T, variables func(n *securedNode) []string) *securedNode {
 	n := &securedNode{t: t, dir: t.TempDir(), ca: testca.New()}
 	addr, data := fmt.Sprintf("127.0.0.1:%d", freePorts(t, 1)), filepath.Join(n.dir, "data")

@@ -193,8 +193,8 @@ func TestTooFewBrokersForGroupsReportsOneError(t *testing.T) {
 	}
 }
 
-// A node with a properties file refuses unformatted directories. If its disk were not mounted, it could
-// otherwise vote in the quorum with an empty log.
+// A node that is started with a properties file refuses unformatted directories. Otherwise, a node whose disk
+// failed to mount could vote in the quorum with an empty log.
 func TestAFileWithUnformattedDirectoriesReportsOneError(t *testing.T) {
 	dir := t.TempDir()
 	data := filepath.Join(dir, "data")

@@ -37,7 +37,8 @@ func (d *devCluster) formatExtraBroker(id int, cluster string, settings ...strin
 	return file, data
 }
 
-// longSession keeps a stalled machine from fencing brokers, for tests that depend on which brokers are active.
+// longSession is a broker session timeout so long that a stall of the test machine gets no broker fenced. It
+// is for tests that depend on which brokers are active.
 var longSession = fmt.Sprint("broker.session.timeout.ms=", waitTimeout.Milliseconds())
 
 // A node that cannot join exits with code 1 and one error line, and leaves the cluster unaffected.

@@ -41,7 +41,8 @@ func TestABrokerWithTheOnlyRackThatThenGoesDown(t *testing.T) {
 	s.expect(1, "", "config alter --broker 8 -c cordoned.log.dirs=*", "No broker with id 8")
 }
 
-// The metadata leaves out a topic that the user may not describe. Its replicas still count.
+// Metadata responses omit a topic that the user is not authorized to describe. Commands that check whether a
+// broker can be stopped or removed must still notice that topic's replicas.
 func TestGuardsNoticeHiddenTopics(t *testing.T) {
 	t.Parallel()
 	settings := []string{longSession, "authorizer.class.name=" + config.StandardAuthorizer, "allow.everyone.if.no.acl.found=true", patientRegistration}

@@ -11,8 +11,8 @@ import (
 	"seedlog/cmd/seedlog/internal/cluster"
 )
 
-// awaitLoad waits until the cluster is healthy and its load equals want, which lists each broker's replica
-// count and leader count, such as "4/2 4/2" for two brokers.
+// awaitLoad waits until the cluster is healthy and the brokers' replica and leader counts match `want`. For
+// example, "4/2 4/2" means two brokers that each have 4 replicas and lead 2 partitions.
 func (d *devCluster) awaitLoad(want string) {
 	d.t.Helper()
 	var got []string
@@ -30,7 +30,8 @@ func (d *devCluster) awaitLoad(want string) {
 	})
 }
 
-// interrupt runs a command until it prints a text to standard error, calls meanwhile, and presses Ctrl-C.
+// interrupt starts command and waits until it prints `text` to standard error. It then calls meanwhile(),
+// sends SIGINT, and returns the exit code.
 func (s shell) interrupt(command, text string, meanwhile func()) (code int) {
 	s.t.Helper()
 	cmd := seedlogCommand(s.t.Context(), s.t, s.args(command)...)

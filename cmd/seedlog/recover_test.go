@@ -20,7 +20,8 @@ type manualCluster struct {
 	running map[int]*devNodeProcess
 }
 
-// newManualCluster starts a static quorum, or one voter that the others join by themselves.
+// newManualCluster starts a cluster. Unless `static` is set, its quorum is dynamic: it begins with one voter,
+// and the other nodes add themselves automatically.
 func newManualCluster(t *testing.T, static bool) *manualCluster {
 	c := &manualCluster{&devCluster{t: t, dir: t.TempDir()}, map[int]*devNodeProcess{}}
 	t.Cleanup(func() {

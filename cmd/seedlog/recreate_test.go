@@ -18,8 +18,8 @@ import (
 	"seedlog/cmd/seedlog/internal/cluster"
 )
 
-// Topics are created, written to and deleted 200 times while the nodes are killed in turn. Afterwards no node
-// may have a directory or an open file of these topics.
+// Topics are repeatedly created, written to and deleted while the nodes are killed in turn. Afterwards the
+// nodes must have no directory and no open file of these topics.
 func TestRecreatedTopicsLeaveNothing(t *testing.T) {
 	if testing.Short() {
 		t.Skip("recreating topics takes seconds: not with -short")
@@ -108,8 +108,8 @@ func (r recreator) write(ctx context.Context) error {
 	return cl.ProduceSync(ctx, &kgo.Record{Topic: r.topic, Value: []byte("v")}).FirstErr()
 }
 
-// retryUntilDone repeats try until it returns nil or the error given as done. That error shows that an earlier
-// attempt succeeded.
+// retryUntilDone repeats try() until it returns nil or the error `done`. That error, such as
+// TOPIC_ALREADY_EXISTS, shows that an earlier attempt succeeded.
 func retryUntilDone(ctx context.Context, done error, try func() error) error {
 	for {
 		err := try()
@@ -123,8 +123,8 @@ func retryUntilDone(ctx context.Context, done error, try func() error) error {
 	}
 }
 
-// leftovers lists the directories and open files of the deleted topics, and files that are open twice or after
-// being unlinked.
+// leftovers lists what the nodes have leaked: directories and open files of the deleted topics, files that are
+// open twice, and unlinked files that are still open.
 func (d *devCluster) leftovers() (left []string) {
 	d.t.Helper()
 	for id := 1; id <= len(d.brokers); id++ {

@@ -153,7 +153,7 @@ func (r *reference) readAll() int64 {
 		for len(b) > 0 {
 			h, err := record.ParseHeader(b)
 			if err == nil && h.Size() > len(b) {
-				break // cut off by the limit
+				break // the fetch's size limit cut this batch off
 			}
 			if err == nil {
 				err = record.CheckCRC(b[:h.Size()])
@@ -179,7 +179,7 @@ func (r *reference) expect(what string, got, want int64) {
 	}
 }
 
-// expectSize compares the size of a file; -1 means that there is none.
+// expectSize checks the size of a file. If `want` is -1, the file must not exist.
 func (r *reference) expectSize(name string, want int64) {
 	r.t.Helper()
 	got := int64(-1)
@@ -301,7 +301,8 @@ func (r *reference) expectFetchOf4730() {
 	}
 }
 
-// sendfileCall is what strace prints: out, in, [offset before] => [offset after], count.
+// sendfileCall matches a line of strace output: sendfile(out_fd, in_fd, [offset before] => [offset after],
+// count) = bytes sent.
 var sendfileCall = regexp.MustCompile(`sendfile\(\d+, \d+, \[(\d+)\] => \[\d+\], \d+\) = (\d+)`)
 
 func TestFetchesUseSendfile(t *testing.T) {

@@ -103,7 +103,7 @@ func (l *numberedLoad) consume(ctx context.Context, client *kgo.Client) {
 	}
 }
 
-// readAll consumes until done is closed and every acknowledged record has been read.
+// readAll consumes until the channel `done` is closed and every acknowledged record has been read.
 func (l *numberedLoad) readAll(client *kgo.Client, done <-chan struct{}) {
 	ctx, stop := context.WithCancel(l.t.Context())
 	var reader sync.WaitGroup
@@ -189,7 +189,7 @@ func (c *resizedCluster) shrink() {
 	c.await("", "cluster health", "Healthy")
 }
 
-// awaitBrokers waits until n rows of `cluster info` end with a text.
+// awaitBrokers waits until exactly n rows of `cluster info` have the suffix `end`.
 func (c *resizedCluster) awaitBrokers(n int, end string) {
 	eventually(c.t, fmt.Sprintf("%d brokers with %q", n, end), func() bool {
 		rows := strings.Split(c.expect(0, "", "cluster info", ""), "\n")

@@ -40,7 +40,7 @@ func resources(t *testing.T, b *rig.Broker) (rss int64, descriptors int) {
 	return kb << 10, len(fds)
 }
 
-// eventually polls ok, and fails the test after waitTimeout.
+// eventually polls until ok() returns true. It fails the test if that takes longer than waitTimeout.
 func eventually(t *testing.T, what string, ok func() bool) {
 	t.Helper()
 	for end := time.Now().Add(waitTimeout); !ok(); {

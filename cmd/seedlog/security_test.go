@@ -11,8 +11,8 @@ import (
 	"seedlog/cmd/seedlog/internal/rig"
 )
 
-// securedNode is a broker with a SASL_SSL listener and the SCRAM user admin. Every password
-// contains "s3cret".
+// securedNode is a broker with a SASL_SSL listener and the SCRAM user "admin". Every password contains
+// "s3cret", so that tests can detect a password in the output.
 type securedNode struct {
 	*rig.Broker
 	t   *testing.T

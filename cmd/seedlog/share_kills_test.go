@@ -18,8 +18,8 @@ import (
 
 const (
 	jobCount = 100_000
-	// One job in poisonEvery is poison, which means that no consumer accepts it. Consumers reject half of those
-	// jobs, and release the others on every delivery.
+	// One job in poisonEvery is poison, which means that no consumer accepts it. Half of the poison jobs are
+	// rejected. The other half are released each time they are delivered.
 	poisonEvery = 500
 	jobLock     = 15 * time.Second
 )
@@ -29,7 +29,7 @@ type jobLedger struct {
 	t *testing.T
 
 	mu        sync.Mutex
-	done      map[int]bool      // accepted, or found in the dead-letter topic if it is poison
+	done      map[int]bool      // jobs that were accepted, and poison jobs that were found in the dead-letter topic
 	confirmed map[int]time.Time // when an acceptance was confirmed
 	repeated  int
 }

@@ -62,7 +62,8 @@ func (n *mutualNode) client(keys string) string {
 		"ssl.truststore.location="+filepath.Join(n.dir, "ca.pem"), "ssl.keystore.location="+n.file("client.pem", keys))
 }
 
-// alter sets dynamic settings of the node. refusal is a part of the expected error, or empty.
+// alter sets dynamic settings of the node. If `refusal` is not empty, the command must fail with an error that
+// contains it.
 func (n *mutualNode) alter(refusal string, settings ...string) {
 	n.t.Helper()
 	n.expect(n.file("admin.properties", "bootstrap.servers="+n.addr(0)), "config alter --broker 1 -c "+strings.Join(settings, " -c "), "", min(len(refusal), 1), refusal)

@@ -14,7 +14,8 @@ import (
 	"seedlog/cmd/seedlogtest"
 )
 
-// chaosOutput runs a test under chaos, and returns what the cluster printed.
+// chaosOutput runs the test function on an in-memory cluster in virtual time, and returns what the cluster
+// printed to the test log.
 func chaosOutput(t *testing.T, test func(client), opts ...seedlogtest.Option) (output string) {
 	synctest.Test(t, func(t *testing.T) {
 		r := &recorder{TB: t}

@@ -28,7 +28,8 @@ type client struct {
 	timeout time.Duration
 }
 
-// virtual runs a test in virtual time, on a cluster that has the topic. synctest fails it if a goroutine outlives it.
+// virtual runs a test in virtual time, on a cluster in which the test topic already exists. synctest fails the
+// test if a goroutine is left running at its end.
 func virtual(t *testing.T, test func(t *testing.T, c client), opts ...seedlogtest.Option) {
 	t.Helper()
 	synctest.Test(t, func(t *testing.T) { test(t, start(t, append(opts, seedlogtest.InMemory())...)) })
@@ -116,7 +117,8 @@ func (c client) produceTo(node int, acks int16, values ...string) error {
 
 func (c client) produce(values ...string) error { return c.produceTo(c.leader(), -1, values...) }
 
-// fetch returns the values of the batches that fit in maxBytes, or of the first one.
+// fetch returns the record values of the batches that fit in maxBytes. The first batch is included even if it
+// is larger.
 func (c client) fetch(offset int64, maxBytes int32) (values []string, err error) {
 	req, p := kmsg.NewPtrFetchRequest(), kmsg.NewFetchRequestTopicPartition()
 	p.FetchOffset, p.PartitionMaxBytes = offset, maxBytes
@@ -146,7 +148,8 @@ func (c client) expectStored(want ...string) {
 	})
 }
 
-// expectReport wants a single finding about this client, with all the texts in it.
+// expectReport checks that Report returns exactly one finding. It must have the given kind, concern this
+// client, and contain all the texts.
 func (c client) expectReport(kind seedlogtest.FindingKind, texts ...string) {
 	c.t.Helper()
 	report := c.Report()

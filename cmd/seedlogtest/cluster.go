@@ -8,7 +8,7 @@
 //
 // Inject single faults with [Node.Kill], [Node.Pause], [Cluster.Isolate], [Cluster.MoveLeader] and
 // [Cluster.DropResponses], or a seeded sequence with [Chaos]. [Cluster.Report] lists the mistakes of
-// clients that the brokers saw.
+// clients, as far as the brokers could observe them.
 //
 // Any error fails the test, so call this package from the test's goroutine. [Cluster.Dial],
 // [Cluster.Brokers] and the methods of a [Rule] may be called from any goroutine.
@@ -35,7 +35,7 @@ type Cluster struct {
 	nodes    []*Node
 	inMemory bool
 	virtual  bool          // set if the cluster was started inside testing/synctest
-	chaos    *chaos.Runner // nil without the option
+	chaos    *chaos.Runner // nil without the Chaos option
 	closed   atomic.Bool
 	returned sync.Map // the findings that Report has returned
 }
@@ -113,8 +113,8 @@ func (c *Cluster) do(op func() error) {
 	c.must(op())
 }
 
-// stop is like do, for an op that stops nodes. It does nothing after the test has ended, and an error fails
-// the test without ending it.
+// stop is like Cluster.do, for an op that stops nodes. It does nothing after the test has ended, and an error
+// fails the test without ending it.
 func (c *Cluster) stop(op func() error) {
 	c.tb.Helper()
 	if !c.closed.Load() {
@@ -133,8 +133,8 @@ func (c *Cluster) Brokers() []string {
 	return addrs
 }
 
-// Dial connects to a node. Give it to the client as its dialer. That is required with [InMemory], and
-// harmless otherwise.
+// Dial connects to a node. Pass this method to the Kafka client as its dialer. That is required with
+// [InMemory], and harmless otherwise.
 func (c *Cluster) Dial(ctx context.Context, network, address string) (net.Conn, error) {
 	if err := c.checkUsable(); err != nil {
 		return nil, fmt.Errorf("seedlogtest: %w", err)
@@ -142,7 +142,7 @@ func (c *Cluster) Dial(ctx context.Context, network, address string) (net.Conn, 
 	return c.inner.Dial(ctx, network, address)
 }
 
-// Node returns the node with an ID, counted from 1.
+// Node returns the node with the given ID. IDs start at 1.
 func (c *Cluster) Node(id int) *Node {
 	c.tb.Helper()
 	_, err := c.inner.Node(id)

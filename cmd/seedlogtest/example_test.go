@@ -73,7 +73,7 @@ func ExampleCluster_Isolate() {
 	order(t, client, "tea")
 
 	cluster.Isolate(cluster.Leader("orders", 0))
-	order(t, client, "milk") // is acknowledged, and reaches no follower
+	order(t, client, "milk") // the isolated leader acknowledges this record, but no follower receives it
 	for _, finding := range cluster.Report() {
 		t.Log(finding) // lost-records: client "kgo" ... Fix: set acks=all on the producer.
 	}
@@ -83,7 +83,7 @@ func ExampleCluster_DropResponses() {
 	cluster := seedlogtest.Start(t)
 	rule := cluster.DropResponses(seedlogtest.Requests{API: "Produce", Topic: "orders", Count: 1})
 
-	order(t, connect(t, cluster), "tea") // is stored, and then sent again
+	order(t, connect(t, cluster), "tea") // the record is stored, but the response is dropped, so the client sends it again
 	if rule.Hits() != 1 || len(cluster.Report()) > 0 {
 		t.Errorf("%d responses were dropped, and the report is %v", rule.Hits(), cluster.Report())
 	}

@@ -16,12 +16,14 @@ import (
 	"seedlog/cmd/seedlogtest"
 )
 
-// fakeS3 is a bucket that costs benchmarks little CPU. It checks neither signatures nor checksums, and lists nothing.
+// fakeS3 is a minimal S3 server for benchmarks. To save CPU time it checks neither signatures nor checksums,
+// and its listings are always empty.
 type fakeS3 struct {
 	url string
-	// Each GET takes latency, and then the time for its bytes unless bytesPerSecond is 0.
+	// Each GET is delayed by `latency` nanoseconds, plus size/bytesPerSecond seconds unless bytesPerSecond is 0.
 	latency, bytesPerSecond atomic.Int64
-	// With dropSegments the bytes of segments are only counted, so that they do not burden the broker's heap.
+	// If dropSegments is set, uploaded segments are counted in `dropped` and discarded, so that they do not fill
+	// the heap that this server shares with the broker.
 	dropSegments atomic.Bool
 	dropped      atomic.Int64
 

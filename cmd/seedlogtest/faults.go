@@ -7,8 +7,8 @@ import (
 	"seedlog/cmd/internal/testkit/testcluster"
 )
 
-// Isolate cuts a node off from all other nodes until [Cluster.Heal]. Clients still reach it, so a leader
-// goes on accepting records with acks=1 until it notices.
+// Isolate cuts a node off from all other nodes until [Cluster.Heal]. Clients still reach it, so a leader goes
+// on accepting records with acks=1 until it notices that it is isolated.
 func (c *Cluster) Isolate(id int) {
 	c.tb.Helper()
 	c.do(func() error { return c.inner.Isolate(id) })
@@ -20,8 +20,8 @@ func (c *Cluster) Heal() {
 	c.do(func() error { c.inner.Heal(); return nil })
 }
 
-// StopChaos ends the faults of [Chaos], and returns when a node that it killed serves again. Call it
-// before the test checks its results.
+// StopChaos ends the faults of [Chaos]. If Chaos has killed a node, StopChaos waits until that node serves
+// again. Call it before the test checks its results.
 func (c *Cluster) StopChaos() {
 	c.tb.Helper()
 	c.must(c.checkUsable())
@@ -38,33 +38,34 @@ func (c *Cluster) Leader(topic string, partition int32) int {
 	return c.leader(named(topic, partition))
 }
 
-// MoveLeader makes a node the leader of a partition, and waits until it is. The node must have a replica,
-// which also becomes the preferred one.
+// MoveLeader makes the node with the given ID the leader of a partition, and waits until it leads. The node
+// must have a replica of the partition, and also becomes its preferred leader.
 func (c *Cluster) MoveLeader(topic string, partition int32, to int) {
 	c.tb.Helper()
 	c.move(named(topic, partition), to)
 }
 
-// GroupCoordinator is [Cluster.Leader] for the coordinator of a group. The group need not exist.
+// GroupCoordinator returns the ID of the node that coordinates a group. Like [Cluster.Leader], it waits for a
+// failover. The group need not exist.
 func (c *Cluster) GroupCoordinator(group string) int {
 	c.tb.Helper()
 	return c.leader(c.coordinating(testcluster.GroupCoordinator, group))
 }
 
-// MoveGroupCoordinator is [Cluster.MoveLeader] for the coordinator of a group. Groups that share its
-// partition of __consumer_offsets move too.
+// MoveGroupCoordinator makes a node the coordinator of a group, by applying [Cluster.MoveLeader] to the
+// group's partition of __consumer_offsets. Other groups in that partition move too.
 func (c *Cluster) MoveGroupCoordinator(group string, to int) {
 	c.tb.Helper()
 	c.move(c.coordinating(testcluster.GroupCoordinator, group), to)
 }
 
-// TransactionCoordinator is [Cluster.GroupCoordinator] for a transactional ID.
+// TransactionCoordinator is like [Cluster.GroupCoordinator], for a transactional ID.
 func (c *Cluster) TransactionCoordinator(transactionalID string) int {
 	c.tb.Helper()
 	return c.leader(c.coordinating(testcluster.TxnCoordinator, transactionalID))
 }
 
-// MoveTransactionCoordinator is [Cluster.MoveGroupCoordinator] for a transactional ID.
+// MoveTransactionCoordinator is like [Cluster.MoveGroupCoordinator], for a transactional ID.
 func (c *Cluster) MoveTransactionCoordinator(transactionalID string, to int) {
 	c.tb.Helper()
 	c.move(c.coordinating(testcluster.TxnCoordinator, transactionalID), to)

@@ -42,7 +42,7 @@ func (c *lockCounter) take() map[*task.Mutex]int {
 	return maps.Clone(c.counts)
 }
 
-// startCounted runs a node on the counter until the test ends, and returns its address.
+// startCounted runs a node with rt as its runtime until the test ends, and returns the node's address.
 func startCounted(t *testing.T, rt *lockCounter) string {
 	cfg, _, err := config.Parse(map[string]string{"listeners": "PLAINTEXT://127.0.0.1:0", "log.dirs": t.TempDir()})
 	if err != nil {
@@ -69,8 +69,8 @@ func startCounted(t *testing.T, rt *lockCounter) string {
 	return n.Addr()
 }
 
-// No mutex may be taken by every request. The test counts acquisitions, because contention would not show on a
-// machine with few cores.
+// There must be no single mutex that all requests take. The test counts acquisitions, because contention would
+// not show on a machine with few cores.
 func TestSmallProducesAndFetchesShareNoLock(t *testing.T) {
 	const partitions, times = 96, 10
 	rt := &lockCounter{Runtime: live.New(live.Options{}), counts: map[*task.Mutex]int{}}

@@ -14,7 +14,7 @@ import (
 	"seedlog/cmd/seedlogtest"
 )
 
-// recorder is a testing.TB that records failures and output. Its cleanups run when end is called.
+// recorder is a testing.TB that records failures and output. Its cleanups run when recorder.end is called.
 type recorder struct {
 	testing.TB
 	cleanups []func()

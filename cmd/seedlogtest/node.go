@@ -26,8 +26,8 @@ func (n *Node) Dir() string {
 	return n.inner.Config().LogDirs[0]
 }
 
-// Start starts the node if it is stopped or was killed, and waits until it serves. That needs a majority
-// of the nodes: use [Cluster.Start] to start several at once.
+// Start starts the node if it is stopped or was killed, and waits until it serves. A node can serve only if a
+// majority of the nodes is running: use [Cluster.Start] to start several at once.
 func (n *Node) Start() {
 	n.cluster.tb.Helper()
 	n.cluster.do(func() error { return n.inner.Start(context.Background()) })

@@ -31,17 +31,19 @@ func Logger(log *slog.Logger) Option { return func(o *options) { o.log = log } }
 
 // InMemory runs the nodes on an in-memory disk and network. Clients must connect through [Cluster.Dial].
 //
-// Such a cluster can be started inside [testing/synctest.Test], where timeouts and retention pass in
-// virtual time and a round trip takes 1 ms. That clock stops while a goroutine waits for a sync.Mutex, so
-// franz-go needs go test -tags synctests there, and Sarama works only outside.
+// Such a cluster can be started inside [testing/synctest.Test], where timeouts and retention pass in virtual
+// time and a round trip takes 1 ms. Virtual time stands still while a goroutine waits for a sync.Mutex. For
+// that reason franz-go needs `go test -tags synctests` under synctest, and Sarama does not work under it at
+// all.
 func InMemory() Option { return func(o *options) { o.inMemory = true } }
 
 // Chaos injects faults that a correct application must survive, from the start of the cluster until
-// [Cluster.StopChaos] or the end of the test. It prints each fault to the test's output. Without kinds
-// it uses all that the cluster tolerates; kills need three nodes, and moves two.
+// [Cluster.StopChaos] or the end of the test. It prints each fault to the test's output. If no kinds are
+// given, it uses every kind that the cluster is large enough for: [Kills] needs three nodes, and [LeaderMoves]
+// and [CoordinatorMoves] need two.
 //
-// The seed fixes the sequence of faults. It does not fix how goroutines are scheduled, so the same seed
-// can hit an application at another point, and a failure may take several runs to repeat.
+// The seed fixes the sequence of faults, but not how goroutines are scheduled. With the same seed, a fault can
+// therefore hit the application at a different point, and a failure may take several runs to reproduce.
 func Chaos(seed int, kinds ...Fault) Option {
 	cfg := chaos.Config{Seed: seed, Interval: chaos.DefaultInterval}
 	for _, k := range kinds {
@@ -65,7 +67,7 @@ const (
 	CoordinatorMoves Fault = "coordinator-moves"
 	// LostResponses close a connection after a produce, fetch or commit has taken effect.
 	LostResponses Fault = "lost-responses"
-	// Rebalances remove a member from its consumer group, as the end of its session does.
+	// Rebalances remove a member from its consumer group, as a session timeout does.
 	Rebalances Fault = "rebalances"
 	// Throttling slows producers and consumers down, as a quota does.
 	Throttling Fault = "throttling"

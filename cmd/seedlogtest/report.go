@@ -26,7 +26,7 @@ const (
 	OpenTransaction FindingKind = "open-transaction"
 )
 
-// Finding is a mistake of a client that the brokers saw.
+// Finding describes a client's mistake, as observed by the brokers.
 type Finding struct {
 	Kind     FindingKind
 	ClientID string

@@ -225,7 +225,7 @@ func TestAnOpenTransactionIsReportedUntilItEnds(t *testing.T) {
 	virtual(t, func(t *testing.T, c client) {
 		end := c.transact()
 		c.fetchOne(0)
-		_, err := send[*kmsg.EndTxnResponse](c, c.TransactionCoordinator("billing")%3+1, 5, end) // NOT_COORDINATOR
+		_, err := send[*kmsg.EndTxnResponse](c, c.TransactionCoordinator("billing")%3+1, 5, end) // sent to the wrong node, which responds with NOT_COORDINATOR
 		c.must(err)
 		c.expectReport(seedlogtest.OpenTransaction, `transactional ID "billing"`, "transaction.timeout.ms")
 		_, err = send[*kmsg.EndTxnResponse](c, c.TransactionCoordinator("billing"), 5, end)

@@ -7,7 +7,7 @@ import (
 	"seedlog/cmd/internal/testkit/intercept"
 )
 
-// Requests chooses the requests of clients that a [Rule] applies to. Requests between nodes never match.
+// Requests selects the client requests to which a [Rule] applies. Requests between nodes never match.
 type Requests struct {
 	// API is the name in Kafka's protocol, such as "Produce", "Fetch" or "OffsetCommit". It is required.
 	API string
@@ -19,8 +19,8 @@ type Requests struct {
 	Count int
 }
 
-// Rule changes responses after their requests took effect. If several match, the oldest applies.
-// [Chaos] changes only responses that no rule matches.
+// Rule drops, delays or fails the responses to matching requests. The requests themselves still take effect.
+// If several rules match, the oldest applies. [Chaos] changes only responses that no rule matches.
 type Rule struct {
 	owner *intercept.Interceptor
 	inner *intercept.Rule

@@ -1,8 +1,8 @@
 package seedlogtest
 
-// The clock of testing/synctest advances only when every goroutine is durably blocked, which waiting for a
-// sync.Mutex is not. A client that holds a mutex while it waits for a broker can therefore hang the test. This
-// file detects such a hang and reports it.
+// The clock of testing/synctest advances only when every goroutine is durably blocked, and waiting for a
+// sync.Mutex does not count as that. A client that holds a mutex while it waits for a broker can therefore
+// hang the test. This file detects such a hang and reports it.
 
 import (
 	"fmt"
@@ -45,8 +45,8 @@ func checkForStallLater(previous stall, times int) {
 	})
 }
 
-// report panics if the mutex belongs to a client library that is known to hang. Any other mutex may yet be
-// released from outside the test.
+// report panics if the mutex belongs to a client library that is known to hang. For any other mutex it only
+// warns, because a goroutine outside the synctest bubble might still release it.
 func (s stall) report() {
 	problem := fmt.Sprintf("seedlogtest: virtual time cannot advance, because %s waits for a sync.Mutex", s.function)
 	switch {

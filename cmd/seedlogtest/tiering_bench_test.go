@@ -30,7 +30,7 @@ const (
 	tieredSegmentBytes = 64 << 20
 )
 
-// tieredBench is a cluster with the tiered topic "cold" of one replica.
+// tieredBench is a cluster with one tiered topic, "cold", whose replication factor is 1.
 type tieredBench struct {
 	*testing.B
 	cluster *seedlogtest.Cluster
@@ -178,7 +178,8 @@ func (x *tieredBench) consume(b *testing.B) time.Duration {
 	return time.Since(began)
 }
 
-// fetch reads the partition as consume does, in fetches of 1 MiB, but into one buffer and without decoding records.
+// fetch reads the partition in fetches of 1 MiB, like tieredBench.consume, but it reuses one buffer and does
+// not decode records.
 func (x *tieredBench) fetch(b *testing.B) time.Duration {
 	conn, err := net.Dial("tcp", x.cluster.Brokers()[0])
 	if err != nil {
@@ -202,8 +203,8 @@ func (x *tieredBench) fetch(b *testing.B) time.Duration {
 	return time.Since(began)
 }
 
-// BenchmarkProduceDuringUploads compares the 99th percentile of Produce, at 500 requests a second to the
-// same partition, in periods with and without uploads at 50 MB/s.
+// BenchmarkProduceDuringUploads compares the p99 latency of Produce with and without uploads. It sends 500
+// requests a second to the partition whose segments are being uploaded at 50 MB/s.
 func BenchmarkProduceDuringUploads(b *testing.B) {
 	s3, opts := startS3(b)
 	s3.dropSegments.Store(true)
@@ -227,7 +228,8 @@ func BenchmarkProduceDuringUploads(b *testing.B) {
 	b.ReportMetric(p99(latencies[true])*1e3, "p99-ms")
 }
 
-// BenchmarkNewFollower reports what a replica copies, and how long it takes, until it is in the ISR.
+// BenchmarkNewFollower reports how many bytes a new replica of a tiered partition copies, and how long it
+// takes to join the ISR.
 func BenchmarkNewFollower(b *testing.B) {
 	x := newTieredBench(b, []seedlogtest.Option{seedlogtest.Nodes(2), seedlogtest.Setting("remote.storage.dir", b.TempDir())}, fmt.Sprint("local.retention.bytes=", tieredSegmentBytes))
 	leader := x.partition().Leader

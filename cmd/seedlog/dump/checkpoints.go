@@ -7,13 +7,13 @@ import (
 	"seedlog/storage/checkpoint"
 )
 
-// smallMaxBytes bounds checkpoints and property files.
+// smallMaxBytes is the size of the largest checkpoint or property file that is read.
 const smallMaxBytes = 64 << 20
 
 // ErrUnknownFile means that a file's name matches no known format.
 var ErrUnknownFile = errors.New("not a file of a data directory")
 
-// smallFile dumps the checkpoints and property files, which Kafka's tool does not know.
+// smallFile dumps a checkpoint or a property file. Kafka's log dump tool supports neither.
 func (d *dumper) smallFile() error {
 	show := d.smallKind()
 	if show == nil {

@@ -29,13 +29,13 @@ const (
 	ShareGroupState
 )
 
-// Options are the flags of the command, named as Kafka's.
+// Options are the flags of `seedlog log dump`. They are named after those of Kafka's log dump tool.
 type Options struct {
 	PrintDataLog       bool // print keys and values; implies DeepIteration
 	DeepIteration      bool // print every record, not only every batch
 	SkipRecordMetadata bool // with PrintDataLog, print only keys and values
 	VerifyIndexOnly    bool // do not print index entries
-	IndexSanityCheck   bool // run only the checks that decide whether an index is rebuilt
+	IndexSanityCheck   bool // run only the checks by which a broker decides whether to rebuild an index
 	Decoder            Decoder
 	// MaxBytes bounds how much of a segment is read; 0 means all of it.
 	MaxBytes int64
@@ -144,7 +144,7 @@ func (d *dumper) metadataSnapshot() error {
 	return d.log()
 }
 
-// reportDamage prints and counts a mismatch.
+// reportDamage describes damage on d.Err, and increments d.mismatches.
 func (d *dumper) reportDamage(format string, args ...any) {
 	d.mismatches++
 	fmt.Fprintf(d.Err, format+"\n", args...)

@@ -80,7 +80,8 @@ func (d *dumper) sane() {
 	}
 }
 
-// checkEntry checks that the batch at position ends with offset.
+// checkEntry checks one entry of an offset index: the batch at the given position must have the given offset
+// as its last.
 func (d *dumper) checkEntry(log *segment, offset, position int64) {
 	log.pos = position
 	b, magic, err := log.next()
@@ -154,8 +155,8 @@ func (d *dumper) timeIndex() error {
 	return nil
 }
 
-// checkTime advances to the batch that ends with offset, and checks its timestamp. Entries ascend, so the
-// segment is read only once.
+// checkTime checks one entry of a time index. It advances log to the batch that ends at the given offset, and
+// compares the timestamps. Entries ascend, so the segment is read only once.
 func (d *dumper) checkTime(log *segment, timestamp, offset int64) {
 	at := log.pos
 	for {

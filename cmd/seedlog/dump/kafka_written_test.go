@@ -44,7 +44,7 @@ func TestKafkasFilesAreDumpedAsItsToolDumpsThem(t *testing.T) {
 	}
 }
 
-// dumpableFiles returns the files of a partition that both tools can dump.
+// dumpableFiles returns the files in dir that both Kafka's tool and package dump support.
 func dumpableFiles(t *testing.T, dir string) (files []string) {
 	entries, err := os.ReadDir(dir)
 	if err != nil {

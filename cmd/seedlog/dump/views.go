@@ -48,7 +48,7 @@ type topicPartitions struct {
 	Partitions []int32
 }
 
-// subscription holds nil in the fields that its version does not have.
+// subscription is a consumer's decoded subscription. Fields that its encoded version lacks are nil.
 type subscription struct {
 	Topics          []string
 	UserData        []byte

@@ -16,7 +16,7 @@ import (
 // requestBytes is the size of a request in the fetch loop, which holds a file offset.
 const requestBytes = 8
 
-// fill writes the file that fetch reads, so that it is in the page cache.
+// fill writes the file that Config.fetch reads, which also puts it in the page cache.
 func (c Config) fill(f *os.File, frames int) error {
 	p := c.pattern()
 	for i := range frames {
@@ -115,8 +115,8 @@ func sendFile(write func(func(uintptr) bool) error, file int, off int64, n int) 
 	})
 }
 
-// whenWritable repeats call until it reports done or fails. It retries after EINTR, and after EAGAIN once the
-// socket is writable.
+// whenWritable repeats call(fd) until that returns true or an error. After EINTR it retries at once, and after
+// EAGAIN it first waits until the socket is writable. `write` is the socket's syscall.RawConn.Write.
 func whenWritable(write func(func(uintptr) bool) error, call func(fd int) (done bool, err error)) error {
 	var failed error
 	err := write(func(fd uintptr) bool {

@@ -23,7 +23,8 @@ import (
 type Config struct {
 	// Dir is a directory on the file system to measure.
 	Dir string
-	// Frame is the size in bytes of a frame, a response, or a single positional write.
+	// Frame is the size in bytes of the unit that a loop transfers: a produce request, a fetch response, or a
+	// single positional write.
 	Frame int
 	// Bytes is how much one round moves; it is rounded up to whole frames.
 	Bytes int64
@@ -31,7 +32,7 @@ type Config struct {
 	InFlight int
 	// Rounds is the number of measured rounds. A warm-up round precedes them.
 	Rounds int
-	// Progress, if set, is called before each round; done counts from 0.
+	// Progress, if set, is called before each round. Its argument `done` counts from 0.
 	Progress func(loop string, frame, done, rounds int)
 }
 
@@ -42,7 +43,7 @@ const WritesPerSync = 64
 type Result struct {
 	Loop  string
 	Frame int       // bytes
-	MBps  []float64 // 10^6 bytes of frames a second, by round
+	MBps  []float64 // the throughput of each round, in 10^6 bytes per second
 }
 
 // Median returns the median throughput in MB/s.

@@ -28,7 +28,7 @@ func connect() (client, server *net.TCPConn, err error) {
 		return nil, nil, err
 	}
 	defer ln.Close()
-	c, err := net.Dial("tcp", ln.Addr().String()) // the kernel completes it before Accept
+	c, err := net.Dial("tcp", ln.Addr().String()) // does not block: the kernel completes the handshake without waiting for Accept
 	if err != nil {
 		return nil, nil, err
 	}

@@ -31,7 +31,7 @@ func (c Config) served(clients, servers *sockets, f *os.File, frames int) error 
 	return errors.Join(servers.closeOnError(c.commitAll(servers, f, frames)), <-asked)
 }
 
-// sendAll sends a frame on each connection, and the next one when its reply has come.
+// sendAll is the client side of Served. It keeps one frame in flight on each connection.
 func (c Config) sendAll(s *sockets, frames int) (err error) {
 	frame, reply := c.pattern(), make([]byte, replyBytes)
 	sent := 0
@@ -83,8 +83,8 @@ func (c Config) commitAll(s *sockets, f *os.File, frames int) (err error) {
 	return nil
 }
 
-// sockets holds one end of many connections. They are blocking and bypass the Go runtime's poller, which would
-// wake a thread for each frame.
+// sockets holds either the client ends or the server ends of many connections. The sockets are blocking and
+// bypass the Go runtime's poller, which would wake a thread for each frame.
 type sockets struct {
 	poll  int
 	conns []*os.File
@@ -108,7 +108,8 @@ func (s *sockets) open() (err error) {
 	return err
 }
 
-// adopt adds a duplicate of c's descriptor that the Go runtime does not poll, and closes c.
+// adopt duplicates c's descriptor, adds the duplicate to s, and closes c. The Go runtime does not poll the
+// duplicate.
 func (s *sockets) adopt(c *net.TCPConn) error {
 	defer c.Close()
 	f, err := c.File()
@@ -126,7 +127,7 @@ func (s *sockets) adopt(c *net.TCPConn) error {
 	return err
 }
 
-// readable waits until some connections have data to read, and appends them to the slice to.
+// readable waits until some connections have data to read, and appends them to the given slice.
 func (s *sockets) readable(to []*os.File) ([]*os.File, error) {
 	var events [WritesPerSync]unix.EpollEvent
 	for {

@@ -8,7 +8,7 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// sync writes groups of frames at the end of the file, each with one fdatasync.
+// sync appends frames to the file, and calls fdatasync after every WritesPerSync of them.
 func (c Config) sync(f *os.File, frames int) error {
 	p := c.pattern()
 	off := int64(0)

@@ -1,7 +1,7 @@
 package testcluster
 
-// Administrative requests use fixed versions on a new connection. A client library would add goroutines and
-// mutexes that keep virtual time from advancing.
+// Each administrative request is sent on a new connection, with a fixed API version. A client library would
+// add goroutines and mutexes that keep the virtual time of testing/synctest from advancing.
 
 import (
 	"context"
@@ -41,7 +41,7 @@ func (n *Node) plaintextAddr() (string, error) {
 	return cfg.Listeners[i].Addr(), nil
 }
 
-// request sends a request that bypasses the interception rules and the audit.
+// request sends req to n and returns the response. The traffic is hidden from packages intercept and audit.
 func request[R kmsg.Response](ctx context.Context, n *Node, req kmsg.Request, version int16) (resp R, err error) {
 	addr, err := n.plaintextAddr()
 	if err != nil {

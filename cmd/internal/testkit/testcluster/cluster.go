@@ -26,7 +26,8 @@ import (
 	"seedlog/node/meta"
 )
 
-// Spec describes a cluster whose nodes are formatted.
+// Spec describes a cluster. Its nodes' data directories must be formatted before they start; see
+// [Spec.Format].
 type Spec struct {
 	// Nodes have the IDs 1, 2 and so on.
 	Nodes []NodeSpec
@@ -45,7 +46,7 @@ type NodeSpec struct {
 	Disk Disk
 }
 
-// Network is a network of nodes that clients can dial too.
+// Network connects the nodes to each other, and lets clients dial them.
 type Network interface {
 	net.Network
 	DialContext(ctx context.Context, network, address string) (stdnet.Conn, error)
@@ -103,7 +104,7 @@ func (c *Cluster) CheckFaults() error { return c.noFaults }
 // Nodes returns all nodes in the order of their IDs.
 func (c *Cluster) Nodes() []*Node { return c.nodes }
 
-// Node returns the node with an ID.
+// Node returns the node with the given ID.
 func (c *Cluster) Node(id int) (*Node, error) {
 	if id < 1 || id > len(c.nodes) {
 		return nil, fmt.Errorf("there is no node %d; IDs are 1 to %d", id, len(c.nodes))
@@ -111,7 +112,7 @@ func (c *Cluster) Node(id int) (*Node, error) {
 	return c.nodes[id-1], nil
 }
 
-// Rules returns the interceptor, which holds the rules for responses.
+// Rules returns the interceptor, which holds the rules that inject faults into responses to clients.
 func (c *Cluster) Rules() *intercept.Interceptor { return c.interceptor }
 
 // Failed yields a value when a node has exited unexpectedly. Stop returns the reason.
@@ -172,11 +173,12 @@ func (c *Cluster) Isolate(id int) error {
 	return nil
 }
 
-// Heal ends every isolation.
+// Heal reconnects all nodes that Isolate has cut off.
 func (c *Cluster) Heal() { c.links.Heal() }
 
-// Report compares the responses that clients received with the leaders' logs. It first waits for failovers in
-// progress, until ctx ends.
+// Report compares the responses that clients received with the leaders' logs. It first waits until failovers
+// in progress finish or ctx ends. An open transaction is reported only if it began no later than
+// transactionsBegunBy.
 func (c *Cluster) Report(ctx context.Context, transactionsBegunBy time.Time) (findings []audit.Finding, unchecked []string) {
 	_ = poll(ctx, func() (bool, error) { return !c.failingOver(), nil }) // after a timeout, the report lists leaderless partitions as unchecked
 	return c.audit.Report(transactionsBegunBy)
@@ -193,7 +195,7 @@ func (c *Cluster) AwaitTransactions(begunBy time.Time) {
 	_ = poll(ctx, func() (bool, error) { return len(c.audit.OpenTransactions(begunBy)) == 0, nil })
 }
 
-// poll calls done until it returns true or an error, or until ctx ends.
+// poll calls done() repeatedly until it returns true or an error, or until ctx ends.
 func poll(ctx context.Context, done func() (bool, error)) error {
 	pauses := backoff.Exponential{Min: time.Millisecond, Max: 50 * time.Millisecond}
 	for {

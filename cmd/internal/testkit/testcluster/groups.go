@@ -8,7 +8,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// Group is a consumer group with members, of either protocol.
+// Group is a non-empty consumer group. It uses either the classic protocol or that of KIP-848.
 type Group struct {
 	ID          string
 	classic     bool

@@ -96,7 +96,7 @@ func (c *Cluster) leads(id int, key replica.Key) bool {
 	return leader != nil && leader == c.Replica(id, key)
 }
 
-// MoveLeader makes a replica the preferred leader, elects it, and waits until it leads.
+// MoveLeader makes the node with ID `to` the preferred leader of p, elects it, and waits until it leads.
 func (c *Cluster) MoveLeader(ctx context.Context, p Partition, to int) error {
 	if err := c.checkAvailable(to); err != nil {
 		return err
@@ -144,7 +144,8 @@ func (n *Node) prefer(ctx context.Context, p Partition, replicas []int32) error 
 	return firstError(resp.ErrorCode, resp.Topics[0].Partitions[0].ErrorCode)
 }
 
-// elect requests an election of the preferred leader. The metadata shows whether it succeeded.
+// elect requests an election of p's preferred leader. The caller must check the metadata to learn whether the
+// leader changed.
 func (n *Node) elect(ctx context.Context, p Partition) error {
 	req := kmsg.NewPtrElectLeadersRequest()
 	req.Topics = []kmsg.ElectLeadersRequestTopic{{Topic: p.Topic, Partitions: []int32{p.Index}}}

@@ -29,13 +29,13 @@ type Node struct {
 	running   atomic.Pointer[incarnation] // nil while stopped
 }
 
-// incarnation is one run of a node.
+// incarnation is one run of a node, from its start until it stops or is killed.
 type incarnation struct {
 	node         *node.Node
 	process      *faulthost.Process // nil in a cluster without faults
 	stopping     atomic.Bool
 	ready, ended chan struct{}
-	err          error // set before ended is closed
+	err          error // set before the channel `ended` is closed
 }
 
 func (r *incarnation) paused() bool { return r.process != nil && r.process.Paused() }
@@ -81,7 +81,8 @@ func (n *Node) Start(ctx context.Context) error {
 	}
 }
 
-// launch starts a stopped node without waiting for it. With headStart it begins an election at once.
+// launch starts a stopped node without waiting for it. If headStart is set, the node begins a quorum election
+// at once.
 func (n *Node) launch(headStart bool) error {
 	n.launching.Lock()
 	defer n.launching.Unlock()
@@ -189,7 +190,7 @@ func (n *Node) Kill() error {
 	return n.Stop()
 }
 
-// PowerOff kills the node and loses what it had not synced.
+// PowerOff kills the node and discards the writes that it had not synced to disk.
 func (n *Node) PowerOff() error {
 	if n.spec.Disk == nil {
 		return errors.New("a real disk cannot lose power: start the cluster with InMemory")

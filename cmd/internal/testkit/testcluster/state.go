@@ -21,7 +21,7 @@ func (c *Cluster) Image() *meta.Image {
 	return c.image.Load()
 }
 
-// image returns nil unless the node serves.
+// image returns the node's metadata, or nil if the node is not serving.
 func (n *Node) image() *meta.Image {
 	r := n.running.Load()
 	if r == nil {
@@ -47,7 +47,8 @@ func (c *Cluster) Replica(id int, key replica.Key) *replica.Partition {
 	return nil
 }
 
-// LeaderReplica returns the leader's replica, or nil unless the leader is available and knows that it leads.
+// LeaderReplica returns the leader's replica of a partition. It returns nil if the leader is unavailable or
+// does not yet know that it leads.
 func (c *Cluster) LeaderReplica(key replica.Key) *replica.Partition {
 	state := c.Image().Partition(key.Topic, key.Partition)
 	if state == nil || c.checkAvailable(int(state.Leader)) != nil {
@@ -81,7 +82,8 @@ func (c *Cluster) checkQuorum() error {
 	return nil
 }
 
-// failingOver reports whether a partition lacks a leader that the controller can still elect.
+// failingOver reports whether some partition has no working leader now, but the controller can still elect
+// one.
 func (c *Cluster) failingOver() bool {
 	if c.checkQuorum() != nil {
 		return false

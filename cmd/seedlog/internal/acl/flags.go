@@ -25,7 +25,7 @@ type selection struct {
 	allow, deny, either              side
 }
 
-// side holds the principals and hosts of one permission type.
+// side holds the principals and hosts of either the --allow-* flags or the --deny-* flags.
 type side struct{ principals, hosts []string }
 
 func (s *selection) register(c *cobra.Command) {
@@ -130,7 +130,7 @@ func (s *selection) subjects() (list []filter, err error) {
 	return list, nil
 }
 
-// The operations of --producer and --consumer.
+// The operations that --producer and --consumer stand for, by resource type.
 var (
 	producerNeeds = map[kmsg.ACLResourceType][]kmsg.ACLOperation{
 		kmsg.ACLResourceTypeTopic:           {kmsg.ACLOperationWrite, kmsg.ACLOperationDescribe, kmsg.ACLOperationCreate},

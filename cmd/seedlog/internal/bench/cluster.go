@@ -53,7 +53,7 @@ prebuilt requests.`,
 	return c
 }
 
-// clusterBench is one run of the command.
+// clusterBench holds the state of one run of `seedlog bench cluster`.
 type clusterBench struct {
 	clusterBenchFlags
 	ctx    context.Context
@@ -85,7 +85,7 @@ func (f *clusterBenchFlags) run(c *cobra.Command) error {
 	return r.stop()
 }
 
-// start starts the single node and the cluster, with default timeouts.
+// start starts both setups, a standalone node and a three-node cluster, with default timeouts.
 func (r *clusterBench) start(dir string) error {
 	if err := os.MkdirAll(dir, 0o755); err != nil {
 		return err
@@ -189,7 +189,8 @@ func (r *clusterBench) create(topic string, settings [][2]string, replicas ...in
 	return r.until(topic+" has a full ISR", func() (bool, error) { return r.inSync(topic, replicas[0], replicas...) })
 }
 
-// inSync reports whether the leader's metadata shows it as the leader, with exactly these replicas in the ISR.
+// inSync reports whether the broker with ID `leader` sees itself as the leader of the topic's partition, with
+// exactly the given replicas in the ISR.
 func (r *clusterBench) inSync(topic string, leader int32, replicas ...int32) (bool, error) {
 	m, err := r.metadata(r.nodes[leader-1])
 	if err != nil {

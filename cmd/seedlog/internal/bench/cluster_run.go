@@ -54,7 +54,8 @@ func (r *clusterBench) withTopic(s target, topic string, fn func(c *rig.Conn) er
 	return c.DeleteTopic(topic)
 }
 
-// throughput compares the throughput of one connection with eight requests in flight.
+// throughput compares the produce throughput of the single node and of the cluster. It uses one connection
+// with eight requests in flight.
 func (r *clusterBench) throughput() error {
 	head := []string{"request", "one node acks=1 MB/s", "cluster acks=all MB/s", "ratio"}
 	var lines [][]string
@@ -88,7 +89,7 @@ func (r *clusterBench) throughput() error {
 	return nil
 }
 
-// latency compares the latency with one request in flight.
+// latency compares the produce latency of the single node and of the cluster, with one request in flight.
 func (r *clusterBench) latency() error {
 	head := []string{"request", "where", "p50 ms", "p95 ms", "p99 ms", "p99.9 ms", "max ms"}
 	var lines [][]string
@@ -103,7 +104,7 @@ func (r *clusterBench) latency() error {
 				topic := fmt.Sprintf("latency-%d-%d", size, round)
 				err := r.withTopic(s, topic, func(c *rig.Conn) error {
 					frame := c.ProduceFrame(topic, s.acks, batch)
-					for k := range r.requests + r.requests/10 { // the first tenth warms up
+					for k := range r.requests + r.requests/10 { // the first r.requests/10 requests are an unmeasured warm-up
 						began := time.Now()
 						if err := c.OneByOne(topic, frame, 1); err != nil {
 							return err
@@ -133,8 +134,8 @@ func (r *clusterBench) latency() error {
 }
 
 // follower measures how much a stalled follower slows down unrelated partitions. It pauses a follower of one
-// partition until it leaves the ISR, and compares the other partitions' throughput during the pause with that
-// just before and after it.
+// partition until that follower leaves the ISR. It then compares the other partitions' throughput during the
+// pause with their throughput just before and after the pause.
 func (r *clusterBench) follower() error {
 	victim, err := r.quorumFollower()
 	if err != nil {
@@ -215,7 +216,7 @@ func (r *clusterBench) quorumLeader() (id int32, err error) {
 	return topics[0].Partitions[0].LeaderID, nil
 }
 
-// followerLoad is a set of producers that run until end is called.
+// followerLoad is a set of producers that run until followerLoad.end is called.
 type followerLoad struct {
 	bytes   atomic.Int64 // bytes acknowledged by the measured partitions
 	stop    atomic.Bool
@@ -230,8 +231,8 @@ var smallSegments = [][2]string{{"segment.bytes", "16777216"}}
 // trimEvery is the interval between deletions of records, which bound the topics' use of tmpfs.
 const trimEvery = 500 * time.Millisecond
 
-// startLoad creates one topic, and starts one producer, for each replica list in others. It also starts a slow
-// producer for the existing topic named by loser, whose follower will be paused.
+// startLoad creates one topic, and starts one producer, for each replica list in `others`. It also starts a
+// slow producer for the existing topic `loser`, whose follower will be paused.
 func (r *clusterBench) startLoad(loser string, leader int32, others [][]int32) (*followerLoad, error) {
 	batch, _, err := rig.Batch(16<<10, r.recordSize)
 	if err != nil {

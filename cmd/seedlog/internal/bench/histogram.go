@@ -18,7 +18,7 @@ func (h *histogram) add(d time.Duration) {
 	h.max = max(h.max, d)
 }
 
-// percentiles are in milliseconds.
+// percentiles returns p50, p95, p99, p99.9 and the maximum, in milliseconds.
 func (h *histogram) percentiles() map[string]float64 {
 	out := map[string]float64{"max": float64(h.max.Microseconds()) / 1000}
 	for name, q := range map[string]float64{"p50": 0.5, "p95": 0.95, "p99": 0.99, "p99.9": 0.999} {

@@ -48,7 +48,7 @@ the first acknowledged produce, and resident memory.`,
 	return c
 }
 
-// limitsRun is one run of the command.
+// limitsRun holds the state of one run of `seedlog bench limits`.
 type limitsRun struct {
 	limitsFlags
 	ctx         context.Context
@@ -80,7 +80,8 @@ func (f *limitsFlags) run(c *cobra.Command) error {
 	return nil
 }
 
-// withBroker runs fn with a broker whose data is in root, and a connection to it.
+// withBroker starts a broker with its data under the directory root, and calls fn with the broker and a
+// connection to it.
 func (r *limitsRun) withBroker(root string, fn func(b *rig.Broker, c *rig.Conn) error) error {
 	dir, remove, err := rig.TempDir(root)
 	if err != nil {

@@ -132,7 +132,7 @@ func (f *benchConsumeFlags) bench(c *cobra.Command, topic string) error {
 	defer cl.Close()
 	ctx, stop := cli.SignalContext(c.Context())
 	defer stop()
-	if err := cl.Ping(ctx); err != nil { // polling would hide a failed login
+	if err := cl.Ping(ctx); err != nil { // report a failed login now, because polling for records would hide it
 		return err
 	}
 	load := newLoad(f.records, "records", isTerminal(c.ErrOrStderr()))
@@ -161,7 +161,7 @@ func (f *benchConsumeFlags) bench(c *cobra.Command, topic string) error {
 	return load.report(c.OutOrStdout(), asJSON)
 }
 
-// bar is the part of a progress bar that load uses.
+// bar lists the progress bar methods that the type load uses.
 type bar interface {
 	Add64(int64) error
 	Finish() error

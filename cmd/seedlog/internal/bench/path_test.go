@@ -21,7 +21,7 @@ import (
 	"seedlog/storage/record/recordtest"
 )
 
-// benchPath runs the raw client against a node in this process, for profiles:
+// benchPath runs a rig.Conn client against a node in this process, so that the node can be profiled:
 //
 //	go test ./cmd/seedlog/internal/bench -run '^$' -bench Path/produce/1048576 -cpuprofile cpu.out
 func benchPath(b *testing.B, run func(b *testing.B, c *rig.Conn, topic string, batch []byte, records int)) {
@@ -69,7 +69,7 @@ func withTopic(b *testing.B, settings [][2]string, run func(c *rig.Conn, topic s
 	}
 }
 
-// benchProduce also reports the processor time of the node and the client together.
+// benchProduce produces the batch b.N times, and reports the combined CPU time of the node and the client.
 func benchProduce(b *testing.B, c *rig.Conn, topic string, batch []byte, records int) {
 	frame, before := c.ProduceFrame(topic, -1, batch), processorTime(b)
 	b.ResetTimer()
@@ -97,7 +97,8 @@ func BenchmarkPath(b *testing.B) {
 	})
 }
 
-// BenchmarkCompressed produces batches of 64 KiB of JSON records, with each compression.validation.
+// BenchmarkCompressed produces 64 KiB batches of JSON records, with each value of the compression.validation
+// setting.
 func BenchmarkCompressed(b *testing.B) {
 	rng := rand.New(rand.NewPCG(1, 2))
 	records := make([]record.Record, 310)

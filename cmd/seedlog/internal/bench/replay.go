@@ -147,7 +147,7 @@ func (r *replayRun) evict() error {
 	return err
 }
 
-// tailDuring measures the tailing consumer's latency until work returns.
+// tailDuring runs work(), and meanwhile records in h the latencies of the consumer at the end of the log.
 func (r *replayRun) tailDuring(ctx context.Context, h *histogram, work func() error) error {
 	done := make(chan error, 1)
 	go func() { done <- work() }()

@@ -50,7 +50,8 @@ func (r *limitsRun) addNote(format string, args ...any) {
 	r.notes = append(r.notes, fmt.Sprintf(format, args...))
 }
 
-// timeStarts measures --starts broker starts, one after another.
+// timeStarts starts a new broker as many times as --starts specifies. It returns the startup time and the
+// resident memory of each.
 func (r *limitsRun) timeStarts(root string) (ms, residentKB series, err error) {
 	batch, _, err := rig.Batch(1, r.recordSize)
 	if err != nil {
@@ -93,7 +94,8 @@ func (r *limitsRun) oneStart(root string, batch []byte) (ms, residentKB float64,
 	return float64(took.Microseconds()) / 1000, float64(kb), errors.Join(err, b.Stop())
 }
 
-// firstProduce creates a topic, and returns the time from began until a record is acknowledged.
+// firstProduce creates a topic and produces the batch. It returns the time between `began` and the
+// acknowledgement.
 func firstProduce(ctx context.Context, b *rig.Broker, batch []byte, began time.Time) (time.Duration, error) {
 	c, err := b.Dial(ctx)
 	if err != nil {

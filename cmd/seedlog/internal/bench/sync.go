@@ -68,8 +68,8 @@ func (r *limitsRun) compareServed() error {
 	return nil
 }
 
-// compareSync compares the broker under flush.messages=1 with limits.Sync, for requests of about frame bytes.
-// The parameter each is the number of requests in flight per producer.
+// compareSync compares the broker under flush.messages=1 with limits.Sync. `frame` is the approximate request
+// size in bytes, and `each` is the number of requests in flight per producer.
 func (r *limitsRun) compareSync(b *rig.Broker, c *rig.Conn, group *syncGroup, frame, each int) error {
 	batch, _, err := rig.Batch(frame, r.recordSize)
 	if err != nil {

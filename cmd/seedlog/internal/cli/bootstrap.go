@@ -19,7 +19,7 @@ import (
 // the metadata until it is fenced.
 const BrokerTimeout = 5 * time.Second
 
-// ListTimeout is BrokerTimeout for responses that may be large.
+// ListTimeout is used instead of BrokerTimeout when the responses may be large.
 const ListTimeout = 10 * time.Second
 
 // Bootstrap returns a requestor that tries the bootstrap servers in order, and then the other brokers.
@@ -44,7 +44,7 @@ func (b bootstrap) Request(ctx context.Context, req kmsg.Request) (resp kmsg.Res
 const slowSeedGrace = 500 * time.Millisecond
 
 // dropSilentSeeds removes unresponsive bootstrap servers from the client, provided that at least one server
-// responds. Each would cost a timeout whenever the client picks it.
+// responds. An unresponsive server would cost a timeout whenever the client picked it.
 func dropSilentSeeds(ctx context.Context, cl *kgo.Client, servers []string) error {
 	if len(servers) < 2 {
 		return nil
@@ -69,7 +69,7 @@ func dropSilentSeeds(ctx context.Context, cl *kgo.Client, servers []string) erro
 		}
 	}
 	if len(kept) == 0 || len(kept) == len(servers) {
-		return nil // the command's own request reports the error
+		return nil // if no server responded, the command's own request will report the error
 	}
 	return cl.UpdateSeedBrokers(kept...)
 }

@@ -48,8 +48,9 @@ func (f *ClientFlags) JSON() (bool, error) {
 	return false, Usagef("--format is %q: use text or json", f.format)
 }
 
-// Client opens a client, which the caller closes. Every command connects through it, so connection options
-// belong here. The client retries even after an EOF on a new connection, which happens when a node stops.
+// Client opens a client, which the caller must close. Every command uses this method, so connection options
+// belong here. The client retries even after an EOF on a new connection, because a stopping node causes such
+// EOFs.
 func (f *ClientFlags) Client(opts ...kgo.Opt) (*kgo.Client, error) {
 	configured, err := f.commandConfigOptions()
 	if err != nil {

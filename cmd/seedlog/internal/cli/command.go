@@ -73,7 +73,7 @@ func Require(c *cobra.Command, names ...string) {
 	}
 }
 
-// TopicFlag adds --topic and -t, for TopicArg.
+// TopicFlag defines the flag --topic (-t). Pass its value to TopicArg.
 func TopicFlag(c *cobra.Command, topic *string) {
 	c.Flags().StringVarP(topic, "topic", "t", "", "the topic, if it is not the argument")
 }

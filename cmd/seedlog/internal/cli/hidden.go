@@ -14,9 +14,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 )
 
-// CheckNoneHidden fails if a broker's log directories hold a topic that the user may not describe. listed
-// reports whether a topic is in the metadata. An unlisted topic is either hidden, or was just created or
-// deleted.
+// CheckNoneHidden fails if a broker's log directories hold a topic that the user is not authorized to
+// describe. The callback `listed` reports whether a topic was in the Metadata response. An unlisted topic is
+// not necessarily hidden: it may have just been created or deleted.
 func CheckNoneHidden(ctx context.Context, cl *kgo.Client, broker int32, dirs kadm.DescribedLogDirs, listed func(topic string) bool) error {
 	unlisted := map[string]bool{}
 	dirs.EachPartition(func(p kadm.DescribedLogDirPartition) {
@@ -34,8 +34,9 @@ func CheckNoneHidden(ctx context.Context, cl *kgo.Client, broker int32, dirs kad
 	return nil
 }
 
-// WarnOfHiddenTopics warns if the user may not describe all topics. It finds out by asking for a made-up topic
-// that only a wildcard ACL would cover. Use it instead of CheckNoneHidden for a broker that is down.
+// WarnOfHiddenTopics warns unless the user is authorized to describe all topics. It finds out by asking for a
+// made-up topic that only a wildcard ACL would cover. Use it instead of CheckNoneHidden for a broker that is
+// down.
 func WarnOfHiddenTopics(ctx context.Context, cl *kgo.Client, broker int32, w io.Writer) {
 	if hidden, _ := isHidden(ctx, cl, "any-topic.seedlog"); hidden {
 		fmt.Fprintf(w, "Warning: you lack DESCRIBE on all topics, so broker %d may have replicas that this command does not see.\n", broker)

@@ -38,7 +38,8 @@ func ReadFile(name string, maxBytes int) ([]byte, error) {
 	return b, nil
 }
 
-// ToUTF8 removes a byte order mark, and converts text that it marks as UTF-16.
+// ToUTF8 removes a leading byte order mark from b. If the mark indicates UTF-16, it also converts the text to
+// UTF-8.
 func ToUTF8(b []byte) []byte {
 	for _, order := range []binary.ByteOrder{binary.LittleEndian, binary.BigEndian} {
 		if len(b) < 2 || len(b)%2 != 0 || order.Uint16(b) != 0xfeff {

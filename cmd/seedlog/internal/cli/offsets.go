@@ -19,9 +19,9 @@ const (
 	earliestTimestamp = -2
 )
 
-// LogBounds returns the start and end offset of every partition of the topics. With committedOnly, the
-// end is the last stable offset. A partition whose leader is missing or silent has offset -1 and an
-// error, and delays the others by at most BrokerTimeout.
+// LogBounds returns the start and end offset of every partition of the topics. With committedOnly, the end is
+// the last stable offset. A partition whose leader is missing or does not respond gets offset -1 and an error.
+// LogBounds waits at most BrokerTimeout.
 func LogBounds(ctx context.Context, cl *kgo.Client, topics kadm.TopicDetails, committedOnly bool) (starts, ends kadm.ListedOffsets) {
 	ctx, cancel := context.WithTimeout(ctx, BrokerTimeout)
 	defer cancel()

@@ -21,7 +21,7 @@ import (
 	"golang.org/x/term"
 )
 
-// Print prints v as JSON if --format is json. Otherwise it prints sentence, a Printf format for args.
+// Print prints v as JSON if --format is json. Otherwise it prints fmt.Sprintf(sentence, args...).
 func (f *ClientFlags) Print(c *cobra.Command, v any, sentence string, args ...any) error {
 	if asJSON, err := f.JSON(); err != nil || asJSON {
 		return errors.Join(err, PrintJSON(c.OutOrStdout(), v))
@@ -30,7 +30,8 @@ func (f *ClientFlags) Print(c *cobra.Command, v any, sentence string, args ...an
 	return err
 }
 
-// PrintTable prints v with --format json, and otherwise aligns rows of tab-separated cells.
+// PrintTable prints v as JSON if --format is json. Otherwise it prints rows, whose cells are separated by
+// tabs, as an aligned table.
 func (f *ClientFlags) PrintTable(c *cobra.Command, v any, rows []string) error {
 	var text strings.Builder
 	tw := tabwriter.NewWriter(&text, 0, 8, 2, ' ', 0)
@@ -54,7 +55,7 @@ func PrintJSON(w io.Writer, v any) error {
 	return e.Encode(v)
 }
 
-// FormatID prints an id as Kafka's tools do.
+// FormatID formats a UUID as Kafka's tools do.
 func FormatID(id [16]byte) string { return base64.RawURLEncoding.EncodeToString(id[:]) }
 
 // brokerError is an error code with the broker's message.
@@ -88,7 +89,7 @@ func ResponseError(code int16, message *string) error {
 	return Detailed(kerr.ErrorForCode(code), Text(message))
 }
 
-// Text returns a nullable string, or "" for null.
+// Text returns *s, or "" if s is nil.
 func Text(s *string) string {
 	if s == nil {
 		return ""
@@ -108,7 +109,8 @@ func IDList(list []int32) string {
 	return strings.Join(s, ",")
 }
 
-// NewBar returns a progress bar on standard error. The bar is silent unless that is a terminal.
+// NewBar returns a progress bar on standard error. The bar prints nothing if quiet is set or standard error is
+// not a terminal.
 func NewBar(total int64, what string, bytes, quiet bool) *progressbar.ProgressBar {
 	if quiet || !term.IsTerminal(int(os.Stderr.Fd())) {
 		return progressbar.DefaultSilent(total)

@@ -50,9 +50,9 @@ func ReadProperties(path string) (map[string]string, error) {
 // settingName matches lower-case words with dots, and the two client properties that have no dot.
 var settingName = regexp.MustCompile(`^(?:[a-z][a-z0-9_-]*(?:\.[a-z0-9_-]+)+|acks|retries)$`)
 
-// Printable returns how to refer to an unknown property in a message: by its name, or by its line number if it
-// does not look like a setting. If a multi-line private key or password lacks a continuation backslash, its
-// next line is parsed as a name, which must not be printed. f may be nil.
+// Printable returns a safe way to refer to an unknown property in a message: its name, or its line number if
+// the name does not look like a setting. Such a name may be part of a secret: if a multi-line key or password
+// lacks a continuation backslash, its next line is parsed as a name. f may be nil.
 func (f *PropertiesFile) Printable(name string) string {
 	if f == nil {
 		return name
@@ -67,7 +67,8 @@ func (f *PropertiesFile) Printable(name string) string {
 // HasUTF8 reports whether a property has non-ASCII UTF-8 characters in the file. f may be nil.
 func (f *PropertiesFile) HasUTF8(name string) bool { return f != nil && f.entries[name].UTF8 }
 
-// ResolveProviders replaces the placeholders of config.providers with this machine's values.
+// ResolveProviders expands the ${provider:...} placeholders in props, using this machine's files and
+// environment variables. See Kafka's config.providers setting.
 func ResolveProviders(props map[string]string) (map[string]string, error) {
 	return config.ResolveProviders(props, config.ProviderEnv{LookupEnv: os.LookupEnv, ReadFile: readSettingsFile, RealPath: realPath})
 }

@@ -130,7 +130,7 @@ func WarnOfOfflineCoordinators(ctx context.Context, cl *kgo.Client, topic string
 // namesShown is how many names fit in a line.
 const namesShown = 20
 
-// SomeNames formats the first names of a list, and counts the rest.
+// SomeNames formats up to namesShown names, followed by the number of names that it left out.
 func SomeNames(names []string) string {
 	if len(names) > namesShown {
 		return fmt.Sprintf("%v and %d more", names[:namesShown], len(names)-namesShown)

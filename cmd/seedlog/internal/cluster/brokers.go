@@ -69,8 +69,8 @@ func (s *State) warnOfFenced(c *cobra.Command) {
 	}
 }
 
-// setAsideOn returns the stray folders and backups that the brokers keep. It skips brokers that cannot list
-// them.
+// setAsideOn returns the data that the brokers have set aside instead of deleting it: stray partition folders
+// and backups. It skips brokers that cannot list such data.
 func setAsideOn(ctx context.Context, cl *kgo.Client, c *cobra.Command, brokers []int32) (items []health.SetAsideItem) {
 	ctx, cancel := context.WithTimeout(ctx, cli.BrokerTimeout)
 	defer cancel()

@@ -23,7 +23,8 @@ type DamagedReplica struct {
 	LastOffset  int64  `json:"lastOffset"`
 }
 
-// readDisks asks the brokers for their replicas, their damage and their full directories.
+// readDisks sends DescribeLogDirs to the brokers. It records in h which replicas are online or damaged, and
+// which log directories are full.
 func (h *Health) readDisks(ctx context.Context, cl *kgo.Client, brokers []int32) {
 	ctx, cancel := context.WithTimeout(ctx, cli.BrokerTimeout)
 	defer cancel()

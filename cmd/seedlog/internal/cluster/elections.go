@@ -16,8 +16,8 @@ type PendingElection struct {
 	Topic     string  `json:"topic"`
 	Partition int32   `json:"partition"`
 	WaitsFor  []int32 `json:"waitsFor"`
-	// CompareLogs is set if all brokers in WaitsFor must return, so that the longest log can be elected. Otherwise
-	// each has all committed records, and one is enough.
+	// CompareLogs is set if all brokers in WaitsFor must come back, so that the controller can elect the one with
+	// the longest log. Otherwise each of them has all committed records, and any one is enough.
 	CompareLogs bool `json:"compareLogs"`
 	// CanForce is set if an unclean election would find a leader now.
 	CanForce bool `json:"canForce"`
@@ -29,8 +29,8 @@ type replicaID struct {
 	partition, broker int32
 }
 
-// readElections finds out what the offline partitions of the topics wait for. It ignores errors, because the
-// partitions are listed as offline in any case.
+// readElections fills h.Elections with the brokers that each offline partition of the topics is waiting for.
+// It ignores errors, because the partitions are listed as offline in any case.
 func (h *Health) readElections(ctx context.Context, cl *kgo.Client, topics []string) {
 	h.Elections = []PendingElection{}
 	_ = cli.EachPartitionState(ctx, cl, topics, func(topic string, p *cli.PartitionState) {
@@ -62,7 +62,7 @@ func (h *Health) pendingElection(topic string, p *cli.PartitionState) (e Pending
 	return e, p.LeaderID < 0 && len(e.WaitsFor) > 0
 }
 
-// printElections prints one line for each reason to wait.
+// printElections groups the leaderless partitions by what they are waiting for, and prints one line per group.
 func printElections(w io.Writer, elections []PendingElection) {
 	var reasons []string
 	partitions := map[string][]string{}

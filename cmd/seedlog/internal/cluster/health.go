@@ -38,7 +38,7 @@ type Health struct {
 
 	Damaged          []DamagedReplica `json:"damagedReplicas"`
 	FullDirs         []string         `json:"fullLogDirs"`      // broker:path
-	UncheckedBrokers []int32          `json:"uncheckedBrokers"` // did not describe their log directories
+	UncheckedBrokers []int32          `json:"uncheckedBrokers"` // brokers for which DescribeLogDirs failed
 
 	StuckUploads  []StuckUpload  `json:"stuckUploads"`
 	StoreProblems []StoreProblem `json:"objectStoreProblems"`
@@ -150,8 +150,8 @@ func (h *Health) readPartitions(ctx context.Context, cl *kgo.Client, s *State) (
 	return leaderless, nil
 }
 
-// classifyPartition records a partition's worst problem, if it has any. As in Kafka, replicas that a reassignment is
-// adding do not count as missing (KIP-352).
+// classifyPartition records a partition's worst problem, if it has any. `adding` is the number of replicas
+// that a reassignment is adding. As in Kafka, they do not make the partition under-replicated (KIP-352).
 func (h *Health) classifyPartition(p kadm.PartitionDetail, minISR, adding int) {
 	name := fmt.Sprintf("%s-%d", p.Topic, p.Partition)
 	need := min(minISR, len(p.Replicas)-adding)
@@ -169,7 +169,7 @@ func (h *Health) classifyPartition(p kadm.PartitionDetail, minISR, adding int) {
 }
 
 // readAdding counts the replicas that reassignments are adding, by topic and partition. If the controller does
-// not respond, those replicas count as missing.
+// not respond, the result is empty, so a partition that is being reassigned appears under-replicated.
 func (s *State) readAdding(ctx context.Context, cl *kgo.Client) map[string]map[int32]int {
 	short := false
 	s.topics.EachPartition(func(p kadm.PartitionDetail) { short = short || len(p.ISR) < len(p.Replicas) })

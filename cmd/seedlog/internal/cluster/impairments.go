@@ -10,7 +10,7 @@ import (
 	"seedlog/node/partition"
 )
 
-// ImpairedBroker is a broker that runs and reports a partial failure.
+// ImpairedBroker is a running broker that reports a problem with its network or disk.
 type ImpairedBroker struct {
 	Broker      int32   `json:"broker"`
 	Isolated    bool    `json:"isolated"`

@@ -30,8 +30,8 @@ type quorumState struct {
 	LeaderEpoch   int32           `json:"leaderEpoch"`
 	HighWatermark int64           `json:"highWatermark"`
 	Replicas      []quorumReplica `json:"replicas"`
-	// at is the time of the response in milliseconds. Like all times here it is on the leader's clock: the leader
-	// reports the current time as its own last fetch.
+	// at is the time of the DescribeQuorum response, in milliseconds on the leader's clock like all times here. It
+	// is taken from the leader's own LastFetchMs, where the leader reports its current time.
 	at int64
 	// reports are the health reports that the leader has collected from all nodes.
 	reports []health.Report
@@ -138,7 +138,7 @@ func (q *quorumState) measure() {
 	}
 }
 
-// silentVoters lists the voters that have not fetched for longer than the limit.
+// silentVoters lists the voters whose last fetch is more than maxMs old.
 func (q *quorumState) silentVoters(maxMs int64) (out []int32) {
 	for _, r := range q.Replicas {
 		if r.Status == "follower" && q.at-r.LastFetchMs > maxMs {
@@ -158,7 +158,8 @@ func (q *quorumState) voters() (ids []int32) {
 	return ids
 }
 
-// caughtUpAfter returns the leader and the voters that were caught up later than ms, on the leader's clock.
+// caughtUpAfter returns the IDs of the leader and of the voters whose LastCaughtUpMs is greater than ms. Both
+// times are on the leader's clock.
 func (q *quorumState) caughtUpAfter(ms int64) (ids []int32) {
 	for _, r := range q.Replicas {
 		if r.Status == "leader" || r.Status == "follower" && r.LastCaughtUpMs > ms {

@@ -135,16 +135,16 @@ const (
 	liveVotersPause = 100 * time.Millisecond
 )
 
-// readLiveVoters polls the quorum, and returns the voters other than id that are caught up with the leader at
-// some time after the first poll. It returns as soon as they are a majority. A single poll would also count a
-// voter that has just died.
+// readLiveVoters polls the quorum, and returns the voters other than node `id` that are caught up with the
+// leader at some time after the first poll. It returns as soon as they are a majority. A single poll is not
+// enough, because a voter that has just died still looks caught up.
 func readLiveVoters(ctx context.Context, cl *kgo.Client, id int32) (q *quorumState, live []int32, err error) {
 	var first *quorumState
 	for deadline := time.Now().Add(liveVotersWait); ; time.Sleep(liveVotersPause) {
 		if q, err = readQuorum(ctx, cl); err != nil {
 			return nil, nil, err
 		}
-		if first == nil || first.LeaderEpoch != q.LeaderEpoch { // times are by the leader's clock
+		if first == nil || first.LeaderEpoch != q.LeaderEpoch { // start over with a new leader, because the times come from its clock
 			first = q
 		}
 		live = slices.DeleteFunc(q.caughtUpAfter(first.at), func(v int32) bool { return v == id })
@@ -159,7 +159,8 @@ func without(ids []int32, id int32) []int32 {
 	return slices.DeleteFunc(slices.Clone(ids), func(other int32) bool { return other == id })
 }
 
-// quorumRisk returns a risk if the live voters, which exclude node id, are not a majority.
+// quorumRisk returns a risk if stopping node `id` would leave the quorum without a majority. `live` lists the
+// other voters that are alive.
 func quorumRisk(id int32, voters, live []int32) []StopRisk {
 	need := len(voters)/2 + 1
 	if !slices.Contains(voters, id) || len(live) >= need {
@@ -173,7 +174,8 @@ func quorumRisk(id int32, voters, live []int32) []StopRisk {
 	return []StopRisk{r}
 }
 
-// partitionRisks groups the node's partitions that would lack in-sync replicas on the usable brokers.
+// partitionRisks returns the partitions that would be offline or below min.insync.replicas if node `id`
+// stopped, grouped by kind of risk. Only in-sync replicas on the brokers in `usable` count.
 func partitionRisks(id int32, topics kadm.TopicDetails, minISR map[string]int, adding map[string]map[int32]int, usable []int32) []StopRisk {
 	risks := []StopRisk{
 		{Kind: "offline", Message: "Partitions that would be offline"},

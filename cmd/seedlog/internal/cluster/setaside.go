@@ -19,7 +19,7 @@ func clusterSetAside() *cobra.Command {
 	return cli.Family("set-aside", "List and remove stray folders and backups", setAsideList(), setAsideRemove())
 }
 
-// setAsideFlags select the nodes.
+// setAsideFlags select the nodes that the `cluster set-aside` commands act on.
 type setAsideFlags struct {
 	cli.ClientFlags
 	broker     int32
@@ -61,7 +61,8 @@ func (f *setAsideFlags) scan(c *cobra.Command, fn func(context.Context, []invent
 	})
 }
 
-// warnOfUnlisted names the nodes that cannot be asked through a broker listener.
+// warnOfUnlisted warns of the nodes that are missing from the listing because they cannot be queried through a
+// broker listener: fenced brokers and controller-only nodes.
 func (s *State) warnOfUnlisted(ctx context.Context, cl *kgo.Client, c *cobra.Command) {
 	s.warnOfFenced(c)
 	q, err := readQuorum(ctx, cl)
@@ -157,7 +158,7 @@ Logs in use and files that a broker does not write are never removed. It needs A
 	return c
 }
 
-// choose returns the items with the paths, or all if there are no paths.
+// choose returns the items at the given paths, or all items if paths is empty.
 func (in *inventory) choose(paths []string) (items []health.SetAsideItem, err error) {
 	if len(paths) == 0 {
 		return itemsOf([]inventory{*in})

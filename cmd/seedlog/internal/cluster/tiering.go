@@ -21,7 +21,7 @@ type StuckUpload struct {
 	Error     string `json:"error"`
 }
 
-// StoreProblem is why a broker may not use the object store, or cannot store its backup there.
+// StoreProblem explains why a broker is not allowed to use the object store, or cannot write its backup there.
 type StoreProblem struct {
 	Broker int32  `json:"broker"`
 	Error  string `json:"error"`

@@ -57,7 +57,8 @@ func quorumAdd() *cobra.Command {
 	return c
 }
 
-// addVoterRequest describes a controller from its settings and its metadata directory.
+// addVoterRequest builds the AddRaftVoter request for a controller from its settings and its metadata
+// directory.
 func addVoterRequest(cfg *config.Config) (*kmsg.AddRaftVoterRequest, error) {
 	if !cfg.IsController {
 		return nil, errors.New("process.roles does not contain controller")
@@ -137,7 +138,8 @@ func voterDirectory(ctx context.Context, cl *kgo.Client, id int32) (string, erro
 	return "", fmt.Errorf("node %d is not a voter", id)
 }
 
-// voterChangeError leaves out the standard text of INVALID_REQUEST, which blames the client library.
+// voterChangeError returns the error of a response to a voter change. For INVALID_REQUEST it leaves out
+// Kafka's generic description, which blames the client library.
 func voterChangeError(code int16, message *string) error {
 	if code == kerr.InvalidRequest.Code && message != nil {
 		return fmt.Errorf("%s: %s", kerr.InvalidRequest.Message, *message)

@@ -189,7 +189,8 @@ func (f *consumeFlags) options(topic string, start kgo.Offset, left *remaining) 
 // stallCheckEvery is how often the command checks for --timeout-ms and for stalled partitions.
 const stallCheckEvery = 500 * time.Millisecond
 
-// read prints records until a limit is reached. left is nil without --exit-at-end.
+// read prints records until the record limit, --timeout-ms or --exit-at-end stops it. `left` holds the offsets
+// that remain to be read, and is nil without --exit-at-end.
 func (f *consumeFlags) read(ctx context.Context, cl *kgo.Client, left *remaining, layout func([]byte, *kgo.Record) []byte, c *cobra.Command) error {
 	w := bufio.NewWriterSize(c.OutOrStdout(), 64<<10)
 	var waited, idle time.Duration // time spent waiting for records: since the last stall check, and since the last record
@@ -231,7 +232,8 @@ func (f *consumeFlags) read(ctx context.Context, cl *kgo.Client, left *remaining
 	return nil
 }
 
-// poll waits briefly for records. Errors from which the client recovers are warnings.
+// poll waits briefly for records. If the client can recover from an error, poll prints a warning instead of
+// returning the error.
 func poll(ctx context.Context, cl *kgo.Client, warnings io.Writer) (kgo.Fetches, error) {
 	ctx, cancel := context.WithTimeout(ctx, stallCheckEvery)
 	defer cancel()
@@ -256,7 +258,7 @@ func poll(ctx context.Context, cl *kgo.Client, warnings io.Writer) (kgo.Fetches,
 const commitTimeout = 5 * time.Second
 
 // commit commits the offsets of the printed records when the command ends. The client's automatic commits are
-// periodic, and never include its last poll.
+// not enough: they are periodic, and never include the records of the last poll.
 func (f *consumeFlags) commit(cl *kgo.Client) error {
 	if f.group == "" {
 		return nil
@@ -295,7 +297,7 @@ func (f *consumeFlags) wants(partition int32) bool {
 	return len(f.partitions) == 0 || slices.Contains(f.partitions, partition)
 }
 
-// findEnds returns what --exit-at-end has to read.
+// findEnds returns, for each partition, the range of offsets to read before --exit-at-end ends the command.
 func (f *consumeFlags) findEnds(ctx context.Context, cl *kgo.Client, topic string, notes io.Writer) (*remaining, error) {
 	left := &remaining{cl: cl, topic: topic, group: f.group, committedOnly: f.committedOnly(), spans: map[int32]*span{}}
 	b, err := left.awaitBounds(ctx, f.wants)
@@ -309,7 +311,7 @@ func (f *consumeFlags) findEnds(ctx context.Context, cl *kgo.Client, topic strin
 		}
 		start := b.starts[p].Offset
 		from := f.startOffset(start, end.Offset)
-		if at, ok := b.committed.Lookup(topic, p); ok && at.At >= start { // a commit below the log start gives way to --offset
+		if at, ok := b.committed.Lookup(topic, p); ok && at.At >= start { // if the committed offset is below the log start, --offset applies instead
 			from, resumed = at.At, true
 		}
 		if from < end.Offset {

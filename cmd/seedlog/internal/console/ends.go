@@ -78,7 +78,8 @@ func (b bounds) unavailable() (partitions []int32, first error) {
 // leaderWaitMax is how long the command waits for partition leaders and the group's coordinator.
 const leaderWaitMax = 30 * time.Second
 
-// awaitBounds waits until all wanted partitions have a leader. It notes those that get none in m.skipped.
+// awaitBounds calls readBounds until all wanted partitions have a leader, for up to leaderWaitMax. Partitions
+// that still have no leader are recorded in m.skipped.
 func (m *remaining) awaitBounds(ctx context.Context, wanted func(partition int32) bool) (bounds, error) {
 	for deadline := time.Now().Add(leaderWaitMax); ; time.Sleep(stallCheckEvery) {
 		b, err := m.readBounds(ctx, wanted)
@@ -94,7 +95,8 @@ func (m *remaining) awaitBounds(ctx context.Context, wanted func(partition int32
 	}
 }
 
-// admit records the progress of a partition, and reports whether the record is before its end.
+// admit advances the span of r's partition past r. It reports whether r is before the end of that span, and so
+// should be printed.
 func (m *remaining) admit(r *kgo.Record) bool {
 	s := m.spans[r.Partition]
 	if s == nil {
@@ -107,9 +109,9 @@ func (m *remaining) admit(r *kgo.Record) bool {
 	return r.Offset < s.end
 }
 
-// skipGaps finishes the partitions whose last offsets will never arrive: compaction or
-// retention removed them, they were aborted, or another member of the group has read them.
-// After a failed request, the next call tries again.
+// skipGaps marks a partition as finished if its remaining records will never arrive: compaction or retention
+// removed them, they were aborted, or another member of the group has read them. If a request fails, the next
+// call tries again.
 func (m *remaining) skipGaps(ctx context.Context) error {
 	b, err := m.readBounds(ctx, func(p int32) bool { return m.spans[p] != nil })
 	if errors.Is(err, kerr.UnknownTopicOrPartition) {

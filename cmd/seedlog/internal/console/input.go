@@ -144,8 +144,9 @@ func (in *input) parse() (*kgo.Record, error) {
 	return r, nil
 }
 
-// field returns the parsed key or value b, or nil if the layout lacks verb or b is the null marker. An empty
-// field is returned as non-nil, because a null value would delete its key from a compacted topic.
+// field returns b, which is a parsed key or value. It returns nil if the layout does not contain the given
+// verb ("k" or "v"), or if b is the null marker. An empty field is returned as non-nil, because a null value
+// would delete its key from a compacted topic.
 func (in *input) field(verb string, b []byte) []byte {
 	switch {
 	case !strings.Contains(in.verbs, verb), in.nullMarker != "" && string(b) == in.nullMarker:

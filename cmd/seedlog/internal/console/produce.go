@@ -98,8 +98,9 @@ func (f *produceFlags) run(c *cobra.Command, topic string) error {
 	return p.wait(ctx, read)
 }
 
-// streamContext is cancelled by the first SIGINT or SIGTERM; a second one ends the process. A
-// closed standard output becomes a write error, so that the command can finish its work.
+// streamContext returns a context that the first SIGINT or SIGTERM cancels; a second signal ends the process.
+// It also ignores SIGPIPE, so that a closed standard output causes a write error and the command can finish
+// its work.
 func streamContext(c *cobra.Command) (context.Context, context.CancelFunc) {
 	signal.Ignore(syscall.SIGPIPE)
 	ctx, stop := cli.SignalContext(c.Context())
@@ -110,7 +111,7 @@ func streamContext(c *cobra.Command) (context.Context, context.CancelFunc) {
 // drainMax is how long records in flight are waited for after a signal or a failure.
 const drainMax = 5 * time.Second
 
-// producer is a running produce command.
+// producer holds the state of a running `seedlog produce`.
 type producer struct {
 	*produceFlags
 	in           *input
@@ -121,7 +122,7 @@ type producer struct {
 
 	pending, acknowledged atomic.Int64
 	stopped               atomic.Bool
-	failed                chan error // the first record that failed
+	failed                chan error // receives the error of the first record that failed
 }
 
 // sendAll sends records until the input ends, a record fails or ctx is cancelled.
@@ -166,7 +167,8 @@ func (p *producer) report(r *kgo.Record) {
 	}
 }
 
-// wait returns when reading has ended and every record has its result, or when it is time to give up.
+// wait blocks until the input has ended and every record has been acknowledged or has failed. It gives up if
+// sending stalls, or drainMax after a signal or a failure. The channel `read` delivers the result of sendAll.
 func (p *producer) wait(ctx context.Context, read <-chan error) (err error) {
 	tick := time.NewTicker(10 * time.Millisecond)
 	defer tick.Stop()

@@ -24,8 +24,8 @@ const (
 )
 
 // sender writes records in batches that fit their topic's max.message.bytes. franz-go refuses any record above
-// its batch size limit, so a second client, single, sends oversized records one at a time and lets the broker
-// decide whether they fit.
+// its batch size limit. A second client, in the field `single`, therefore sends such records one at a time and
+// lets the broker decide whether they fit.
 type sender struct {
 	batched, single *kgo.Client
 	admin           *kadm.Client
@@ -60,8 +60,8 @@ func (s *sender) close() {
 	s.single.Close()
 }
 
-// limit returns a topic's max.message.bytes. A topic that does not exist yet gets the broker's
-// default. If neither may be described, Kafka's default is assumed.
+// limit returns a topic's max.message.bytes, or the broker's default if the topic does not exist yet. If the
+// user is not authorized to read either setting, it returns Kafka's default.
 func (s *sender) limit(ctx context.Context, topic string) int {
 	if limit, ok := s.limits.Load(topic); ok {
 		return limit.(int)
@@ -84,7 +84,8 @@ func (s *sender) limit(ctx context.Context, topic string) int {
 	return limit
 }
 
-// send writes a record after those before it, and calls done with the result.
+// send produces r, keeping it in order with the records of earlier calls. It passes the result to the callback
+// `done`.
 func (s *sender) send(ctx context.Context, r *kgo.Record, done func(*kgo.Record, error)) {
 	size := len(r.Key) + len(r.Value)
 	for _, h := range r.Headers {

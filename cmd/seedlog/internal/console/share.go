@@ -36,8 +36,8 @@ func (f *consumeFlags) checkShareFlags(c *cobra.Command) error {
 }
 
 // isOtherGroupType reports whether the group exists and is not a share group. The client would try to join
-// such a group forever. The broker returns the same code as for a missing group, so the error message is
-// inspected. Other errors are left for the consumer to report.
+// such a group forever. The broker returns the same error code for a wrong type as for a missing group, so
+// only the message tells them apart. Other errors are left for the consumer to report.
 func isOtherGroupType(ctx context.Context, cl *kgo.Client, group string) bool {
 	resp, err := (&kmsg.ShareGroupDescribeRequest{GroupIDs: []string{group}}).RequestWith(ctx, cl)
 	return err == nil && slices.ContainsFunc(resp.Groups, func(g kmsg.ShareGroupDescribeResponseGroup) bool {
@@ -45,8 +45,8 @@ func isOtherGroupType(ctx context.Context, cl *kgo.Client, group string) bool {
 	})
 }
 
-// readShared prints records as a member of a share group. It accepts what it has printed and releases
-// the rest.
+// readShared prints records as a member of a share group. It acknowledges the printed records as accepted, and
+// releases the other records that it acquired.
 func (f *consumeFlags) readShared(ctx context.Context, topic string, layout func([]byte, *kgo.Record) []byte, c *cobra.Command) error {
 	var failed ackFailure
 	opts := []kgo.Opt{kgo.ShareGroup(f.shareGroup), kgo.ConsumeTopics(topic), kgo.BrokerMaxReadBytes(clientMaxBytes), kgo.ShareAckCallback(failed.note)}

@@ -11,8 +11,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// coordinatorFor returns the ID of a group's coordinator. The error is kerr.GroupIDNotFound if that
-// broker does not serve the API, because it then has no group of the API's type.
+// coordinatorFor returns the ID of a group's coordinator. It returns kerr.GroupIDNotFound if that broker does
+// not support `api`: a broker without ShareGroupDescribe, for example, cannot have a share group.
 func coordinatorFor(ctx context.Context, cl *kgo.Client, group string, api kmsg.Key) (int32, error) {
 	found := kadm.NewClient(cl).FindGroupCoordinators(ctx, group)[group]
 	if found.Err != nil {

@@ -109,7 +109,8 @@ func deleteOne(ctx context.Context, cl *kgo.Client, group string, selected kadm.
 	return "the selected offsets of group", err
 }
 
-// selectPartitions resolves --topic flags. The result is nil if there are none.
+// selectPartitions returns the partitions that specs, the values of --topic, select. It returns nil if specs
+// is empty.
 func selectPartitions(ctx context.Context, a *kadm.Client, specs []string) (selected kadm.TopicsSet, err error) {
 	for _, spec := range specs {
 		name, list, some := strings.Cut(spec, ":")

@@ -34,7 +34,8 @@ type topicPartition struct {
 	partition int32
 }
 
-// addOffsets lists the partitions that are assigned or have a committed offset.
+// addOffsets adds to d.Partitions the offsets and lag of each partition that is assigned to a member or has a
+// committed offset.
 func (d *description) addOffsets(ctx context.Context, cl *kgo.Client) error {
 	committed, shareLags, err := groupOffsets(ctx, kadm.NewClient(cl), d.Group, d.Type == typeShare)
 	if err != nil {
@@ -94,7 +95,7 @@ func listedOffset(offsets kadm.ListedOffsets, topic string, index int32) *int64 
 	return nil
 }
 
-// addTimeLag reads the first unread record of each lagging partition.
+// addTimeLag sets each partition's TimeLagMs, by fetching its first unread record if it has one.
 func addTimeLag(ctx context.Context, f *cli.ClientFlags, partitions []*progress) error {
 	waiting, from := map[topicPartition]*progress{}, map[string]map[int32]kgo.Offset{}
 	for _, p := range partitions {

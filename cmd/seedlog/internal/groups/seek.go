@@ -16,7 +16,8 @@ import (
 	"seedlog/cmd/seedlog/internal/cli"
 )
 
-// position is a parsed --to: a time if at is set, else an offset or a shift.
+// position is the parsed value of --to. It is a time if the field `at` is set. Otherwise `offset` is an
+// absolute offset or, if `relative` is set, a distance from the committed offset.
 type position struct {
 	at       time.Time
 	offset   int64

@@ -29,7 +29,7 @@ func describeShareGroup(ctx context.Context, cl *kgo.Client, group string) (*des
 	return d, disabledIsNotFound(cmp.Or(err, g.Err))
 }
 
-// isShareGroup is false for a group that does not exist.
+// isShareGroup reports whether the group exists and is a share group.
 func isShareGroup(ctx context.Context, cl *kgo.Client, group string) (bool, error) {
 	_, err := describeShareGroup(ctx, cl, group)
 	if errors.Is(err, kerr.GroupIDNotFound) {
@@ -78,7 +78,8 @@ func alterShareOffsets(ctx context.Context, cl *kgo.Client, group string, offset
 	return cli.ResponseError(resp.ErrorCode, resp.ErrorMessage)
 }
 
-// deleteShareOffsets deletes the state of whole topics, which is all that the protocol offers.
+// deleteShareOffsets deletes a share group's offsets for whole topics. The protocol cannot delete them for
+// single partitions.
 func deleteShareOffsets(ctx context.Context, a *kadm.Client, group string, selected kadm.TopicsSet) error {
 	topics, err := a.ListTopicsWithInternal(ctx, selected.Topics()...)
 	if err != nil {

@@ -49,7 +49,7 @@ func taskNames(tasks []kmsg.TaskIDs) (names []string) {
 	return names
 }
 
-// inputPartitions returns the source and repartition partitions that the tasks read.
+// inputPartitions returns the partitions of source topics and repartition topics that the tasks read.
 func inputPartitions(topology *kmsg.StreamsGroupDescribeResponseGroupTopology, tasks []kmsg.TaskIDs) (read kadm.TopicsSet) {
 	if topology == nil {
 		return nil

@@ -1,8 +1,8 @@
 package image
 
-// This file reads the inputs of Bitnami's image. The image derives TLS and SASL settings from its own
-// variables, and explicit settings take precedence. Its default passwords are public, so Seedlog never uses
-// them.
+// This file reads the environment variables and mounted files that configure Bitnami's Kafka container image.
+// That image derives TLS and SASL settings from variables of its own, but explicit Kafka settings take
+// precedence. The image's default passwords are publicly known, so Seedlog never uses them.
 
 import (
 	"cmp"
@@ -142,8 +142,8 @@ func (r *reader) setBitnamiDefaults() error {
 	return nil
 }
 
-// listeners returns the upper-case names of the listeners that the node serves or connects to,
-// if their protocol satisfies uses.
+// listeners returns the upper-case names of the listeners that the node serves or connects to, limited to
+// those for which uses(protocol) is true.
 func (r *reader) listeners(uses func(config.Protocol) bool) []string {
 	protocols := map[string]string{}
 	for _, entry := range config.SplitList(strings.ToUpper(r.Settings["listener.security.protocol.map"])) {

@@ -35,9 +35,9 @@ func (r *reader) clientUsers() ([]user, error) {
 // login is how nodes log in to each other on one listener.
 type login struct {
 	user
-	variable  string // the prefix of its variables
+	variable  string // the prefix of the environment variables that hold the user name and password
 	mechanism string
-	exclusive bool // clients have no access
+	exclusive bool // the listener is only for nodes, not for clients
 }
 
 // loginOf returns the login of a listener, or the zero value.
@@ -121,6 +121,6 @@ func (r *reader) configureMechanism(listener, mechanism string, own login, users
 // without a mechanism prefix.
 func (r *reader) hasOtherJAAS(listener string) bool {
 	options, err := jvm.Parse(func(name string) string { return r.env[name] })
-	return err != nil || options.NamesJAASFile() || // the node reports the error
+	return err != nil || options.NamesJAASFile() || // the node reports a parse error when it starts
 		r.Settings["sasl.jaas.config"] != "" || r.Settings[listenerPrefix(listener)+"sasl.jaas.config"] != ""
 }

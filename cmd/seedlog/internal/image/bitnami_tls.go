@@ -35,7 +35,7 @@ func (r *reader) configureTLS() error {
 	return cmp.Or(r.deriveKeyStore(format), r.deriveTrustStore(format))
 }
 
-// sets reports whether one of the settings is given, for any listener.
+// sets reports whether any of the named settings has a value, globally or for some listener.
 func (r *reader) sets(names ...string) bool {
 	for key, value := range r.Settings {
 		if value != "" && slices.ContainsFunc(names, func(name string) bool { return strings.HasSuffix(key, name) }) {
@@ -66,8 +66,8 @@ func (r *reader) deriveKeyStore(format string) error {
 	return nil
 }
 
-// deriveTrustStore requires a trust store, as the image does. Without one, a certificate from any public
-// authority would authenticate a client.
+// deriveTrustStore derives the trust store settings. Like Bitnami's image, it fails if there is no trust
+// store, because a certificate from any public authority would then authenticate a client.
 func (r *reader) deriveTrustStore(format string) error {
 	if r.Settings["ssl.truststore.location"] != "" || r.Settings["ssl.truststore.certificates"] != "" {
 		return nil

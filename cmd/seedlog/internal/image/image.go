@@ -27,7 +27,7 @@ const (
 	clusterID  = "5L6g3nShT-eMCtK--X86sw"
 )
 
-// Source is where the inputs come from.
+// Source tells Read where to find the environment variables and files.
 type Source struct {
 	Environ []string
 	// Root is the directory under which the images' fixed paths are looked up.
@@ -43,9 +43,9 @@ type Inputs struct {
 	Settings map[string]string
 	// File is the properties file that was read, or nil.
 	File *cli.PropertiesFile
-	// UTF8 lists the settings whose variables have UTF-8 outside ASCII.
+	// UTF8 lists the settings whose environment variables contain non-ASCII UTF-8 characters.
 	UTF8 []string
-	// KafkaOpts is the value that KAFKA_OPTS must have.
+	// KafkaOpts is the value to which the caller must set KAFKA_OPTS before it starts the node.
 	KafkaOpts string
 	// InitialControllers and ScramUsers are what an empty directory is formatted with.
 	InitialControllers string
@@ -61,7 +61,7 @@ type ScramUser struct{ Mechanism, Name, Password string }
 // the default of apache/kafka. The stored ID is needed because Bitnami's image generates an ID if none is
 // given.
 func (in *Inputs) ClusterIDFor(dir string) string {
-	stored, _ := cli.ReadProperties(filepath.Join(dir, checkpoint.MetaPropertiesFile)) // formatting reports a damaged file
+	stored, _ := cli.ReadProperties(filepath.Join(dir, checkpoint.MetaPropertiesFile)) // if the file is damaged, the later step that formats the directory reports it
 	return cmp.Or(in.clusterID, stored["cluster.id"], clusterID)
 }
 
@@ -103,7 +103,8 @@ func Read(s Source) (*Inputs, error) {
 
 func (r *reader) path(name string) string { return filepath.Join(r.Root, name) }
 
-// firstPresent returns the first path that may exist, or "". An unreadable one is not skipped.
+// firstPresent returns the first path that exists, or "". A path that cannot be checked, for example for lack
+// of permission, counts as existing.
 func firstPresent(paths ...string) string {
 	for _, path := range paths {
 		if _, err := os.Stat(path); !os.IsNotExist(err) {
@@ -135,8 +136,8 @@ func (r *reader) readVariables() error {
 	return nil
 }
 
-// set stores text as the setting name. It parses text as a value in a properties file, escapes included,
-// because the images copy variables into such a file verbatim.
+// set parses text and stores it in r.Settings[name]. It parses text as a value in a properties file, escapes
+// included, because the images copy variables into such a file verbatim.
 func (r *reader) set(name, text string) error {
 	d := config.BrokerDef(name)
 	if d == nil && !strings.HasPrefix(name, "config.providers.") {
@@ -148,8 +149,8 @@ func (r *reader) set(name, text string) error {
 		return err
 	}
 	// The images cut a value off at its first line break, so reject multi-line values. PEM text and JAAS configs
-	// are the exception, and are accepted whole. Kafka cannot start if they are cut off, so no working setup
-	// changes.
+	// are the exception, and are accepted whole. That cannot change the meaning of a setup that works with Kafka,
+	// because Kafka fails to start when they are cut off.
 	if multiline && !strings.HasSuffix(name, "sasl.jaas.config") && !strings.Contains(value, "-----BEGIN") {
 		return errors.New("the value has a line break, where Kafka would end it: join the lines, or end each with a backslash")
 	}

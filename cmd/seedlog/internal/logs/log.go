@@ -112,7 +112,8 @@ func (f *dumpFlags) decoder() (dump.Decoder, error) {
 	return d, nil
 }
 
-// bar returns a progress bar by bytes. It is silent if the dump itself is printed to a terminal.
+// bar returns a progress bar that counts the bytes of the files. The bar is hidden if the dump itself is
+// printed to a terminal.
 func (f *dumpFlags) bar(paths []string) *progressbar.ProgressBar {
 	total := int64(0)
 	for _, p := range paths {

@@ -4,8 +4,9 @@ import "seedlog/net"
 
 var certificateExpiry = describe("certificate_expiry_timestamp_seconds", "When a certificate in use expires.", "listener", "store", "subject")
 
-// certificates reports one series per subject and store. A trust store may hold an authority's old and new
-// certificates, so it reports the latest expiry. A key store reports the earliest.
+// certificates reports when certificates expire, in one series per listener, store and subject. If several
+// certificates share a series, a key store's series shows the earliest expiry. A trust store's shows the
+// latest, because the store may hold both the old and the new certificate of an authority.
 func (s scrape) certificates(byListener map[string][]net.Certificate) {
 	for listener, certs := range byListener {
 		expiries := map[[2]string]int64{}

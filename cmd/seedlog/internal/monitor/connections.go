@@ -10,10 +10,10 @@ import (
 )
 
 const (
-	maxConnections = 64 // HTTP clients must not take the descriptors that logs need
+	maxConnections = 64 // keeps HTTP clients from using up the file descriptors that partition logs need
 	maxScrapes     = 8
-	// scrapeWaitMax is how long a scrape waits for a slot before it closes a connection whose client is not
-	// reading.
+	// scrapeWaitMax is how long a scrape waits for one of the maxScrapes slots. After that, it frees a slot by
+	// disconnecting another client that is not reading its response.
 	scrapeWaitMax = time.Second
 )
 
@@ -46,8 +46,8 @@ func (l *connList) closeOldest() {
 	}
 }
 
-// limitConnections is a ConnState hook. A connection beyond the limit replaces the one that has been
-// silent for longest, so that silent clients cannot keep a probe out.
+// limitConnections returns an http.Server.ConnState hook. When a new connection exceeds maxConnections, the
+// hook closes the least recently active one, so that idle clients cannot lock out a health probe.
 func limitConnections() func(net.Conn, http.ConnState) {
 	var open connList
 	return func(c net.Conn, state http.ConnState) {
@@ -66,8 +66,8 @@ func withConn(ctx context.Context, c net.Conn) context.Context {
 	return context.WithValue(ctx, connKey{}, c)
 }
 
-// watchedWriter keeps conn in the list writing during each write, so that limitScrapes can find clients that
-// are not reading.
+// watchedWriter adds conn to the list `writing` for the duration of each write, so that limitScrapes can find
+// clients that are not reading.
 type watchedWriter struct {
 	http.ResponseWriter
 	conn    net.Conn
@@ -80,9 +80,9 @@ func (w watchedWriter) Write(p []byte) (int, error) {
 	return w.ResponseWriter.Write(p)
 }
 
-// limitScrapes runs at most maxScrapes requests at once. A client that does not read its response is
-// disconnected in favor of a waiting one. A scrape that is still collecting keeps its slot, because
-// disconnecting would not stop it.
+// limitScrapes runs at most maxScrapes requests at once. If a request is waiting for a slot, a client that
+// does not read its response is disconnected. A scrape that is still collecting metrics keeps its slot,
+// because disconnecting would not stop the collection.
 func limitScrapes(next http.Handler) http.Handler {
 	turns := make(chan struct{}, maxScrapes)
 	var writing connList

@@ -51,7 +51,7 @@ func TestSilentConnectionsDoNotKeepAProbeOut(t *testing.T) {
 			sendAndStall(t, s, text)
 		}
 		expectOK(t, s)
-		if n, _ := io.Copy(io.Discard, first); n > 0 { // returns because it was closed
+		if n, _ := io.Copy(io.Discard, first); n > 0 { // Copy returns because the server has closed this connection
 			t.Errorf("the oldest connection got %d bytes", n)
 		}
 	}

@@ -34,8 +34,8 @@ var watchedEvents = []string{
 	"log-damaged", "log-repaired", "group-rebalanced", "txn-timed-out", "remote-log-gap",
 }
 
-// eventCounter counts events and passes them on to next. It uses only constant strings as label values, so the
-// number of series is bounded.
+// eventCounter counts events and forwards them to the sink `next`. It uses only constant strings as label
+// values, so the number of series is bounded.
 type eventCounter struct {
 	next                                       event.Sink
 	events                                     *prometheus.CounterVec

@@ -34,7 +34,8 @@ type committed struct {
 	offset int64
 }
 
-// readOffsets returns a node's committed offsets. It stops after the group that exceeds the limit.
+// readOffsets returns the committed offsets of the groups that n coordinates. It adds whole groups, and stops
+// once the list has more than `limit` entries.
 func readOffsets(rt *live.Runtime, n *node.Node, limit int) (list []committed) {
 	live.Main(rt, func(t *task.T) {
 		for g := range n.CommittedOffsets(t) {
@@ -61,8 +62,8 @@ func readShareLags(rt *live.Runtime, n *node.Node, limit int) (list []node.Share
 	return list
 }
 
-// offsetReader calls read in the background and keeps its last result. A scrape can thus go ahead while the
-// group coordinator is blocked, waiting for replication.
+// offsetReader calls its function `read` in the background and keeps the last result. A scrape can thus go
+// ahead while the group coordinator is blocked, waiting for replication.
 type offsetReader[E any] struct {
 	read func() []E
 

@@ -16,7 +16,8 @@ import (
 	"seedlog/node/config"
 )
 
-// Serve serves the endpoint of n until the returned server is closed. n need not run yet.
+// Serve serves n's metrics and health checks over HTTP until the returned server is closed. It may be called
+// before n has started.
 func (m *Metrics) Serve(rt *live.Runtime, n *node.Node, cfg config.Monitoring, log *slog.Logger) (*http.Server, error) {
 	ln, err := net.Listen("tcp", cfg.HTTPAddress)
 	if err != nil {

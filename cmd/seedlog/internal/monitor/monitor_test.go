@@ -60,7 +60,7 @@ func (n *testNode) must(err error) {
 	}
 }
 
-// start runs the node with five records in topic t, of which each group has committed two.
+// start runs the node, produces five records to topic "t", and commits offset 2 for each of the groups.
 func (n *testNode) start(groups ...string) (stop func()) {
 	ended := make(chan error, 1)
 	go live.Main(n.rt, func(t *task.T) { ended <- n.node.Run(t) })
@@ -166,7 +166,7 @@ func TestBlockedCoordinatorDoesNotBlockScrapes(t *testing.T) {
 	})
 }
 
-// syncedProduce returns the measurements that a Produce with flush.messages=1 causes.
+// syncedProduce returns a function that records the same metrics as one Produce request with flush.messages=1.
 func syncedProduce() func() {
 	host := livenode.Host(live.New(live.Options{}), slog.New(slog.DiscardHandler))
 	metrics := Instrument(&host)

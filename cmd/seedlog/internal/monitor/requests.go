@@ -15,8 +15,8 @@ import (
 	"seedlog/node/conn"
 )
 
-// requestMetrics counts requests in shards, which a scrape adds up. Prometheus's own series would
-// have all cores write to the same cache lines.
+// requestMetrics counts requests in sharded counters, which each scrape adds up. With the Prometheus library's
+// own counters, all cores would write to the same cache lines.
 type requestMetrics struct {
 	rt                                    task.Runtime
 	duration, requestBytes, responseBytes *prometheus.Desc
@@ -35,7 +35,8 @@ func newRequestMetrics(rt task.Runtime) *requestMetrics {
 	}
 }
 
-// listenerMeter has the counts of each API key. They are created at the key's first request.
+// listenerMeter holds one listener's request counters for each API key. A key's counters are created on its
+// first request.
 type listenerMeter struct {
 	rt   task.Runtime
 	apis [kmsg.MaxKey + 1]atomic.Pointer[task.Shards[requestCounts]]

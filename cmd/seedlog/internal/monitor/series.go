@@ -9,7 +9,8 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 )
 
-// labelMaxBytes is above the longest topic name. A group ID may have 32 KiB.
+// labelMaxBytes is the length above which a label value is shortened. Every topic name fits, but a group ID
+// can be 32 KiB long.
 const labelMaxBytes = 256
 
 // labelValue returns text as a valid label of bounded length. Different texts stay different.

@@ -25,7 +25,7 @@ func TestShareGroupLagIsExported(t *testing.T) {
 		n.must(err)
 		n.must(altered.Error())
 	}
-	// A scrape does not wait for a slow coordinator.
+	// Poll, because a scrape omits the lags if the coordinator is slow to supply them.
 	for until := time.Now().Add(time.Minute); time.Now().Before(until) && !strings.Contains(n.expect("/metrics", 200), "seedlog_share_group_lag_records"); {
 		time.Sleep(10 * time.Millisecond)
 	}

@@ -13,7 +13,7 @@ var (
 	remoteCache  = describe("remote_cache_lookups_total", "Lookups in the cache of remote chunks.", "result")
 )
 
-// tiering reports nothing on a node without tiered storage.
+// tiering reports the metrics of tiered storage, if the node has an object store.
 func (s scrape) tiering(store *node.ObjectStoreStats, replicas []*replica.Partition, maxSeries int) {
 	if store == nil {
 		return

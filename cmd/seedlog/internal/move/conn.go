@@ -16,11 +16,13 @@ import (
 
 const (
 	requestTimeout = 20 * time.Second
-	// outageMax is how long requests may fail before a command gives up. It outlasts a failover.
+	// outageMax is how long a command retries failing requests before it gives up. It is longer than a failover
+	// takes.
 	outageMax = time.Minute
 )
 
-// conn sends all requests to one broker while that works, so that the metadata does not go back in time.
+// conn sends all requests to the same broker until one fails. Another broker's metadata could be older than
+// what the command has already seen.
 type conn struct {
 	client *kgo.Client
 	live   []int32   // live brokers; requests go to the first
@@ -77,7 +79,7 @@ func (c *conn) retry(ctx context.Context, step func() error) error {
 	}
 }
 
-// sleep reports false if the context ends first.
+// sleep waits for d and returns true. It returns false if ctx ends first.
 func sleep(ctx context.Context, d time.Duration) bool {
 	select {
 	case <-ctx.Done():
@@ -87,8 +89,8 @@ func sleep(ctx context.Context, d time.Duration) bool {
 	}
 }
 
-// setBrokerConfig sets a dynamic broker setting, or removes it if value is nil. An empty broker selects the
-// cluster-wide default.
+// setBrokerConfig sets a dynamic broker setting, or removes it if value is nil. `broker` is a broker ID, or ""
+// for the cluster-wide default.
 func (c *conn) setBrokerConfig(ctx context.Context, broker, name string, value *string) error {
 	change := kmsg.IncrementalAlterConfigsRequestResourceConfig{Name: name, Value: value}
 	if value == nil {

@@ -84,8 +84,8 @@ func (j *decommission) checkIDs(v *view) error {
 	return nil
 }
 
-// checkNoneHidden fails if a broker has topics that the user cannot see, because the command would wrongly
-// report it as empty.
+// checkNoneHidden fails if a broker in j.ids has topics that the user is not authorized to describe. The
+// command would leave those topics in place and wrongly report the broker as empty.
 func (j *decommission) checkNoneHidden(ctx context.Context, r *runner, v *view) error {
 	listed := func(topic string) bool {
 		_, found := slices.BinarySearchFunc(v.partitions, topic, func(p *partition, t string) int { return strings.Compare(p.Topic, t) })
@@ -133,8 +133,8 @@ func (j *decommission) end(_ context.Context, _ *runner, v *view) (string, error
 	return strings.Join(lines, "\n"), nil
 }
 
-// checkNoneLeft fails if needsMove is true for any partition. Once the plan is empty, that can only be a
-// partition without a leader to copy from.
+// checkNoneLeft fails if needsMove is true for any partition. It is called when no more moves can be planned,
+// so such a partition must lack a leader to copy from.
 func (v *view) checkNoneLeft(needsMove func(*partition) bool) error {
 	var left []placement.Partition
 	for _, p := range v.partitions {

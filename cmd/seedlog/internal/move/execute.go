@@ -44,7 +44,8 @@ func (r *runner) execute(ctx context.Context, moves []placement.Move) error {
 	return nil
 }
 
-// awaitOthers waits for reassignments that this run did not start, however they end.
+// awaitOthers waits for reassignments that this run did not start. It is not an error if they are cancelled or
+// replaced.
 func (r *runner) awaitOthers(ctx context.Context, moves []placement.Move) error {
 	progress := newProgress(r.notes, moves)
 	defer progress.close()

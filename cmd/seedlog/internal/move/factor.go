@@ -13,7 +13,7 @@ import (
 	"seedlog/node/placement"
 )
 
-// SetReplicationFactor gives every partition of a topic a number of replicas.
+// SetReplicationFactor adds or removes replicas until every partition of the topic has `factor` of them.
 func (f *Flags) SetReplicationFactor(c *cobra.Command, client *cli.ClientFlags, topic string, factor int) error {
 	if factor < 1 {
 		return cli.Usagef("--replication-factor must be at least 1")

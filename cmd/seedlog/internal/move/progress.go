@@ -14,7 +14,8 @@ import (
 	"seedlog/node/placement"
 )
 
-// lineEvery is the pause between two lines of progress where there is no terminal.
+// lineEvery is the interval between progress lines, which replace the progress bar if the output is not a
+// terminal.
 const lineEvery = 5 * time.Second
 
 // progress shows a bar on a terminal, and prints lines elsewhere.

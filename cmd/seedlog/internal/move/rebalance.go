@@ -41,8 +41,8 @@ The command copies as few replicas as it can and waits until they are in sync. R
 
 type rebalance struct {
 	excluded []string
-	skipped  int // partitions that are not fully in sync
-	spared   int // partitions that would refuse writes while they are copied
+	skipped  int // partitions left in place because they are not fully in sync
+	spared   int // partitions left in place because they would refuse writes while being copied
 }
 
 func (j *rebalance) plan(ctx context.Context, r *runner, v *view) (placement.Plan, error) {
@@ -78,7 +78,8 @@ func (j *rebalance) awaits(p *partition) bool { return !slices.Contains(j.exclud
 
 func (*rebalance) begin(context.Context, *runner) error { return nil }
 
-// end elects the preferred leaders. Those that are not in sync are left to the controller.
+// end elects the preferred leaders. A preferred replica that is not in sync yet is left for the controller to
+// elect later.
 func (j *rebalance) end(ctx context.Context, r *runner, v *view) (string, error) {
 	req := kmsg.NewPtrElectLeadersRequest()
 	req.TimeoutMillis = int32(requestTimeout.Milliseconds() / 2)

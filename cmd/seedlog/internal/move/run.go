@@ -54,9 +54,10 @@ func (f *Flags) check(c *cobra.Command) error {
 type job interface {
 	// plan returns the remaining moves, or an error if the job cannot be done.
 	plan(ctx context.Context, r *runner, v *view) (placement.Plan, error)
-	// awaits reports whether a reassignment in progress must finish first.
+	// awaits reports whether the job must wait for p's reassignment in progress before it starts its own moves.
 	awaits(p *partition) bool
-	// begin runs once the first plan is accepted, and end after the last move. Neither runs in a dry run.
+	// begin is called when the first plan has passed the safety checks. The method `end` is called after the last
+	// move. Neither is called in a dry run.
 	begin(ctx context.Context, r *runner) error
 	end(ctx context.Context, r *runner, v *view) (summary string, err error)
 }
@@ -68,7 +69,7 @@ type runner struct {
 	job job
 	// once limits the job to one plan. Replanning might never end while partition sizes keep changing.
 	once         bool
-	minISRHidden bool // the user may not read the topics' settings
+	minISRHidden bool // the user is not authorized to read the topics' settings
 	done         []placement.Move
 }
 

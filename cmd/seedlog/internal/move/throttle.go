@@ -16,7 +16,8 @@ import (
 // throttle that an operator has set, and can safely remove one that an earlier run left behind.
 const throttleSetting = "reassignment.throttled.rate.override"
 
-// cleanUpMax is the timeout for removing the throttle, which also happens after Ctrl-C.
+// cleanUpMax is the timeout for removing the throttle. It is separate from the command's context, because the
+// removal also runs after Ctrl-C.
 const cleanUpMax = 10 * time.Second
 
 // checkThrottleSupport refuses --throttle if a broker that can receive replicas would ignore it.
@@ -52,8 +53,9 @@ func (r *runner) throttled(ctx context.Context) (set bool, err error) {
 	return set, err
 }
 
-// ThrottleWarnings returns a warning if throttleSetting is set. An interrupted command leaves it behind, and
-// it then slows every reassignment. It returns nothing if the user may not read the brokers' settings.
+// ThrottleWarnings returns a warning if throttleSetting is set. An interrupted command leaves that setting
+// behind, which slows every later reassignment. The result is empty if the user is not authorized to read the
+// brokers' settings.
 func ThrottleWarnings(ctx context.Context, cl *kgo.Client) []string {
 	ctx, cancel := context.WithTimeout(ctx, cli.BrokerTimeout)
 	defer cancel()
@@ -82,8 +84,8 @@ func (r *runner) removeThrottle(ctx context.Context, finished bool) error {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), cleanUpMax)
 	defer cancel()
 	if r.throttle == 0 {
-		// Ignore the error: a user who may not read the brokers' settings cannot have set the throttle in an earlier
-		// run.
+		// Ignore the error: a user who is not authorized to read the brokers' settings cannot have set the throttle in
+		// an earlier run.
 		if set, _ := r.throttled(ctx); !set {
 			return nil
 		}

@@ -173,8 +173,9 @@ func partitionsOf(metadata *kmsg.MetadataResponse, moving []kmsg.ListPartitionRe
 	return byKey, nil
 }
 
-// compute plans moves onto the brokers that are not in leaving. adjust is called for each partition to edit
-// the planner's input. A partition without a leader never moves, because there is nothing to copy from.
+// compute plans moves onto all brokers except those listed in `leaving`. The callback `adjust` can edit the
+// planner's input for each partition. A partition without a leader never moves, because there is nothing to
+// copy from.
 func (v *view) compute(leaving []int32, o placement.Options, adjust func(*partition, *placement.Partition)) placement.Plan {
 	var brokers []placement.Broker
 	for _, b := range v.brokers {
@@ -191,7 +192,7 @@ func (v *view) compute(leaving []int32, o placement.Options, adjust func(*partit
 	return placement.Compute(brokers, partitions, o)
 }
 
-// checkSpace refuses a plan after which a broker would have more bytes than fit.
+// checkSpace fails if the plan would add more data to a broker than it has free disk space for.
 func (v *view) checkSpace(plan placement.Plan) error {
 	growth := map[int32]int64{}
 	for _, m := range plan.Moves {

@@ -14,9 +14,9 @@ import (
 	"seedlog/node/placement"
 )
 
-// movesPauseWrites reports whether a partition may refuse writes during a reassignment. That can happen if a
-// broker counts replicas that are still being added when it applies min.insync.replicas. The controller rules
-// it out by returning meta.WritableMovesTag.
+// movesPauseWrites reports whether, on this cluster, a partition might refuse writes during a reassignment.
+// That can happen if a broker counts replicas that are still being added when it applies min.insync.replicas.
+// A controller whose response has the tagged field meta.WritableMovesTag guarantees that it does not happen.
 func (r *runner) movesPauseWrites(ctx context.Context) (pause bool, err error) {
 	req := kmsg.NewPtrListPartitionReassignmentsRequest()
 	req.TimeoutMillis, req.Topics = int32(requestTimeout.Milliseconds()/2), []kmsg.ListPartitionReassignmentsRequestTopic{}
@@ -31,7 +31,7 @@ func (r *runner) movesPauseWrites(ctx context.Context) (pause bool, err error) {
 }
 
 // readMinISR returns min.insync.replicas of the topics. It returns nothing if movesPauseWrites is false. If
-// the user may not read the setting, it also returns nothing, and warns once.
+// the user is not authorized to read the setting, it also returns nothing, and warns once.
 func (r *runner) readMinISR(ctx context.Context, topics []string) (minISR map[string]int, err error) {
 	if r.minISRHidden {
 		return nil, nil

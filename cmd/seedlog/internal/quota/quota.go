@@ -120,7 +120,8 @@ func (in *invocation) alter(ops []kadm.AlterClientQuotaOp) error {
 	})
 }
 
-// entity maps entity types to names; nil is the default.
+// entity maps quota entity types, such as "user", to names. A nil name stands for the default entity of that
+// type.
 type entity map[string]*string
 
 func entityOf(parts kadm.ClientQuotaEntity) entity {

@@ -60,8 +60,9 @@ The plan holds secrets, such as SCRAM credentials.`,
 	return c
 }
 
-// checkFormerNodesStopped fails if the former address of a lost or moved node accepts connections. With force it removes
-// such addresses from the plan, so that apply does not check them either.
+// checkFormerNodesStopped fails if the former address of a lost or moved node accepts connections. If force is
+// set, it instead removes such addresses from the plan, so that `quorum recover apply` does not check them
+// either.
 func checkFormerNodesStopped(p *quorum.RecoveryPlan, force bool) error {
 	found := listening(p.FormerAddresses)
 	if len(found) > 0 && !force {

@@ -142,7 +142,7 @@ func readJSON(path string, v any) error {
 	return nil
 }
 
-// writeJSON creates a file that only its owner can read. It never replaces one.
+// writeJSON writes v to a new file that only its owner can read. It fails if the file already exists.
 func writeJSON(path string, v any) error {
 	f, err := os.OpenFile(path, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o600)
 	if err != nil {

@@ -34,8 +34,8 @@ func StartBroker(dir string, settings ...string) (*Broker, error) {
 	return StartBrokerUnder(nil, dir, settings...)
 }
 
-// StartBrokerUnder is like StartBroker, but runs the broker through the command wrap, which must exec its
-// arguments.
+// StartBrokerUnder is like StartBroker, but puts `wrap` in front of the broker's command line. That wrapper
+// command must exec its arguments.
 func StartBrokerUnder(wrap []string, dir string, settings ...string) (*Broker, error) {
 	self, err := os.Executable()
 	if err != nil {
@@ -53,7 +53,8 @@ func StartBrokerUnder(wrap []string, dir string, settings ...string) (*Broker, e
 	return RunBroker(addr, dir, args)
 }
 
-// RunBroker starts the command args, which must run a broker at addr with its data in dir.
+// RunBroker starts a process with the command line in args. The command must run a broker at addr with its
+// data in dir.
 func RunBroker(addr, dir string, args []string) (*Broker, error) {
 	log := dir + ".stderr"
 	if err := os.WriteFile(log, nil, 0o666); err != nil { // discards the log of an earlier start
@@ -110,7 +111,7 @@ func (b *Broker) CPU() (time.Duration, error) {
 	if err != nil {
 		return 0, err
 	}
-	// The name, in parentheses, may have spaces in it.
+	// Skip past the process name, which is in parentheses and may contain spaces.
 	_, rest, ok := strings.Cut(string(text), ") ")
 	fields := strings.Fields(rest)
 	if !ok || len(fields) < 13 {

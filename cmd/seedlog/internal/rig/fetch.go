@@ -31,8 +31,9 @@ func (c *Conn) fetchFrame(topic string, maxBytes int32) (frame []byte, offsetAt 
 	panic("the fetch offset is not in the frame")
 }
 
-// Fetch reads the partition from its start with n requests, of which inFlight are outstanding. Each must
-// return pieceBytes bytes with the given number of records, which are discarded.
+// Fetch reads the topic's only partition from its start with n requests, keeping inFlight of them outstanding.
+// Each response must carry pieceBytes bytes of batches, which are discarded. The fetch offset advances by
+// `records` per request.
 func (c *Conn) Fetch(topic string, n, pieceBytes, records, inFlight int) error {
 	frame, at := c.fetchFrame(topic, int32(pieceBytes))
 	next := 0

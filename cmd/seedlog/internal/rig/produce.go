@@ -55,7 +55,7 @@ func NewProduceReply(topic string) ProduceReply {
 	return ProduceReply{codeAt: at}
 }
 
-// Check returns the base offset of the batch.
+// Check validates the Produce response b, and returns the base offset that the broker assigned to the batch.
 func (p *ProduceReply) Check(b []byte) (int64, error) {
 	if len(b) < p.codeAt+10 {
 		return 0, fmt.Errorf("reply of %d bytes", len(b))
@@ -70,8 +70,8 @@ func (p *ProduceReply) Check(b []byte) (int64, error) {
 	return int64(binary.BigEndian.Uint64(b[p.codeAt+2:])), nil
 }
 
-// Produce sends the frame n times with inFlight requests outstanding, and checks that offsets ascend by the
-// number of records.
+// Produce sends the frame n times with inFlight requests outstanding. It checks that each response's base
+// offset exceeds the previous one by `records`, the number of records in the frame.
 func (c *Conn) Produce(topic string, frame []byte, n, records, inFlight int) error {
 	slots := make(chan struct{}, inFlight)
 	readerDone := make(chan struct{})

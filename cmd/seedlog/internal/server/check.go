@@ -69,7 +69,7 @@ Nothing is written or locked, so the node may be running. The exit code is 1 if 
 	return c
 }
 
-// inspectDirs runs the checks that need no settings.
+// inspectDirs runs the checks of `storage check` that need only the directories, not the node's settings.
 func inspectDirs(t *task.T, d disk.Disk, dirs []string) (*quorum.Inspection, error) {
 	var metadataDir string
 	for _, dir := range dirs {

@@ -53,9 +53,9 @@ Directories that are not formatted yet are formatted with CLUSTER_ID.`,
 			for _, name := range in.UTF8 {
 				warnOfUTF8(log, name)
 			}
-			cfg, err := f.Load(slog.New(slog.DiscardHandler)) // run logs the warnings
+			cfg, err := f.Load(slog.New(slog.DiscardHandler)) // discard the warnings here, because f.run logs them
 			if err != nil {
-				_, _ = f.Load(log) // log the warnings, because an unknown name may be the cause
+				_, _ = f.Load(log) // load again to log the warnings, because a misspelt setting may have caused err
 				return err
 			}
 			if err := formatVolume(c.OutOrStdout(), cfg, in, quorumWait); err != nil {

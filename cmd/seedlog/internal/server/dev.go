@@ -25,7 +25,7 @@ import (
 	"seedlog/cmd/seedlog/internal/cli"
 )
 
-// DevFlags describe a cluster on this machine.
+// DevFlags holds the flags of `seedlog dev`, which runs a cluster on this machine.
 type DevFlags struct {
 	Nodes   int
 	Dir     string
@@ -212,7 +212,7 @@ func format(nodes []*devNode) error {
 	return nil
 }
 
-// supervise runs the node until ctx ends, and restarts it after the pause if it dies.
+// supervise runs the node until ctx ends. If the node dies, supervise waits for `pause` and restarts it.
 func (n *devNode) supervise(ctx context.Context, stderr *syncPrinter, pause time.Duration) error {
 	for {
 		began := time.Now()
@@ -260,8 +260,9 @@ func (n *devNode) log() string { return filepath.Join(n.Dir, "log") }
 // runOnce runs the node's process until it exits. When ctx ends, it stops the process cleanly.
 func (n *devNode) runOnce(ctx context.Context, stderr *syncPrinter) error {
 	cmd := exec.Command(n.self, "start", "--config", n.File)
-	// The node has its own process group, so Ctrl-C reaches only this process, which then stops it. The kernel
-	// also sends the node SIGTERM when the starting thread ends, so that thread stays locked until the node exits.
+	// The node has its own process group, so Ctrl-C reaches only this process, which then stops the node. The
+	// kernel also sends the node SIGTERM when the OS thread that started it ends. Lock this goroutine to that
+	// thread to keep the thread alive until the node exits.
 	runtime.LockOSThread()
 	defer runtime.UnlockOSThread()
 	cmd.SysProcAttr = child.Attributes(syscall.SIGTERM)
@@ -282,7 +283,8 @@ func (n *devNode) runOnce(ctx context.Context, stderr *syncPrinter) error {
 	return err
 }
 
-// announce waits until every broker lists all others, and prints bootstrap.servers.
+// announce waits until every broker's metadata lists all brokers, and then prints the bootstrap.servers value
+// for clients.
 func (f *DevFlags) announce(ctx context.Context, c *cobra.Command, stderr *syncPrinter, nodes []*devNode) error {
 	var brokers []string
 	for _, n := range nodes {

@@ -20,7 +20,7 @@ import (
 	"seedlog/cmd/seedlog/internal/cli"
 )
 
-// reportTimeout is how long the report waits for partitions to get a leader.
+// reportTimeout is how long printReport waits for partitions to get a leader.
 const reportTimeout = 10 * time.Second
 
 type chaosFlags struct {
@@ -104,7 +104,7 @@ func (f *DevFlags) runChaos(ctx context.Context, c *cobra.Command, nodes []*devN
 	if err == nil {
 		err = f.chaos.injectAndReport(ctx, c, cluster)
 	} else if errors.Is(err, context.Canceled) {
-		err = nil // a signal, or a failure that Stop returns
+		err = nil // the cause is a signal, or a node failure that the cluster's Stop method returns
 	}
 	return errors.Join(cluster.Stop(), err)
 }
@@ -120,7 +120,8 @@ func (f *chaosFlags) injectAndReport(ctx context.Context, c *cobra.Command, clus
 	return errors.Join(err, printReport(c.OutOrStdout(), cluster, ended))
 }
 
-// printReport returns an error if there are findings.
+// printReport prints what the audit of client traffic found during a --chaos run (see package audit). It
+// returns an error if there are any findings.
 func printReport(out io.Writer, cluster *testcluster.Cluster, ended time.Time) error {
 	cluster.AwaitTransactions(ended)
 	ctx, cancel := context.WithTimeout(context.Background(), reportTimeout)

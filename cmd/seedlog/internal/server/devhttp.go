@@ -12,14 +12,14 @@ const (
 	anyLoopbackPort = "127.0.0.1:0"
 )
 
-// httpAddresses returns the HTTP address of each node, counting ports up from first.
-// If first is empty or has port 0, all nodes get it unchanged.
+// httpAddresses returns the HTTP address of each node. Node 1 gets the address `first`, and the others get the
+// following ports. If `first` is empty or has port 0, all nodes get it unchanged.
 func httpAddresses(first string, nodes int) ([]string, error) {
 	addresses := make([]string, nodes)
 	if first == "" {
 		return addresses, nil
 	}
-	host, portText, _ := net.SplitHostPort(first) // an error leaves no port
+	host, portText, _ := net.SplitHostPort(first) // after an error portText is empty, so Atoi fails
 	port, err := strconv.Atoi(portText)
 	if err != nil || port < 0 || port > 65536-nodes {
 		return nil, cli.Usagef("--http %q: want host:port, with room for %d consecutive ports", first, nodes)

@@ -16,12 +16,12 @@ import (
 // anonymous is the principal of a connection without TLS or SASL.
 const anonymous = "User:ANONYMOUS"
 
-// checkSuperUsers refuses the settings of a new cluster whose nodes could never elect a leader: until a
-// controller has loaded the ACLs from the quorum, it serves only super users.
+// checkSuperUsers fails if a new cluster has an authorizer but its nodes are not super users. Such nodes could
+// never elect a leader: until a controller has loaded the ACLs from the quorum, it serves only super users.
 func checkSuperUsers(nodes []*devNode) error {
 	cfg, err := (&NodeFlags{file: nodes[0].File}).Load(slog.New(slog.DiscardHandler))
 	if err != nil || len(nodes) == 1 || !cfg.Authorizer.Enabled || slices.Contains(cfg.Authorizer.SuperUsers, anonymous) {
-		return nil // formatting reports the error
+		return nil // an error from Load is reported later, when the nodes are formatted
 	}
 	if slices.ContainsFunc(cfg.ControllerListeners, func(name string) bool { return cfg.Protocol(name) != config.Plaintext }) {
 		return nil
@@ -32,7 +32,8 @@ func checkSuperUsers(nodes []*devNode) error {
 // devReportEvery is how often `seedlog dev` prints why the cluster is not ready.
 const devReportEvery = 10 * time.Second
 
-// reportNotReady repeats the last warning of each node, which the terminal does not show otherwise.
+// reportNotReady prints the latest warnings from each node's log file, because the nodes do not log to the
+// terminal.
 func reportNotReady(stderr *syncPrinter, nodes []*devNode, waited time.Duration) {
 	stderr.printf("the cluster is not ready after %v\n", waited.Round(time.Second))
 	for _, n := range nodes {

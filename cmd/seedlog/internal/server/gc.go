@@ -11,8 +11,8 @@ import (
 const gcHeadroomBytes = 16 << 20
 
 // gcPercent returns the GOGC value for a heap size. It lets a small heap triple, which saves collections, and
-// a large one grow by half. That suffices because a large heap is mostly long-lived partitions and groups, and
-// the data path allocates little.
+// a large one grow by half. Half is enough, because a large heap is mostly long-lived partitions and groups,
+// and the data path allocates little.
 func gcPercent(liveBytes uint64) int {
 	return int(min(max(100*gcHeadroomBytes/max(liveBytes, 1), 50), 200))
 }

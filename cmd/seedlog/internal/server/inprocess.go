@@ -12,8 +12,8 @@ import (
 	"seedlog/node/config"
 )
 
-// RunInProcess runs a node in this process until fn returns. The change functions may modify its host before
-// it starts.
+// RunInProcess runs a node in this process until fn returns. Each function in `change` is applied to the
+// node.Host before the node starts.
 func RunInProcess(dir string, fn func(addr string) error, change ...func(*node.Host)) error {
 	props := map[string]string{"listeners": "PLAINTEXT://127.0.0.1:0", "log.dirs": dir, "offsets.topic.replication.factor": "1"}
 	cfg, _, err := config.Parse(props)

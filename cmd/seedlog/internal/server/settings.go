@@ -33,7 +33,7 @@ var quickStart = map[string]string{
 type NodeFlags struct {
 	file, dataDir, listen string
 	set                   []string
-	// base, if set, takes the place of the file and of the quick-start values.
+	// base, if set, supplies the settings instead of the properties file or quickStart.
 	base map[string]string
 	// source is the file that the settings were read from, or nil.
 	source *cli.PropertiesFile
@@ -48,7 +48,8 @@ func (f *NodeFlags) Register(c *cobra.Command) {
 	c.Flags().Var(c.Flags().Lookup("set").Value, "override", "the same as --set")
 }
 
-// properties joins the quick-start values or the file with the flags.
+// properties returns the node's settings. It starts from f.base, the properties file or quickStart, and
+// applies the command-line flags on top.
 func (f *NodeFlags) properties() (map[string]string, error) {
 	props := make(map[string]string)
 	if f.base != nil {
@@ -115,7 +116,8 @@ func warnOfUTF8(log *slog.Logger, name string) {
 	log.Warn("setting is read as UTF-8, but Kafka reads ISO-8859-1", "name", name, "remedy", `write \uXXXX escapes, which both read alike`)
 }
 
-// checkHTTPAddress checks the form of the address, because `storage check` does not bind it.
+// checkHTTPAddress checks the syntax of http.address. Otherwise `storage check`, which never binds the
+// address, would miss a malformed one.
 func checkHTTPAddress(addr string) error {
 	if addr == "" {
 		return nil

@@ -9,7 +9,7 @@ import (
 	"testing"
 )
 
-// loadFile returns the log and the error of loading a properties file.
+// loadFile loads text as a properties file, and returns the log output and the error as one string.
 func loadFile(t *testing.T, text string) string {
 	f := NodeFlags{file: filepath.Join(t.TempDir(), "server.properties")}
 	if err := os.WriteFile(f.file, []byte(text), 0o600); err != nil {

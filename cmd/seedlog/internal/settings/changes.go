@@ -117,8 +117,7 @@ func (ch Changes) checkDeletions(ctx context.Context, cl *kgo.Client, r Resource
 	return nil
 }
 
-// WarnNoEffect warns of the changed settings that have no effect at all, or that take effect only after a
-// restart.
+// WarnNoEffect warns about each setting in ch that Seedlog ignores, or that takes effect only after a restart.
 func (ch Changes) WarnNoEffect(w io.Writer, kind kmsg.ConfigResourceType) {
 	for _, name := range cli.SortedKeys(ch) {
 		if d := definition(kind, name); ch[name] != nil && d != nil && d.Status != config.Supported {

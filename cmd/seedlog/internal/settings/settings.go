@@ -22,7 +22,8 @@ func Command() *cobra.Command {
 	return cli.Family("config", "Describe and alter the settings of brokers, topics and groups", describeCommand(), alterCommand())
 }
 
-// Resource is a topic, a group, a broker or its loggers. A broker without a name is the default of all brokers.
+// Resource is a topic, a group, a broker or a broker's loggers. A broker resource with an empty Name stands
+// for the cluster-wide broker defaults.
 type Resource struct {
 	Type kmsg.ConfigResourceType
 	Name string
@@ -96,7 +97,8 @@ type described struct {
 	Documentation string  `json:"documentation"`
 }
 
-// note returns the broker's statement that the setting has no effect, or "".
+// note returns the first sentence of the setting's documentation if it says that the setting has no effect,
+// and otherwise "".
 func (d described) note() string {
 	if !strings.HasPrefix(d.Documentation, config.NoEffectPrefix) {
 		return ""

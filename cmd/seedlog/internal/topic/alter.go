@@ -69,7 +69,8 @@ func topicAlter() *cobra.Command {
 	return c
 }
 
-// alterTopic validates the partition count first, so that an invalid command changes nothing.
+// alterTopic changes a topic's settings and, unless partitions is 0, its partition count. It validates the
+// count first, so that an invalid command changes nothing.
 func alterTopic(ctx context.Context, cl *kgo.Client, name string, partitions int, changes settings.Changes) error {
 	grow := func(update func(context.Context, int, ...string) (kadm.CreatePartitionsResponses, error)) error {
 		if partitions == 0 {

@@ -114,10 +114,11 @@ func describeTopics(ctx context.Context, cl *kgo.Client, names []string, warning
 	return all, ctx.Err()
 }
 
-// orEmpty makes a list that is [] in JSON, not null.
+// orEmpty returns a non-nil copy of ids, so that an empty list is [] in JSON rather than null.
 func orEmpty(ids []int32) []int32 { return append([]int32{}, ids...) }
 
-// warnOfUnknownOffsets prints one line for each error.
+// warnOfUnknownOffsets warns of partitions whose end offset could not be read. It prints one line per distinct
+// error.
 func warnOfUnknownOffsets(w io.Writer, topics kadm.TopicDetails, ends kadm.ListedOffsets) {
 	byError := map[string][]string{}
 	for _, t := range topics.Sorted() {
@@ -132,7 +133,8 @@ func warnOfUnknownOffsets(w io.Writer, topics kadm.TopicDetails, ends kadm.Liste
 	}
 }
 
-// addEligible reads the eligible leader replicas, which only a degraded partition can have.
+// addEligible fills in the eligible leader replicas. It queries only topics with an offline or
+// under-replicated partition, because other partitions have none.
 func addEligible(ctx context.Context, cl *kgo.Client, all []described) error {
 	degraded := map[string][]describedPart{}
 	for _, d := range all {

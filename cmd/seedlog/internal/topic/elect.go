@@ -89,7 +89,7 @@ func electionSet(args []string, topic string, partitions []int32, all bool) (kad
 	return set, nil
 }
 
-// addAll adds every partition of the named topics.
+// addAll extends `set` to every partition of the topics that it already names.
 func addAll(ctx context.Context, a *kadm.Client, set kadm.TopicsSet) error {
 	topics, err := a.ListTopicsWithInternal(ctx, set.Topics()...)
 	if err == nil {

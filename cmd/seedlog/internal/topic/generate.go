@@ -78,7 +78,8 @@ func assignmentOf(topics kadm.TopicDetails, moving kadm.ListPartitionReassignmen
 	return now
 }
 
-// spreadOver returns a plan for all partitions. Each keeps its number of replicas.
+// spreadOver returns a plan that spreads r's partitions over the brokers, without changing their replication
+// factors.
 func (r *reassignment) spreadOver(brokers []placement.Broker) (*reassignment, error) {
 	var partitions []placement.Partition
 	for _, p := range r.Partitions {

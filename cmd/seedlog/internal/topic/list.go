@@ -21,8 +21,8 @@ type listedMove struct {
 	Removing  []int32 `json:"removing"`
 }
 
-// listMoves lists the reassignments in progress, of all topics if partitions is nil. It times out early if no
-// controller responds.
+// listMoves lists the reassignments in progress for the given partitions, or for all topics if partitions is
+// nil. It gives up after cli.ListTimeout if no controller responds.
 func listMoves(ctx context.Context, a *kadm.Client, partitions kadm.TopicsSet) (kadm.ListPartitionReassignmentsResponses, error) {
 	ctx, cancel := context.WithTimeout(ctx, cli.ListTimeout)
 	defer cancel()

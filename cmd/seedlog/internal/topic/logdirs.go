@@ -26,7 +26,7 @@ type dirMove struct {
 	target            string
 
 	targetOnline bool
-	current      string // "" if the broker does not have the replica yet
+	current      string // the replica's present directory, or "" if the broker does not have the replica yet
 	moving       bool
 }
 
@@ -87,7 +87,8 @@ func (m *dirMove) moveTo(ctx context.Context, a *kadm.Client, dir string) error 
 	}
 }
 
-// startDirMoves throttles the brokers, if the rate is positive, and starts the moves.
+// startDirMoves starts the moves between log directories. If bytesPerSecond is positive, it first sets that
+// throttle on each broker involved.
 func startDirMoves(ctx context.Context, a *kadm.Client, moves []dirMove, bytesPerSecond int64) error {
 	throttled := map[int32]bool{}
 	for _, m := range moves {

@@ -20,8 +20,8 @@ const planMaxBytes = 64 << 20
 // anyDir in log_dirs leaves the choice of directory to the broker.
 const anyDir = "any"
 
-// parsePlan is stricter than encoding/json, which would read a misspelt, missing or null
-// partition as partition 0.
+// parsePlan parses a reassignment file. It is stricter than encoding/json, which would read a misspelt,
+// missing or null "partition" field as partition 0.
 func parsePlan(text []byte) (*reassignment, error) {
 	text = cli.ToUTF8(text)
 	var raw json.RawMessage

@@ -214,8 +214,8 @@ func (f *reassignFlags) runExecute(ctx context.Context, c *cobra.Command, a *kad
 	return f.Print(c, map[string]int{"partitions": len(plan.Partitions)}, "Began to move %d partitions.\n", len(plan.Partitions))
 }
 
-// checkBrokers refuses a plan that names an unregistered broker. The controller would refuse only
-// that partition and move the others.
+// checkBrokers refuses the whole plan if it names an unregistered broker. The controller would refuse only the
+// partitions assigned to that broker, and move the others.
 func (r *reassignment) checkBrokers(ctx context.Context, cl *kgo.Client) error {
 	req := kmsg.NewPtrDescribeClusterRequest()
 	req.IncludeFencedBrokers = true

@@ -32,8 +32,8 @@ func TestPlansThatAreRefused(t *testing.T) {
 	}
 }
 
-// A topic's throttle stays while any of its partitions moves. The brokers' rates stay while any partition at
-// all moves.
+// A topic's lists of throttled replicas are kept while any of its partitions is moving. The brokers' throttle
+// rates are kept while any partition in the cluster is moving.
 func TestAThrottleStaysWhileItIsNeeded(t *testing.T) {
 	plan := &reassignment{Partitions: []reassignPart{{Topic: "b"}, {Topic: "a", Partition: 0}, {Topic: "a", Partition: 1}}}
 	under := func(topics ...string) kadm.ListPartitionReassignmentsResponses {
@@ -60,8 +60,8 @@ func TestAThrottleStaysWhileItIsNeeded(t *testing.T) {
 	}
 }
 
-// A topic's throttled replicas also cover its other moves in progress. A replica that is still being added
-// counts as a target, not as a source.
+// A topic's lists of throttled replicas must also cover its moves in progress that are not part of the plan. A
+// replica that is still being added counts as a target, not as a source.
 func TestAThrottleIncludesMovesInProgress(t *testing.T) {
 	plan := &reassignment{Partitions: []reassignPart{{Topic: "a", Partition: 0, Replicas: []int32{2, 3}}, {Topic: "a", Partition: 1, Replicas: []int32{3}}}}
 	now := &reassignment{Partitions: []reassignPart{{Topic: "a", Partition: 0, Replicas: []int32{2, 1}}, {Topic: "a", Partition: 1, Replicas: []int32{1}}}}

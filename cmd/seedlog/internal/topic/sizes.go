@@ -35,8 +35,8 @@ func (s *tierSizes) columns() string {
 // sizesTimeout bounds the wait for a broker that is down and not fenced yet.
 const sizesTimeout = 3 * time.Second
 
-// addSizes asks the leaders of tiered partitions for their sizes. Those stay unknown if a leader does not
-// respond, or the user may not describe the cluster.
+// addSizes asks the leaders of tiered partitions for the partitions' sizes. A size stays unknown if the leader
+// does not respond, or the user is not authorized to describe the cluster.
 func addSizes(ctx context.Context, cl *kgo.Client, all []described) {
 	type replica struct {
 		topic             string

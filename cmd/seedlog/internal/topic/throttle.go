@@ -25,9 +25,9 @@ const (
 	followerReplicas = "follower.replication.throttled.replicas"
 )
 
-// throttledMoves returns the sources and targets of the moves that the throttle must cover. These include the moves
-// already in progress in the plan's topics, because those topics' settings are replaced. A replica that is
-// still being added is not a source.
+// throttledMoves returns the sources and targets of the moves that the throttle must cover. These include the
+// moves already in progress in the plan's topics, because setThrottle overwrites each topic's lists of
+// throttled replicas. A replica that is still being added is not a source.
 func (r *reassignment) throttledMoves(now *reassignment, moving kadm.ListPartitionReassignmentsResponses) (from, to *reassignment) {
 	from, to = &reassignment{}, &reassignment{Partitions: slices.Clone(r.Partitions)}
 	without := func(all, some []int32) []int32 {
@@ -100,8 +100,8 @@ func setConfig(name, value string) kadm.AlterConfig {
 }
 
 // removableThrottles returns the plan's topics that have no moves in progress, and so need no throttle. The
-// result brokers reports whether the brokers' rates can be removed too. All moves share those, so it requires
-// that nothing in the cluster is moving.
+// second result reports whether the brokers' throttle rates can be removed too. All moves share those rates,
+// so it is true only if nothing in the cluster is moving.
 func (r *reassignment) removableThrottles(under kadm.ListPartitionReassignmentsResponses) (topics []string, brokers bool) {
 	topics = slices.DeleteFunc(r.set().Topics(), func(topic string) bool { return len(under[topic]) > 0 })
 	slices.Sort(topics)

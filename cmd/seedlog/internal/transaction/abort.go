@@ -54,8 +54,9 @@ With --topic, --partition and --start-offset, a hanging transaction is aborted o
 	return c
 }
 
-// abortByID aborts the open transaction of id by fencing its producer with InitProducerId. After a plain
-// EndTxn, a producer on version 1 of the transaction protocol could go on and commit the rest of its records.
+// abortByID aborts the open transaction of a transactional ID by fencing its producer with InitProducerId.
+// EndTxn would not be enough: a producer on version 1 of the transaction protocol could go on and commit the
+// rest of its records.
 func abortByID(ctx context.Context, cl *kgo.Client, id string) error {
 	t, err := describeTxn(ctx, kadm.NewClient(cl), id)
 	if err != nil {

@@ -99,7 +99,7 @@ func describeCommand() *cobra.Command {
 					return err
 				}
 				d := newDescription(t)
-				d.Open, err = findOpen(ctx, cl, t.Topics) // an offline partition does not hide the rest
+				d.Open, err = findOpen(ctx, cl, t.Topics) // even on an error, such as an offline partition, the other partitions are listed
 				d.Open = slices.DeleteFunc(d.Open, func(o openTxn) bool { return o.ProducerID != d.ProducerID })
 				return errors.Join(printDescription(c, &f, d), err)
 			})

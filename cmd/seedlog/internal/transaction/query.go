@@ -23,8 +23,8 @@ const idsPerRequest = 1000
 
 const stateTopic = "__transaction_state"
 
-// listTxns describes the transactional ids that pass the filters, sorted. With an error it returns
-// those of the coordinators that responded.
+// listTxns describes the transactional IDs that match producerIDs and states, in sorted order. If some
+// coordinators fail, it returns an error together with the results from the others.
 func listTxns(ctx context.Context, a *kadm.Client, producerIDs []int64, states []string) (txns []kadm.DescribedTransaction, failed error) {
 	limited, cancel := context.WithTimeout(ctx, cli.ListTimeout)
 	defer cancel()
@@ -35,7 +35,7 @@ func listTxns(ctx context.Context, a *kadm.Client, producerIDs []int64, states [
 		for _, t := range described.Sorted() {
 			if t.Err == nil {
 				txns = append(txns, t)
-			} else if failed == nil && !errors.Is(t.Err, kerr.TransactionalIDNotFound) { // it may have just expired
+			} else if failed == nil && !errors.Is(t.Err, kerr.TransactionalIDNotFound) { // an ID may have expired since it was listed
 				failed = fmt.Errorf("transactional id %q: %w", t.TxnID, t.Err)
 			}
 		}
@@ -61,7 +61,7 @@ type openTxn struct {
 	ID            string `json:"transactionalId,omitempty"`
 	// HoldsLSO is set for the partition's oldest transaction: read_committed consumers stop there.
 	HoldsLSO bool `json:"holdsLastStableOffset"`
-	// Hanging is set if no coordinator will write its marker.
+	// Hanging is set if no coordinator will ever write the transaction's commit or abort marker.
 	Hanging bool      `json:"hanging"`
 	Since   time.Time `json:"since,omitzero"`
 
@@ -75,9 +75,9 @@ func (o openTxn) line() string {
 		printable(o.ID), o.HoldsLSO, o.Hanging, since(o.Since))
 }
 
-// findOpen lists the open transactions of partitions. On an error it also returns the partial result. It
-// queries the leaders before and after the coordinators, so that a transaction that begins or ends meanwhile
-// is not reported as hanging.
+// findOpen lists the transactions that are open on the given partitions. On an error it also returns the
+// partial result. It queries the partition leaders, then the coordinators, and then the leaders again, so that
+// a transaction that begins or ends meanwhile is not reported as hanging.
 func findOpen(ctx context.Context, cl *kgo.Client, partitions kadm.TopicsSet) (open []openTxn, err error) {
 	a := kadm.NewClient(cl)
 	before, errBefore := describeOpen(ctx, a, partitions)

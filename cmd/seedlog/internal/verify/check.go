@@ -10,8 +10,8 @@ import (
 	"seedlog/checker/linear"
 )
 
-// check checks the history of the finished workload. It treats the final reader's records as the content of
-// the logs.
+// check looks for violations in the history of the finished workload. It takes the records from the final read
+// of each partition as the true content of that partition's log.
 func (w *workload) check() report {
 	n := w.partitions
 	h := history.History{Sends: w.sends, Polls: w.polls, Logs: make([]history.Log, n), Deleted: make([]bool, n)}

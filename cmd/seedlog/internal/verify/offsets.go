@@ -75,9 +75,9 @@ func (w *workload) recordOffset(op linear.OffsetOp) {
 	w.offsets = append(w.offsets, op)
 }
 
-// resolvedOffsets returns the recorded offset commits and fetches, without the commits whose outcome is
-// unknown and whose value was never fetched. Values are unique, so no fetch depends on such a commit, and each
-// would double the work of the linearizability check.
+// resolvedOffsets returns the recorded offset commits and fetches. It drops each commit whose outcome is
+// unknown and whose value no fetch returned. That is safe because values are unique, so no fetch depends on
+// the commit. Keeping it would double the work of the linearizability check.
 func (w *workload) resolvedOffsets() (ops []linear.OffsetOp) {
 	read := make(map[int64]bool)
 	for _, op := range w.offsets {

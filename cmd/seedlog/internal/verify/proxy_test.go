@@ -14,8 +14,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// proxy forwards requests to one broker. copies is the number of times that it forwards the tenth Produce
-// request.
+// proxy forwards requests to one broker. It forwards the tenth Produce request `copies` times, so 0 drops that
+// request and 2 duplicates it.
 type proxy struct {
 	broker, addr string
 	copies       int
@@ -103,6 +103,6 @@ func readFrame(c net.Conn) []byte {
 }
 
 func writeFrame(c net.Conn, frame []byte) {
-	// After an error the next read fails, too.
+	// Ignore a write error, because the next read then fails too.
 	_, _ = c.Write(append(binary.BigEndian.AppendUint32(nil, uint32(len(frame))), frame...))
 }

@@ -22,7 +22,7 @@ import (
 	"seedlog/cmd/seedlog/internal/cli"
 )
 
-// finalReader is the client that reads the whole topic after all writes.
+// finalReader is the ID, in the history, of the client that reads the whole topic after all writes.
 const finalReader = -1
 
 // workload runs the clients and records their results.
@@ -79,7 +79,8 @@ func (w *workload) run(ctx context.Context, admin *kadm.Client) error {
 	return w.consume(ctx, finalReader, ends)
 }
 
-// pace waits until a client's next step is due, and reports false if the workload was cancelled.
+// pace spreads a client's steps evenly over the run: it waits until the fraction done/total of w.duration has
+// passed. It returns false if the workload was cancelled.
 func (w *workload) pace(ctx context.Context, done, total int) bool {
 	return sleep(ctx, time.Until(w.began.Add(w.duration/time.Duration(total)*time.Duration(done))))
 }
@@ -92,7 +93,7 @@ func sleep(ctx context.Context, d time.Duration) bool {
 	return ctx.Err() == nil
 }
 
-// retry repeats an attempt until it succeeds, is refused for good, or the timeout passes.
+// retry calls attempt until it succeeds, it returns a non-retriable error, or w.timeout passes.
 func (w *workload) retry(ctx context.Context, what string, attempt func(context.Context) error) error {
 	ctx, cancel := context.WithTimeout(ctx, w.timeout)
 	defer cancel()
@@ -149,7 +150,7 @@ func (w *workload) produce(ctx context.Context, id int) error {
 				Value: fmt.Appendf(nil, "%0*d", rand.IntN(200), serial), Headers: []kgo.RecordHeader{{Key: "client", Value: fmt.Append(nil, id)}},
 			})
 		}
-		// An idempotent write ignores its context once it is in flight.
+		// Produce in a goroutine, because franz-go ignores the context of an idempotent write that is in flight.
 		invoked, done := w.stamp(), make(chan kgo.ProduceResults, 1)
 		go func() { done <- cl.ProduceSync(ctx, records...) }()
 		select {
@@ -182,7 +183,8 @@ func (w *workload) recordSends(id int, invoked history.Stamp, results kgo.Produc
 	_ = w.progress.Add(len(results)) // a failure to draw the bar is harmless
 }
 
-// consume reads the topic from its start up to ends. If ends is nil, it reads until ctx is cancelled.
+// consume reads each partition p from its start up to the offset ends[p]. If ends is nil, it reads until ctx
+// is cancelled.
 func (w *workload) consume(ctx context.Context, id int, ends []int64) error {
 	starts, next := make(map[int32]kgo.Offset), make([]int64, w.partitions)
 	for p := range int32(w.partitions) {
