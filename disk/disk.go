@@ -89,8 +89,8 @@ type Usage struct {
 
 // Disk is the storage of one machine.
 type Disk interface {
-	// Open opens a file; ErrIsDir for a directory. A new name is durable after SyncDir of its
-	// directory.
+	// Open opens a file, or returns ErrIsDir if path is a directory. A newly created file's name is durable after
+	// SyncDir of its directory.
 	Open(t *task.T, path string, mode Mode) (File, error)
 	// Stat describes a path, or returns ErrNotExist.
 	Stat(t *task.T, path string) (Info, error)
@@ -98,8 +98,9 @@ type Disk interface {
 	ReadDir(t *task.T, path string) ([]Info, error)
 	// MkdirAll creates a directory and its parents. Each is durable after SyncDir of its parent.
 	MkdirAll(t *task.T, path string) error
-	// Rename renames from to to, replacing an existing file. It is atomic except on power loss, and durable after
-	// SyncDir of both directories. A directory can be renamed if to does not exist.
+	// Rename moves the path `from` to the path `to`, replacing an existing file. It is atomic except on power
+	// loss, and durable after SyncDir of both directories. A directory can be renamed if the new path does not
+	// exist.
 	Rename(t *task.T, from, to string) error
 	// Remove removes a file or an empty directory. Open files stay readable.
 	Remove(t *task.T, path string) error
@@ -129,19 +130,19 @@ const (
 
 // CacheProber is implemented by a File that knows what is in the page cache.
 type CacheProber interface {
-	// Cached reports whether [off, off+n), which is within the open file, can be read without the device. It does not wait,
-	// and reads nothing.
+	// Cached reports whether all of [off, off+n) is in the page cache. The file must be open and contain that
+	// range. Cached does not block, and reads no data.
 	Cached(off, n int64) bool
 }
 
 // WritebackStarter is implemented by a File that can write to the device ahead of a Sync.
 type WritebackStarter interface {
-	// StartWriteback begins to write [off, off+n) to the device, with n > 0. It makes nothing durable.
-	// An error counts as a failed Sync, and a later Sync may not report it again.
+	// StartWriteback begins to write [off, off+n) to the device, with n > 0. It makes nothing durable. The caller
+	// must treat an error as a failed Sync, because a later Sync might not report it again.
 	StartWriteback(t *task.T, off, n int64) error
 }
 
-// StartWriteback does nothing unless f is a WritebackStarter.
+// StartWriteback calls f.StartWriteback if f is a WritebackStarter, and otherwise does nothing.
 func StartWriteback(t *task.T, f File, off, n int64) error {
 	if w, ok := f.(WritebackStarter); ok {
 		return w.StartWriteback(t, off, n)
@@ -153,8 +154,8 @@ func StartWriteback(t *task.T, f File, off, n int64) error {
 type File interface {
 	// ReadAt reads len(p) bytes at off, or fewer with io.EOF at the end of the file.
 	ReadAt(t *task.T, p []byte, off int64) (int, error)
-	// WriteAt writes all of p at off, extending the file if necessary. Holes read as zeros. After an error, n
-	// bytes may have been written, and the rest of the range is undefined.
+	// WriteAt writes all of p at off, extending the file if necessary. Holes read as zeros. After an error, the
+	// returned number of bytes may have been written, and the rest of the range is undefined.
 	WriteAt(t *task.T, p []byte, off int64) (int, error)
 	// WriteVec writes the buffers one after the other at off, in one system call if it can.
 	WriteVec(t *task.T, bufs [][]byte, off int64) (int64, error)

@@ -150,7 +150,8 @@ func (p *Pins) Any() bool {
 	return len(p.ranges) > 0
 }
 
-// Close marks the file closed and calls free now, or when the last range is released.
+// Close marks the file as closed. It calls free() once no range is left: now, or when the last one is
+// released.
 func (p *Pins) Close(free func()) {
 	p.mu.Lock()
 	if p.closed {

@@ -91,7 +91,7 @@ func holes(c *C) {
 }
 
 func overwrite(c *C) {
-	// Across every kind of boundary: sector, page, and the end of the file.
+	// The writes cross every kind of boundary: sector, page, and the end of the file.
 	f := c.open("f", disk.CreateNew)
 	model := bytes.Repeat([]byte{0}, 20000)
 	end := 0
@@ -116,7 +116,7 @@ func writeVec(c *C) {
 	f := c.create("f", "0123456789")
 	var bufs [][]byte
 	var all []byte
-	for i := range 150 { // more than one system call's worth, with empty ones between
+	for i := range 150 { // more buffers than one system call takes, some of them empty
 		b := bytes.Repeat([]byte{byte('A' + i%26)}, (i*37)%200)
 		bufs = append(bufs, b)
 		all = append(all, b...)

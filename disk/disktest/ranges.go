@@ -97,7 +97,7 @@ func truncateCuts(c *C) {
 		failf("a cut range can be read")
 	}
 	after := f.Range(0, 50)
-	c.ok(f.Truncate(c.T, 200)) // extending cuts nothing
+	c.ok(f.Truncate(c.T, 200)) // extending the file invalidates no Range
 	if after.Cut() || below.Cut() {
 		failf("extending the file cut a range")
 	}
@@ -123,7 +123,7 @@ func truncateWaits(c *C) {
 	if r.Begin() {
 		failf("a cut range starts another piece")
 	}
-	c.Park(c.Now().Add(2e6)) // give the truncation time to finish too early
+	c.Park(c.Now().Add(2e6)) // if Truncate wrongly does not wait, give it time to finish
 	if done.IsSet() {
 		failf("truncated under a piece in progress")
 	}

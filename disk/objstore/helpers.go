@@ -14,8 +14,8 @@ import (
 // firstReadBytes is how much ReadAll asks for before it knows an object's size.
 const firstReadBytes = 64 << 10
 
-// ReadAll reads one version of a whole object of at most limit bytes. An object of more than 64 KiB
-// takes a second request.
+// ReadAll reads a whole object, and fails if it has more than `limit` bytes. All bytes come from the same
+// version of the object. An object of more than 64 KiB takes a second request.
 func ReadAll(t *task.T, s Store, key string, limit int64, until clock.Instant) ([]byte, Info, error) {
 	size := min(limit, firstReadBytes)
 	for {
@@ -64,7 +64,8 @@ func ReadFull(t *task.T, body Source, p []byte, off int64) error {
 	return fmt.Errorf("reading the body at %d: %w", off+int64(n), err)
 }
 
-// WithPrefix returns the part of s below prefix, which is a valid key or empty.
+// WithPrefix returns a view of s that puts prefix + "/" in front of every key. prefix must be a valid key, or
+// empty to return s itself.
 func WithPrefix(s Store, prefix string) Store {
 	if prefix == "" {
 		return s

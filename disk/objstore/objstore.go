@@ -2,13 +2,13 @@
 //
 // A write is atomic per key and durable when it returns. Reads and listings see it at once.
 //
-// Each call is one attempt. It returns by its deadline, or when the task's group stops. The caller
-// retries, so that the simulator covers the retries. A Put or Delete that fails may have been
-// applied, or may be applied later, even after the process has ended, unless [Rejected] reports
-// otherwise. A retry can therefore get ErrPrecondition because of its own first attempt.
+// Each call makes one attempt. It returns by its deadline, or when the task's group stops. Retrying is the
+// caller's job, so that the retry code also runs in the simulator. A Put or Delete that fails may have been
+// applied, or may be applied later, even after the process has ended, unless [Rejected] is true for the error.
+// A retry can therefore get ErrPrecondition because of its own first attempt.
 //
-// Keys are slash-separated names; see [CheckKey]. Callers must not use a key together with keys
-// below it, such as "a" and "a/b". All methods may be called by several tasks at once.
+// Keys are slash-separated names; see [CheckKey]. Callers must not use a key together with keys below it, such
+// as "a" and "a/b". All methods may be called by several tasks at once.
 package objstore
 
 import (
@@ -39,7 +39,7 @@ var (
 	ErrUnsupported = errors.New("not supported by the object store")
 	// ErrInvalid means that an argument is outside the contract.
 	ErrInvalid = errors.New("invalid request")
-	// ErrNotReady means that the request was not sent, because the node may not use the store yet.
+	// ErrNotReady means that the request was not sent, because the node is not yet allowed to use the store.
 	ErrNotReady = errors.New("object store is not ready")
 
 	// ErrTimeout means that the deadline passed or the task's group stopped. The outcome is unknown.
@@ -131,15 +131,16 @@ type Store interface {
 	// Put writes a whole object if cond holds. If reading body fails, Put returns that error and
 	// writes nothing.
 	Put(t *task.T, key string, body Source, cond Condition, until clock.Instant) (Version, error)
-	// Get reads from one version of an object at off. On success, n is less than len(p) only at the end of the
-	// object, and info describes the whole object. An empty p reads only info. The bytes may be damaged, so the
-	// caller must verify a checksum.
+	// Get reads an object's bytes at offset off into p. They all come from the same version of the object. On
+	// success, n is less than len(p) only at the end of the object, and info describes the whole object. An empty
+	// p reads only info. The bytes may be damaged, so the caller must verify a checksum.
 	Get(t *task.T, key string, off int64, p []byte, until clock.Instant) (n int, info Info, err error)
 	// Delete removes an object. It succeeds if there is none.
 	Delete(t *task.T, key string, until clock.Instant) error
-	// List returns a page of the objects whose keys begin with prefix. token is empty for the first page, and next
-	// is empty after the last. Any page may be short or empty, and keys are unordered. A listing is not a
-	// snapshot. Objects that exist throughout appear exactly once, and others may or may not appear.
+	// List returns a page of the objects whose keys begin with prefix. Pass an empty token for the first page, and
+	// then each result `next` until that is empty. Any page may be short or empty, and keys are unordered. A
+	// listing is not a snapshot. Objects that exist throughout appear exactly once, and others may or may not
+	// appear.
 	List(t *task.T, prefix, token string, until clock.Instant) (page []Info, next string, err error)
 }
 

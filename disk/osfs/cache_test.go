@@ -8,7 +8,7 @@ import (
 	"testing"
 )
 
-// A hole that nobody has read is in no page cache, on any file system.
+// The test uses a hole as its uncached range, because no file system caches a hole that has never been read.
 func TestCachedTellsWrittenPagesFromUnreadOnes(t *testing.T) {
 	const mib = 1 << 20
 	raw, err := os.Create(t.TempDir() + "/f")

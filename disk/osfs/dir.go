@@ -19,7 +19,7 @@ const direntBuffer = 32 << 10
 
 var direntBuffers = sync.Pool{New: func() any { return new([direntBuffer]byte) }}
 
-// ReadDir lists a directory by name. A name that vanishes while it is listed is left out.
+// ReadDir lists a directory, sorted by name. An entry that is removed during the call is left out.
 func (d *Disk) ReadDir(t *task.T, name string) ([]disk.Info, error) {
 	adm := d.admission(name)
 	adm.enter(t)

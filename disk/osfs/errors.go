@@ -25,7 +25,7 @@ type mapped struct{ kind, errno error }
 
 func (m *mapped) Error() string {
 	if errors.Is(m.kind, disk.ErrNoSpace) {
-		return m.errno.Error() // the operator must know which limit it is
+		return m.errno.Error() // the errno tells the operator whether disk space, a quota or the file size limit ran out
 	}
 	return m.kind.Error()
 }
@@ -76,7 +76,7 @@ func openRetry(name string, flags int) (int, error) {
 	}
 }
 
-// closeFD closes once: on Linux the descriptor is gone even when close is interrupted.
+// closeFD closes fd. It does not retry after EINTR, because Linux releases the descriptor even then.
 func closeFD(fd int) error {
 	if err := unix.Close(fd); err != nil && err != unix.EINTR {
 		return err

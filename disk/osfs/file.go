@@ -23,8 +23,8 @@ type file struct {
 	pins  disk.Pins
 	syncs SyncMeter
 
-	wroteAt   atomic.Int64 // the second of the last write
-	freshFrom atomic.Int64 // where the first write of that second began
+	wroteAt   atomic.Int64 // the time of the last write, in Unix seconds
+	freshFrom atomic.Int64 // the file offset of the first write in the second wroteAt
 
 	mu     sync.Mutex
 	users  int  // calls in progress
@@ -44,14 +44,16 @@ func (f *file) Path() string { return f.path }
 // FD is the descriptor, for senders that hold a Range of the file.
 func (f *file) FD() int { return f.fd }
 
-// Admit waits until the directory's limit allows a sender's system call.
+// Admit waits for a slot under the directory tree's limit on concurrent system calls. A connection calls it
+// before sendfile.
 func (f *file) Admit(t *task.T) { f.adm.enter(t) }
 
 // Release frees the slot that Admit took.
 func (f *file) Release() { f.adm.leave() }
 
-// begin registers a call and waits for a slot. It returns false after Close. Reads through a Range skip it,
-// because the Range keeps the descriptor open.
+// begin registers a call on the file, and waits for a slot under the limit on concurrent system calls. It
+// returns false after Close. Reads through a Range do not call begin, because the Range keeps the descriptor
+// open.
 func (f *file) begin(t *task.T) bool {
 	f.mu.Lock()
 	if f.closed {
@@ -234,11 +236,11 @@ func (f *file) PunchHole(t *task.T, off, n int64) error {
 // Range pins a part of the file.
 func (f *file) Range(off, n int64) *disk.Range { return f.pins.New(f, off, n) }
 
-// HasRanges reports whether a part is pinned.
+// HasRanges reports whether the file has an unreleased disk.Range.
 func (f *file) HasRanges() bool { return f.pins.Any() }
 
 // Close makes further calls fail. The descriptor stays open until all calls in progress have returned and all
-// ranges are released. An error from closing it is returned only if there was nothing to wait for.
+// ranges are released. If closing the descriptor is put off for that reason, its error is discarded.
 func (f *file) Close(t *task.T) error {
 	f.mu.Lock()
 	if f.closed {

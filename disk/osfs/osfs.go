@@ -37,8 +37,8 @@ const DefaultBlockingPerDir = 32
 
 // Options configure a Disk.
 type Options struct {
-	// BlockingPerDir is how many calls of one directory tree may be in the kernel at a time;
-	// 0 is DefaultBlockingPerDir, or two for each core if that is more.
+	// BlockingPerDir limits the concurrent system calls in one directory tree. If it is 0, the limit is
+	// max(DefaultBlockingPerDir, 2*GOMAXPROCS).
 	BlockingPerDir int
 	// Syncs may be nil.
 	Syncs SyncMeter
@@ -187,7 +187,7 @@ func mkdirAll(name string) error {
 	return nil
 }
 
-// Rename renames from to to, replacing an existing file.
+// Rename renames a file or directory, replacing an existing file at the new path.
 func (d *Disk) Rename(t *task.T, from, to string) error {
 	adm := d.admission(from)
 	adm.enter(t)
@@ -244,8 +244,8 @@ func (d *Disk) Usage(t *task.T, name string) (disk.Usage, error) {
 	return disk.Usage{Total: int64(st.Blocks) * unit, Free: int64(st.Bavail) * unit}, nil
 }
 
-// Inodes counts the inodes of the file system. File systems without an inode limit, such as Btrfs and CephFS,
-// report either a total of 0 or more free inodes than the total.
+// Inodes returns the file system's total and free inodes, or zeros if it has no inode limit. For such file
+// systems, Btrfs and CephFS among them, statfs reports either a total of 0 or more free inodes than the total.
 func (d *Disk) Inodes(t *task.T, name string) (disk.Usage, error) {
 	var st unix.Statfs_t
 	if err := d.statfs(t, name, &st); err != nil || st.Ffree > st.Files {

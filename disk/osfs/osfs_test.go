@@ -78,8 +78,8 @@ func TestReadAndWriteAllocateNothing(t *testing.T) {
 	})
 }
 
-// A stalled tree blocks only as many calls as its limit allows. Further callers wait in order, and other trees
-// are unaffected.
+// When the disk of a directory tree stalls, at most BlockingPerDir calls block in the kernel. Further callers
+// wait in order, and other trees are unaffected.
 func TestAdmissionIsBoundedPerTree(t *testing.T) {
 	const k = 2
 	d := New(Options{BlockingPerDir: k})

@@ -9,8 +9,8 @@ import (
 // errDamaged is this system's own error for a damaged file system or device.
 const errDamaged = unix.EDEVERR
 
-// syncData uses F_FULLFSYNC, because fsync on macOS leaves the data in the drive's cache.
-// Only a file system without it, such as SMB, gets fsync.
+// syncData uses F_FULLFSYNC, because fsync on macOS leaves the data in the drive's cache. It falls back to
+// fsync only on a file system that lacks F_FULLFSYNC, such as SMB.
 func syncData(fd int) error {
 	_, err := unix.FcntlInt(uintptr(fd), unix.F_FULLFSYNC, 0)
 	if err == unix.ENOTSUP {
@@ -32,7 +32,8 @@ func advise(int, disk.Advice, int64, int64) {}
 // noteWrite does nothing, because files on macOS do not implement disk.CacheProber.
 func (f *file) noteWrite(int64) {}
 
-// punchHole frees the whole blocks of the range, as F_PUNCHHOLE requires, and zeroes its edges.
+// punchHole frees the blocks that lie entirely within the range, because F_PUNCHHOLE accepts only whole
+// blocks. It overwrites the rest of the range with zeros.
 func (f *file) punchHole(off, n int64) error {
 	var st unix.Stat_t
 	if err := unix.Fstat(f.fd, &st); err != nil || off >= st.Size {

@@ -9,8 +9,8 @@ import (
 
 var _ disk.WritebackStarter = (*file)(nil)
 
-// StartWriteback implements disk.WritebackStarter with sync_file_range. It passes no flag that waits,
-// because a wait would take the file's writeback errors away from the next fsync.
+// StartWriteback implements disk.WritebackStarter with sync_file_range. It passes no SYNC_FILE_RANGE_WAIT_*
+// flag, because waiting would consume the file's writeback errors, and the next fsync would not report them.
 func (f *file) StartWriteback(t *task.T, off, n int64) error {
 	if !f.begin(t) {
 		return fail("writeback", f.path, unix.EBADF)

@@ -134,8 +134,8 @@ func noUpdateIsLost(c *check) {
 
 var errBody = errors.New("the body cannot be read")
 
-// failingBody is a Source that fails at its last bytes once it has been read through a number of times, given
-// by the field passes.
+// failingBody is a Source that can be read to its end `passes` times. After that, reading its last bytes
+// fails.
 type failingBody struct {
 	objstore.Bytes
 	passes int
