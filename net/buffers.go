@@ -1,6 +1,7 @@
 package net
 
-// Buffers are the sizes of a socket's buffers, in bytes. The system chooses those that are 0.
+// Buffers holds the sizes of a socket's buffers, in bytes. A size of 0 leaves the choice to the operating
+// system.
 type Buffers struct {
 	Send, Receive int
 }
@@ -10,7 +11,7 @@ type BufferSetter interface {
 	SetBuffers(Buffers)
 }
 
-// Apply sizes the buffers of a connection, if it has any. The system may limit them.
+// Apply sets the buffer sizes of c, if c is a BufferSetter. The operating system may cap them.
 func (b Buffers) Apply(c Conn) {
 	if s, ok := c.(BufferSetter); ok && b != (Buffers{}) {
 		s.SetBuffers(b)

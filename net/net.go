@@ -38,8 +38,8 @@ var (
 const NoWait clock.Instant = -1 << 62
 
 // Part is a piece of a write: File if it is not nil, and otherwise Bytes. Bytes must not change until the
-// write returns (the simulator copies them at once). File is read only when it is sent. The connection always
-// releases it, even if the write fails.
+// write returns (the simulator copies them at once). The contents of File are not read until they are sent.
+// The connection always releases File, even if the write fails.
 type Part struct {
 	Bytes []byte
 	File  *disk.Range
@@ -49,13 +49,13 @@ type Part struct {
 type Network interface {
 	// Listen opens a listener on "host:port". Port 0 selects a free port.
 	Listen(t *task.T, addr string) (Listener, error)
-	// Dial connects to "host:port" until the deadline.
+	// Dial connects to "host:port". It gives up at the deadline `until`.
 	Dial(t *task.T, addr string, until clock.Instant) (Conn, error)
 }
 
 // Resolver is implemented by a Network whose hosts have names besides their addresses.
 type Resolver interface {
-	// LookupHost returns the IP addresses of a host, or fails by the deadline.
+	// LookupHost returns the IP addresses of a host. It gives up at the deadline `until`.
 	LookupHost(t *task.T, host string, until clock.Instant) ([]string, error)
 }
 

@@ -40,8 +40,8 @@ type TLSInspector interface {
 	Certificates() []Certificate
 	// Warnings describes the parts of the stores and settings that cannot be used.
 	Warnings() []string
-	// CheckServer performs an in-memory handshake as a client of server, and returns its error. server must have
-	// the same concrete type as the receiver. If host is empty, the host name is not verified.
+	// CheckServer performs an in-memory handshake between the receiver, as the client, and `server`, and returns
+	// its error. Both must have the same concrete type. If host is empty, the host name is not verified.
 	CheckServer(server TLS, host string) error
 	// CheckClientCertificate returns an error if a server would refuse this side's certificate as a client
 	// certificate, even if it trusts the issuer.

@@ -21,14 +21,14 @@ import (
 // timeout is longer than any test case takes, even on a slow simulated network.
 const timeout = 10 * time.Minute
 
-// World is where one case runs.
+// World provides the networks, the disk and the task runtime for one test case.
 type World struct {
 	// Run runs fn as a task and returns when it and all it started have ended.
 	Run func(fn func(t *task.T))
 	// Server listens on Addr, which ends in ":0"; Client dials it.
 	Server, Client net.Network
 	Addr           string
-	// Disk has an empty directory Dir; the server sends from it.
+	// Disk holds the files that the server sends. Dir is an empty directory on it.
 	Disk disk.Disk
 	Dir  string
 	// Window is a write size that is large enough to block until the peer reads.

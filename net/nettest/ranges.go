@@ -54,8 +54,8 @@ func bigRange(e *env, t *task.T) error {
 		wantBytes("head and range", got, append([]byte("head"), content[321:321+e.Window]...)))
 }
 
-// blockedWrite is a write that has not reached its file range yet. The bytes before the range exceed the
-// window, and the peer is not reading.
+// blockedWrite is a write that is blocked before it reaches its file range: World.Window bytes come first, and
+// the peer is not reading.
 type blockedWrite struct {
 	*pair
 	f       disk.File
@@ -89,7 +89,8 @@ func (e *env) park(t *task.T) (*blockedWrite, error) {
 	return k, nil
 }
 
-// wantContent reads the whole write, and checks that its file range came from content.
+// wantContent reads everything that the blocked write sends. It checks that the bytes sent for the file range
+// match that range of `content`.
 func (k *blockedWrite) wantContent(e *env, t *task.T, content []byte) error {
 	want := append(pattern(e.Window, 8), content[parkedOff:parkedOff+parkedLen]...)
 	want = append(want, "tail"...)

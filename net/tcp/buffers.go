@@ -2,8 +2,9 @@ package tcp
 
 import "seedlog/net"
 
-// receiveMinBytes is the smallest receive buffer. Linux doubles it, which covers the window offered in the TCP
-// handshake. With a smaller buffer, an established connection can slow to about 100 kB/s.
+// receiveMinBytes is the smallest receive buffer that SetBuffers asks for. Linux doubles the value, and the
+// result holds the window that the TCP handshake has already offered. With a smaller buffer, an established
+// connection can slow to about 100 kB/s.
 const receiveMinBytes = 32 << 10
 
 // SetBuffers implements net.BufferSetter. If the system refuses a size, the buffer stays as it is.

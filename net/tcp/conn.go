@@ -19,10 +19,10 @@ type conn struct {
 	c             *stdnet.TCPConn
 	raw           syscall.RawConn
 	tls           *tls.Conn     // nil on plaintext
-	records       *recordWriter // below tls
+	records       *recordWriter // the socket wrapper that the field tls writes to
 	local, remote string
 
-	// A deadline is a system timer; it is only set when it changes.
+	// The socket's current deadlines. Setting one updates a timer, so it is skipped if the value is unchanged.
 	readUntil, writeUntil clock.Instant
 
 	in  receiver
@@ -80,7 +80,7 @@ func (c *conn) Read(t *task.T, p []byte, until clock.Instant) (int, error) {
 	return 0, mapErr("read", c.remote, err)
 }
 
-// readArrived reads without waiting. An end or error is left for the next Read to report.
+// readArrived reads without waiting. It leaves io.EOF and socket errors for the next Read to report.
 func (c *conn) readArrived(p []byte) (int, error) {
 	if c.tls == nil {
 		if n := c.in.arrived(c.raw, p); n > 0 {
@@ -101,7 +101,7 @@ func (c *conn) Write(t *task.T, parts []net.Part, until clock.Instant) error {
 	if err == nil {
 		return nil
 	}
-	// The peer expects bytes that will never arrive.
+	// Close the connection, because the peer would wait for the rest of the frame forever.
 	c.c.Close()
 	return mapErr("write", c.remote, err)
 }

@@ -10,16 +10,16 @@ import (
 type Counters struct {
 	SendfileCalls atomic.Int64
 	SendfileBytes atomic.Int64
-	// WriteCalls and WriteBytes count byte parts on plaintext sockets.
+	// WriteCalls and WriteBytes count writes from memory (net.Part.Bytes) to plaintext sockets.
 	WriteCalls atomic.Int64
 	WriteBytes atomic.Int64
-	// CopiedBytes are bytes of file ranges that were read and written: on TLS, or from a
-	// file without a descriptor.
+	// CopiedBytes counts the bytes of file ranges that were copied through a buffer instead of using sendfile, for
+	// example with TLS or for a file without a descriptor.
 	CopiedBytes atomic.Int64
 }
 
-// counters holds a network's byte counts. Connections update separate shards, to avoid contention, until watch
-// is called. From then on they all update total.
+// counters holds a network's byte counts. To avoid contention, connections update separate shards until
+// counters.watch is called. From then on they all update the field `total`.
 type counters struct {
 	watched atomic.Bool
 	conns   atomic.Uint32

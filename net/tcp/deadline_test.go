@@ -17,8 +17,8 @@ func (r preempted) Now() clock.Instant {
 	return r.Runtime.Now()
 }
 
-// A task may be preempted while deadline reads the two clocks. The result must still not be early, because a
-// reader that gets a premature timeout closes the connection.
+// The function `deadline` reads the task's clock and then time.Now, and may be preempted around those reads.
+// Its result must never be early, because a reader that gets a premature timeout closes the connection.
 func TestDeadlineIsNotEarlyAfterPreemption(t *testing.T) {
 	rt := live.New(live.Options{})
 	earliest := time.Now().Add(time.Second)

@@ -16,7 +16,8 @@ import (
 const (
 	// maxVec is the maximum number of byte parts in one system call.
 	maxVec = 64
-	// pieceBytes limits one sendfile call, because the call occupies the disk and blocks truncation.
+	// pieceBytes limits the size of one sendfile call, because the call holds one of the disk's limited call
+	// slots, and a truncation of the file must wait for it.
 	pieceBytes = 1 << 20
 	// smallRangeBytes is the largest file range that is copied into one write with the bytes around it.
 	smallRangeBytes = 32 << 10
@@ -52,7 +53,7 @@ func (s *sender) init(t tally) {
 	s.sendFile = s.fileStep
 }
 
-// bytes sends byte parts. more is true if further data follows in the same write.
+// bytes sends parts that are in memory. `more` is true if further data follows in the same write.
 func (s *sender) bytes(raw syscall.RawConn, parts []net.Part, more bool) error {
 	s.first, s.n, s.err = 0, 0, nil
 	s.flags = unix.MSG_NOSIGNAL
@@ -127,7 +128,8 @@ func (s *sender) file(t *task.T, raw syscall.RawConn, r *disk.Range, from disk.D
 }
 
 // fileStep sends the rest of the range in pieces. It returns false if the socket buffer fills up first. It
-// holds neither the range nor the disk while the caller waits for the socket.
+// calls Range.End and Descriptor.Release after each piece, so waiting for the socket blocks neither a
+// truncation nor other disk calls.
 func (s *sender) fileStep(fd uintptr) bool {
 	for s.off < s.end {
 		if !s.r.Begin() {
@@ -158,7 +160,7 @@ func (s *sender) fileStep(fd uintptr) bool {
 	return true
 }
 
-// writeRange sends one file range. more is true if further data follows in the same write.
+// writeRange sends one file range. `more` is true if further data follows in the same write.
 func (c *conn) writeRange(t *task.T, r *disk.Range, more bool) error {
 	if from, ok := r.File().(disk.Descriptor); ok && useSendfile {
 		return c.out.file(t, c.raw, r, from)

@@ -102,7 +102,8 @@ func fetch(t *testing.T, n *tcp.Network, times int, wrap func(disk.File) disk.Fi
 		defer client.Close()
 		defer server.Close()
 
-		// The writer is another task, so that TLS can shake hands and windows may fill.
+		// Write from another task, because a TLS handshake needs both sides to run, and a write blocks once the TCP
+		// window is full.
 		ranges := make([]*disk.Range, times+2)
 		for i := range ranges {
 			ranges[i] = f.Range(0, size)

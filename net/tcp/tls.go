@@ -58,7 +58,8 @@ func (c tlsConn) Handshake(t *task.T, until clock.Instant) (string, error) {
 // HasPeerCertificate implements net.PeerCertifier.
 func (c tlsConn) HasPeerCertificate() bool { return len(c.tls.ConnectionState().PeerCertificates) > 0 }
 
-// handshakeError separates a lost connection, such as a port probe, from a rejection.
+// handshakeError translates the error of a failed handshake. A lost connection, as after a port probe, becomes
+// an ordinary network error. A rejection by either side becomes net.ErrHandshake.
 func (c tlsConn) handshakeError(err error) error {
 	if err == io.EOF {
 		err = io.ErrUnexpectedEOF
@@ -75,8 +76,8 @@ func isAlert(err error) bool {
 	return ok && (op.Op == "remote error" || op.Op == "local error")
 }
 
-// recordWriter is the socket as crypto/tls sees it. It sends the records of one write in one
-// system call, where crypto/tls would make one for each 16 KiB.
+// recordWriter is the socket as crypto/tls sees it. It sends all TLS records of one write in a single system
+// call, where crypto/tls would make a call for each 16 KiB.
 type recordWriter struct {
 	stdnet.Conn
 	raw     syscall.RawConn
@@ -101,7 +102,7 @@ var recordPool = sync.Pool{New: func() any {
 	return &b
 }}
 
-// encrypt sends plaintext through secure, which writes to w.
+// encrypt writes plaintext to the TLS connection `secure`, which must have w as its socket.
 func (w *recordWriter) encrypt(secure *tls.Conn, plaintext []byte) error {
 	if err := secure.Handshake(); err != nil { // handshake records must be sent at once, not batched
 		return err
