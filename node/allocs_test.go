@@ -11,8 +11,8 @@ import (
 	"seedlog/storage/record"
 )
 
-// allocsMax is how many allocations a produce and a fetch may take, both ends of the
-// connection and the log included.
+// Each Produce or Fetch request must cause fewer than allocsMax allocations. The count covers the whole
+// process: the client, the server and the log.
 const allocsMax = 8
 
 // exchange writes one prepared frame and reads its reply into buf.

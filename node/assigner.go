@@ -24,7 +24,7 @@ type assigner struct {
 	replicas *replica.Manager
 	broker   *brokerLifecycle
 	router   *control.Router
-	added    task.Signal // pending has grown
+	added    task.Signal // raised when the list `pending` grows
 
 	mu      task.Mutex
 	pending []assignment // may contain duplicates
@@ -82,8 +82,8 @@ func (a *assigner) add(keys []assignment) {
 // announce queues a replica's assignment. The replica manager is notified once the controller accepts it.
 func (a *assigner) announce(k replica.Key) { a.add([]assignment{{k, true}}) }
 
-// misplaced returns the directory that the local replica is in, or is about to move to. ok reports whether
-// the image has a different one.
+// misplaced returns the directory that the local replica is in, or is about to move to. ok is true if the
+// image assigns the replica to a different directory.
 func (a *assigner) misplaced(image *meta.Image, k replica.Key) (dir meta.UUID, ok bool) {
 	p := image.Partition(k.Topic, k.Partition)
 	if p == nil {
@@ -132,8 +132,8 @@ func (a *assigner) assign(t *task.T, keys []assignment) bool {
 	if noteRequest(a.env.Events, "AssignReplicasToDirs", err); err != nil {
 		return false
 	}
-	// A partition with its own error was deleted or reassigned. If it still needs an assignment, the
-	// metadata with that change queues it again.
+	// Do not retry per-partition errors, which mean that the partition was deleted or reassigned. If it still
+	// needs an assignment, MetadataChanged queues it again when that change arrives.
 	a.confirm(r, keys)
 	return true
 }

@@ -15,7 +15,8 @@ import (
 	"seedlog/storage/record"
 )
 
-// openAuthorizer lets the anonymous client manage ACLs until one protects the cluster.
+// openAuthorizer holds settings that enable ACLs, but allow everything on resources that have none. The
+// anonymous client can thus manage ACLs until there is an ACL on the cluster resource.
 var openAuthorizer = map[string]string{"authorizer.class.name": config.StandardAuthorizer, "allow.everyone.if.no.acl.found": "true"}
 
 func topicACL(topic, user string) kmsg.CreateACLsRequestCreation {
@@ -59,7 +60,7 @@ func TestEveryAPIDeniesAClientWithoutACLs(t *testing.T) {
 	r, controller := &running{t: t, addr: c.members[0].broker}, c.members[0].control
 	denials := []error{kerr.TopicAuthorizationFailed, kerr.GroupAuthorizationFailed, kerr.ClusterAuthorizationFailed, kerr.TransactionalIDAuthorizationFailed,
 		kerr.DelegationTokenRequestNotAllowed}
-	// Kafka serves these to everyone, and filters the lists.
+	// Kafka never denies these APIs. The List requests only omit what the client is not allowed to see.
 	open := []kmsg.Key{kmsg.ApiVersions, kmsg.SASLHandshake, kmsg.SASLAuthenticate, kmsg.ListGroups, kmsg.ListTransactions}
 	for _, r.addr = range []string{r.addr, controller} {
 		w := r.raw()
@@ -68,7 +69,7 @@ func TestEveryAPIDeniesAClientWithoutACLs(t *testing.T) {
 			if slices.Contains(open, key) || key == kmsg.DescribeCluster && r.addr != controller {
 				continue
 			}
-			req := apitest.Filled(api.ApiKey, min(api.MaxVersion, max(api.MinVersion, 5)), 1) // topics by name
+			req := apitest.Filled(api.ApiKey, min(api.MaxVersion, max(api.MinVersion, 5)), 1) // prefer version 5, in which topics are given by name
 			if r.addr == controller && key == kmsg.Fetch {
 				req.SetVersion(api.MaxVersion)
 			}
@@ -127,8 +128,8 @@ func TestARegularExpressionMatchesOnlyVisibleTopics(t *testing.T) {
 	t.Fatal("no assignment")
 }
 
-// withACLs starts a node with the topic orders and n ACLs, half of them prefixed. With 0 it has no
-// authorizer.
+// withACLs starts a node with the topic "orders" and n ACLs, half of them with prefixed patterns. If n is 0,
+// the node has no authorizer.
 func withACLs(t testing.TB, n int) *raw {
 	settings := openAuthorizer
 	if n == 0 {
@@ -148,7 +149,8 @@ func withACLs(t testing.TB, n int) *raw {
 	return w
 }
 
-// produceOf returns a request that writes one record to orders, and checks that it succeeds.
+// produceOf returns a request that writes one record to the topic "orders". It sends the request once to check
+// that it succeeds.
 func (w *raw) produceOf(bytes int) kmsg.Request {
 	req := samples([16]byte{})[0]().(*kmsg.ProduceRequest)
 	req.Version = 9

@@ -18,7 +18,7 @@ import (
 
 // brokerRole is the part of a node that only a broker has. It wires up the broker's components, such as the
 // replica manager and the coordinators, and starts and stops them on the task that calls [Node.Run]. Only the
-// fields serving and service change after newBrokerRole.
+// fields `serving` and `service` change after newBrokerRole returns.
 type brokerRole struct {
 	*services
 	lifecycle   *brokerLifecycle
@@ -96,13 +96,13 @@ func (b *brokerRole) newGroupCoordinator() *coord.Coordinator {
 	}, e.cfg.OffsetsTopicPartitions)
 }
 
-// subscribeReplicas subscribes the listeners that must process a metadata change before request handlers can
+// subscribeReplicas subscribes the metadata listeners that must process a change before request handlers can
 // see it.
 func (b *brokerRole) subscribeReplicas() {
 	b.subscribeOnceRegistered(listenerFunc(b.recoverLogs), b.replicas)
 }
 
-// subscribeFeatures subscribes the listeners that process a metadata change after it has become visible to
+// subscribeFeatures subscribes the metadata listeners that process a change after it has become visible to
 // request handlers.
 func (b *brokerRole) subscribeFeatures() {
 	b.subscribeOnceRegistered(b.shards, b.assigner, b.shares.fetches)
@@ -114,8 +114,8 @@ func (b *brokerRole) subscribeOnceRegistered(list ...quorum.Listener) {
 	}
 }
 
-// recoverLogs recovers all logs when the first metadata arrives. Recovery needs the topics' settings,
-// because it would rebuild a log differently under other settings.
+// recoverLogs recovers all logs when the first metadata arrives. It cannot run earlier, because the way a log
+// is rebuilt depends on its topic's settings.
 func (b *brokerRole) recoverLogs(t *task.T, d *meta.Delta) {
 	if d.From.Offset >= 0 {
 		return
@@ -128,7 +128,8 @@ func (b *brokerRole) recoverLogs(t *task.T, d *meta.Delta) {
 	b.replicas.Start()
 }
 
-// start registers the broker, waits until it is loaded and unfenced, and then accepts connections.
+// start registers the broker, waits until its logs are loaded and it is unfenced, and then accepts
+// connections.
 func (b *brokerRole) start(t *task.T) error {
 	state := &b.env.state
 	b.lifecycle.start(b.tasks)
@@ -175,7 +176,8 @@ func (b *brokerRole) probes() []stuck.Probe {
 	return []stuck.Probe{replica.Failures(b.replicas), b.groups.Failures, b.txns.Coordinator.Failures, b.shares.state.Coordinator.Failures}
 }
 
-// groupAction carries out an action of the group coordinator and returns the command with its result.
+// groupAction carries out an action that the group coordinator has requested. It returns the command that
+// reports the result back to the coordinator.
 func (b *brokerRole) groupAction(t *task.T, epoch int32, a group.Action) (done group.Command, ok bool) {
 	switch a := a.(type) {
 	case group.ShareJob:

@@ -15,8 +15,8 @@ import (
 	"seedlog/storage"
 )
 
-// Check runs a node's startup checks without binding a port, or locking or changing a directory. It reports
-// problems with the limits, the security settings or the metadata as obstacles in the result. An error
+// Check runs a node's startup checks without binding a port, or locking or changing a directory. Problems with
+// the process's limits, the security settings or the metadata are listed in the result's Obstacles. An error
 // means that the directories cannot be inspected.
 func Check(t *task.T, h Host, cfg config.Config) (*quorum.Inspection, error) {
 	h.Format = false
@@ -99,8 +99,8 @@ func (l *logDirs) unchanged(cause error) error {
 }
 
 // mayFormat returns ErrNotFormatted unless the node may format its directories automatically. That requires
-// that Host.Format is set, that the node is the only one in its cluster, and that all of paths are empty.
-// missing lists the paths without a meta.properties.
+// that Host.Format is set, that the node is the only one in its cluster, and that every directory in `paths`
+// is empty. `missing` lists the directories without a meta.properties.
 func (l *logDirs) mayFormat(t *task.T, paths, missing []string) error {
 	if len(missing) < len(paths) || !l.env.Format || !l.env.cfg.Alone() {
 		return fmt.Errorf(`%w: %s has no meta.properties; mount its disk, or run "seedlog storage format" if the node or the disk is new`, ErrNotFormatted, strings.Join(missing, ", "))

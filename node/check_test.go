@@ -50,7 +50,8 @@ func writeWithParents(t *testing.T, path, content string) {
 	}
 }
 
-// expectRefusal starts a node on dir, which must fail with the error and change nothing.
+// expectRefusal starts a node on dir. The start must fail with the error `want`, and leave the directory
+// unchanged.
 func expectRefusal(t *testing.T, dir string, want error, text string) {
 	t.Helper()
 	before := readTree(t, dir)

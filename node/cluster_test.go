@@ -105,7 +105,8 @@ func newCluster(t *testing.T, n int, static bool, settings map[string]string) *c
 			"offsets.topic.num.partitions": "4", "group.initial.rebalance.delay.ms": "0", "num.partitions": "3",
 			// These are short only to speed up the tests.
 			"broker.heartbeat.interval.ms": "400", "controller.quorum.election.timeout.ms": "500",
-			// No test needs a session to expire, so a stalled machine must not expire one.
+			// No test needs a broker session to expire, so make sessions long enough to outlast a stall of the test
+			// machine.
 			"broker.session.timeout.ms": fmt.Sprint(patience.Milliseconds()),
 		}
 		dirs := []string{m.dir}
@@ -198,7 +199,7 @@ func (c *cluster) brokers() []string {
 	return all
 }
 
-// run starts the node. Call ready to wait until it serves.
+// run starts the node. Call m.ready to wait until it serves.
 func (m *member) run() {
 	t := m.c.t
 	t.Helper()
@@ -297,7 +298,7 @@ func (m *member) stop() error {
 	return m.ended()
 }
 
-// ended waits for the process to end.
+// ended waits until the node's Run method returns, and returns its error.
 func (m *member) ended() error {
 	m.c.t.Helper()
 	select {

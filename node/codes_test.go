@@ -10,7 +10,7 @@ import (
 	"seedlog/storage/record"
 )
 
-// batch encodes the records as one batch. change, if not nil, adjusts the options.
+// batch encodes the records as one batch. The callback `change`, if not nil, adjusts the batch's options.
 func batch(t *testing.T, change func(*record.Options), records ...record.Record) []byte {
 	t.Helper()
 	opts := record.NewOptions(0)

@@ -41,7 +41,7 @@ const (
 	acksAll    = -1
 )
 
-// inflatedMaxBytes bounds the work that one compressed batch may cause.
+// inflatedMaxBytes limits the decompressed size of a batch, and thus the work that the batch can cause.
 const inflatedMaxBytes = 1 << 30
 
 // recordErrorsMax limits the per-record errors in one response.
@@ -94,7 +94,7 @@ func (s *Service) produce(t *task.T, r *conn.Request, reply *conn.Reply) {
 		op.authorize(c)
 	}
 	if op.Transactional && s.Txns != nil {
-		r.Conn.Prompt() // do not hold this response for the next request, which may also wait for the coordinator
+		r.Conn.Prompt() // send this response without waiting to batch it with the next one, whose request may block on the coordinator
 		op.enlist(t)
 	}
 	op.TxnID = nil
@@ -112,8 +112,8 @@ func (s *Service) produce(t *task.T, r *conn.Request, reply *conn.Reply) {
 	op.finish(t)
 }
 
-// authorize marks the topics that the client may not write to. A transactional batch also needs
-// its transactional id.
+// authorize sets Denied on the topics that the client is not allowed to write to. If any batch is
+// transactional, the client also needs WRITE on the transactional id.
 func (op *produceOp) authorize(c *caller) {
 	var denied int16
 	inTxn := func(p producePart) bool {
@@ -225,9 +225,9 @@ func (op *produceOp) hint(found *meta.Topic, p *producePart) {
 	}
 }
 
-// appended stores the offsets of an appended batch in p, and notes whether the response must wait for its
-// commit or sync. duplicate is nil or producer.ErrDuplicate. Clients treat that error as an acknowledgement,
-// so its response must wait just as a successful one does.
+// appended stores the offsets of an appended batch in p, and notes whether the response must wait until the
+// batch is committed or synced. The parameter `duplicate` is nil or producer.ErrDuplicate. Clients treat that
+// error as an acknowledgement, so its response must wait just as a successful one does.
 func (op *produceOp) appended(p *producePart, part *replica.Partition, done *storage.AppendInfo, epoch int32, duplicate error) {
 	p.BaseOffset, p.AppendTimeMs, p.LogStart = done.BaseOffset, done.LogAppendTimeMs, done.LogStartOffset
 	if duplicate != nil {

@@ -12,15 +12,15 @@ import (
 	"seedlog/storage/record"
 )
 
-// The versions of Produce that changed transactions.
+// The first versions of Produce that support TRANSACTION_ABORTABLE and transactions v2 (KIP-890).
 const (
 	produceAbortable = 11
 	produceTxnV2     = 12
 )
 
-// enlist has the transaction coordinator verify that the partitions of all transactional batches are in the
-// transaction, or add them under transactions v2. It uses one request. The client's connection is not read
-// meanwhile, which keeps the producer's batches in order.
+// enlist asks the transaction coordinator, in one request, to verify that the partitions of all transactional
+// batches are in the transaction. Under transactions v2 the coordinator adds them instead. The client's
+// connection is not read meanwhile, which keeps the producer's batches in order.
 func (op *produceOp) enlist(t *task.T) {
 	tx := txnrpc.Transaction{ID: string(op.TxnID), V2: op.Version >= produceTxnV2, Abortable: op.Version >= produceAbortable}
 	var writes []*txnrpc.Write
@@ -47,7 +47,7 @@ func (op *produceOp) enlist(t *task.T) {
 	op.s.Txns.Enlist(t, tx, writes...)
 }
 
-// lookup returns the topic's metadata, or nil. It works before resolve has run.
+// lookup returns the topic's metadata, or nil. It may be called before produceOp.resolve.
 func (op *produceOp) lookup(topic *wire.ProduceTopic) *meta.Topic {
 	if op.Version >= 13 {
 		return op.image.TopicByID(topic.ID)
@@ -61,7 +61,8 @@ func (op *produceOp) appendTxn(t *task.T, p *producePart, batch []byte) {
 	case w == nil:
 		p.Fail(kerr.TransactionalIDAuthorizationFailed.Code, "a transactional batch needs a transactional id")
 	case w.Code == kerr.CoordinatorNotAvailable.Code, w.Code == kerr.ConcurrentTransactions.Code && op.Version < produceTxnV2:
-		// Producers do not expect these codes. Like Kafka, return one that all of them retry.
+		// Producers do not expect these codes in a Produce response. Like Kafka, return a code that every producer
+		// retries.
 		p.Fail(kerr.NotEnoughReplicas.Code, "cannot verify the partition with the transaction coordinator: "+kerr.TypedErrorForCode(w.Code).Message)
 	case w.Code == kerr.InvalidTxnState.Code:
 		p.Fail(w.Code, "the partition is not in the transaction")

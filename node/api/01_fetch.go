@@ -105,7 +105,7 @@ func (s *Service) fetchPartitions(t *task.T, r *conn.Request, reply *conn.Reply)
 	op.send(t, r, reply)
 }
 
-// selectRequested lists the partitions of a request that has no session.
+// selectRequested fills op.targets with the requested partitions, unless the request uses a fetch session.
 func (op *fetchOp) selectRequested() {
 	if op.session != nil {
 		return
@@ -153,7 +153,7 @@ func (op *fetchOp) read(t *task.T) bool {
 	return failed || op.need <= 0 || empty || op.remote
 }
 
-// resolve finds the topic and the replica.
+// resolve looks up the target's topic and its local replica, and returns an error code.
 func (op *fetchOp) resolve(target *fetchsession.Target, result *wire.FetchResult) int16 {
 	target.Replica, target.Loading = nil, false
 	result.Index = target.Request.Index
@@ -307,8 +307,8 @@ func (op *fetchOp) checkOutOfRange(target *fetchsession.Target, result *wire.Fet
 	return err
 }
 
-// readOffsets fills in the log's offsets without reading records. It accepts a fetch offset beyond the log end,
-// because a log that has diverged may be longer than this one.
+// readOffsets fills in the log's offsets without reading records. It accepts a fetch offset beyond the log
+// end, because the client's log may have diverged and be longer than this one.
 func (op *fetchOp) readOffsets(target *fetchsession.Target, result *wire.FetchResult) error {
 	o := target.Replica.Log().Offsets()
 	result.Data.Release()

@@ -36,9 +36,9 @@ func (op *fetchOp) readRemote(t *task.T, target *fetchsession.Target, result *wi
 	return err
 }
 
-// respondBy returns the time by which the response must be sent. As in Kafka, a request without any records waits
-// for a download even beyond its own deadline. Otherwise a client with a short wait would never get remote
-// records.
+// respondBy returns the time by which the response must be sent. As in Kafka, a request that has found no
+// records yet waits for a pending download even beyond its max_wait_ms. Otherwise a client with a short wait
+// would never get remote records.
 func (op *fetchOp) respondBy(received, deadline clock.Instant) clock.Instant {
 	if !op.loading || op.session.Evicted() {
 		return deadline

@@ -1,6 +1,7 @@
 package api
 
-// Fetch by a replica that repairs its log: see partition.RepairEpoch.
+// This file serves Fetch requests from a replica that is repairing damage in its own log; see
+// partition.RepairEpoch.
 
 import (
 	"seedlog/clock/task"

@@ -33,7 +33,8 @@ var (
 // fromReplica reports whether the request comes from a follower.
 func (op *fetchOp) fromReplica() bool { return op.ReplicaID >= 0 }
 
-// authorizeReplica checks that only a broker fetches as a follower.
+// authorizeReplica sets op.deniedReplica if the request claims to be from a follower, but its principal lacks
+// CLUSTER_ACTION.
 func (op *fetchOp) authorizeReplica() {
 	op.deniedReplica = op.fromReplica() && op.caller.authorizeNode() != 0
 }
@@ -55,7 +56,8 @@ func (op *fetchOp) staleReplica() bool {
 	return b != nil && op.ReplicaEpoch != -1 && op.ReplicaEpoch < b.Epoch
 }
 
-// otherRack reports whether a consumer could be sent to a replica that is closer than this broker.
+// otherRack reports whether a consumer might be redirected to another replica: rack-aware fetching is on, and
+// this broker is fenced or not in the consumer's rack.
 func (op *fetchOp) otherRack() bool {
 	if len(op.Rack) == 0 || op.fromReplica() || !op.s.Config().RackAware {
 		return false
@@ -82,7 +84,8 @@ func (op *fetchOp) confirmRead(t *task.T, target *fetchsession.Target, result *w
 	return err
 }
 
-// throttled reports whether a follower must not be sent the partition's data now.
+// throttled reports whether the replication throttle currently forbids sending the partition's data to the
+// requesting follower.
 func (op *fetchOp) throttled(t *task.T, target *fetchsession.Target) bool {
 	return op.fromReplica() && target.Replica.Throttled(t, op.ReplicaID)
 }

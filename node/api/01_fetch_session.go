@@ -37,9 +37,10 @@ func (op *fetchOp) idle(target *fetchsession.Target, result *wire.FetchResult) b
 	case result.Code != 0, result.Diverges, result.HasPreferred, target.Request.Offset < target.End:
 		return false
 	case op.fromReplica():
-		// The partition is not idle until the follower is in the ISR and everything is committed. A read can bring
-		// about either even if this partition has not changed, because both also depend on time and on other brokers.
+		// Keep reading until the follower is in the ISR and everything is committed. Reading the partition for a
+		// follower is what triggers ISR expansion and advances the high watermark. Either can become possible without
+		// a change to this partition, because both also depend on time and on other brokers.
 		return result.HighWatermark >= target.End && target.Replica.InSync(op.ReplicaID)
 	}
-	return !target.Leads || !op.otherRack() // keep reading if a replica in the consumer's rack may catch up
+	return !target.Leads || !op.otherRack() // keep reading, to redirect the consumer once a replica in its rack catches up
 }

@@ -27,7 +27,7 @@ import (
 	"seedlog/storage"
 )
 
-// The special timestamps. specialTimeSupported has the first version of each.
+// The special timestamps. The function specialTimeSupported tells which request versions accept each.
 const (
 	timeLatest        = -1
 	timeEarliest      = -2
@@ -195,8 +195,8 @@ func (q *offsetQuery) run(t *task.T) kmsg.ListOffsetsResponseTopicPartition {
 	return found
 }
 
-// producers serves another replica's query for producer state. room is the number of bytes left in the
-// response.
+// producers serves another replica's query for producer state; see package producersync. *room is the number
+// of bytes left in the response.
 func (q *offsetQuery) producers(t *task.T, c *caller, sync producersync.Query, room *int) kmsg.ListOffsetsResponseTopicPartition {
 	if code := c.authorizeNode(); code != 0 {
 		return q.failed(code)
@@ -274,7 +274,8 @@ func (q *offsetQuery) lastFetchable(part *replica.Partition) int64 {
 	return part.Log().HighWatermark()
 }
 
-// lagging reports that a new leader does not know yet how much is committed (KIP-207).
+// lagging reports whether the query is from a consumer, and this leader is so new that it does not yet know
+// how much is committed (KIP-207).
 func (q *offsetQuery) lagging(part *replica.Partition) bool {
 	return q.req.ReplicaID == consumerReplica && part.BehindEpochStart()
 }

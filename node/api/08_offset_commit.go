@@ -30,7 +30,7 @@ func (s *Service) offsetCommit(t *task.T, r *conn.Request, req *kmsg.OffsetCommi
 	resp := kmsg.NewPtrOffsetCommitResponse()
 	valid := *req
 	valid.Topics = nil
-	var slots []*int16 // the code of each valid partition, in order
+	var slots []*int16 // for each valid partition, in order, a pointer to its error code in the response
 	image := s.Image()
 	c := callerOf(r)
 	groupDenied := c.Authorize(acl.Read, acl.Group(req.Group))

@@ -71,8 +71,8 @@ func (s *Service) offsetFetch(t *task.T, r *conn.Request, req *kmsg.OffsetFetchR
 	return resp
 }
 
-// failedTopics returns the error code for every requested partition. Versions before 2 have no top-level
-// error.
+// failedTopics returns results that carry the given error code for every requested partition. Versions before
+// 2 need this, because they have no top-level error.
 func failedTopics(topics []kmsg.OffsetFetchRequestGroupTopic, code int16) []kmsg.OffsetFetchResponseGroupTopic {
 	var out []kmsg.OffsetFetchResponseGroupTopic
 	for _, rt := range topics {

@@ -6,7 +6,8 @@ package api
 //
 //	1  throttle time    3  static membership    4  flexible
 //
-// A coordinator that is loading returns no error, because every session restarts after the load.
+// While the coordinator is loading its groups, heartbeats succeed, because every session timer restarts
+// after the load anyway.
 
 import (
 	"github.com/twmb/franz-go/pkg/kerr"

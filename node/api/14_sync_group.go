@@ -1,6 +1,6 @@
 package api
 
-// SyncGroup stores the leader's assignment and returns each member's part of it.
+// SyncGroup stores the group leader's assignment and returns each member's part of it.
 //
 // Changes by version:
 //

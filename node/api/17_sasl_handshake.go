@@ -1,13 +1,13 @@
 package api
 
-// SaslHandshake: selects a SASL mechanism.
+// SaslHandshake selects a SASL mechanism.
 //
 // Changes by version:
 //
 //	0  bare SASL messages follow     1  SaslAuthenticate requests follow
 //
 // Package conn handles authentication. A request reaches this handler only if the connection does not expect
-// one.
+// a handshake.
 
 import (
 	"github.com/twmb/franz-go/pkg/kerr"

@@ -1,6 +1,6 @@
 package api
 
-// CreateTopics is decided by the controller.
+// CreateTopics creates topics. The broker forwards the request to the controller.
 //
 // Changes by version:
 //

@@ -1,6 +1,6 @@
 package api
 
-// DeleteTopics is decided by the controller.
+// DeleteTopics deletes topics. The broker forwards the request to the controller.
 //
 // Changes by version:
 //

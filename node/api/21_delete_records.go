@@ -23,8 +23,9 @@ import (
 	"seedlog/storage"
 )
 
-// recordMinMs is the minimum time allowed for the controller to record a deletion. Kafka does not involve the
-// controller, so it acknowledges a deletion on a sole replica however short the request's timeout is.
+// recordMinMs is the minimum time allowed for the controller to record a deletion, even if the request's
+// timeout is shorter. Clients may rely on very short timeouts: Kafka does not involve the controller, so it
+// acknowledges a deletion on a sole replica at once.
 const recordMinMs = 1000
 
 // deleteOp is one DeleteRecords request. It waits for the low watermarks.
@@ -39,7 +40,7 @@ type deleteOp struct {
 type deletePart struct {
 	part   *replica.Partition // nil: nothing to wait for
 	move   *storage.StartMove // nil if the log start stays
-	wanted replica.Deletion   // the low watermark has to reach its LogStart
+	wanted replica.Deletion   // the response waits until the low watermark reaches wanted.LogStart
 	low    int64
 	code   int16
 }
@@ -74,8 +75,8 @@ func (s *Service) deleteRecords(t *task.T, r *conn.Request, req *kmsg.DeleteReco
 	return resp
 }
 
-// deleteAll advances the log start of every requested partition. As in Kafka, a repeated partition is handled
-// once, with its last offset.
+// deleteAll advances the log start of every requested partition. As in Kafka, a partition that is listed
+// several times is handled once, with the offset of its last entry.
 func (s *Service) deleteAll(t *task.T, c *caller, image *meta.Image, topics []kmsg.DeleteRecordsRequestTopic) (parts []*deletePart) {
 	type partitionKey struct {
 		topic string
@@ -113,7 +114,7 @@ func (s *Service) moveStarts(t *task.T, parts []*deletePart) {
 	for i, stored := range storage.StoreLogStarts(t, moves) {
 		p := parts[i]
 		err := stored.Apply(t)
-		s.Replicas.Purgatory().Check(&p.part.Appended) // fetch sessions report the new log start offset
+		s.Replicas.Purgatory().Check(&p.part.Appended) // wake waiting fetches, so that their sessions report the new log start offset
 		if errors.Is(err, storage.ErrInterrupted) {
 			err = cmp.Or(p.part.Log().Err(), replica.ErrNotLeader)
 		}
@@ -146,8 +147,8 @@ func (s *Service) planDeletion(t *task.T, c *caller, image *meta.Image, topic st
 	behind := part.BehindEpochStart()
 	start, move, err := part.Log().PlanDeleteRecords(t, offset)
 	if behind && errors.Is(err, storage.ErrOffsetOutOfRange) && offset > 0 && offset <= part.Log().LogEndOffset() {
-		// This leader is new, and its high watermark may lag. The previous leader may have committed offset and even
-		// begun this deletion, so return an error that the client retries.
+		// This leader is new, and its high watermark may lag. The previous leader may have committed the requested
+		// offset and even begun this deletion, so return an error that the client retries.
 		return failed(kerr.LeaderNotAvailable.Code)
 	}
 	if err != nil {
@@ -208,8 +209,8 @@ func (op *deleteOp) wait(t *task.T, s *Service, until clock.Instant) {
 	op.woken.Wait(t, seen, clock.Never)
 }
 
-// Ready implements replica.Operation. Every partition's progress triggers a call, so the scan resumes at the
-// part that was last incomplete.
+// Ready implements replica.Operation. It is called whenever any partition makes progress. To avoid rescanning
+// finished partitions each time, it starts at the one that was last found incomplete.
 func (op *deleteOp) Ready() bool {
 	first, count := op.awaited.Load(), int64(len(op.parts))
 	for n := range count {

@@ -1,13 +1,13 @@
 package api
 
-// AddPartitionsToTxn: the partitions that will get a transaction's marker.
+// AddPartitionsToTxn adds partitions to a transaction, so that they get its commit or abort marker.
 //
 // Changes by version:
 //
 //	0-1  from clients     2  PRODUCER_FENCED     3  flexible
 //	4    from brokers: several transactions, verification     5  TRANSACTION_ABORTABLE
 //
-// If a partition does not exist, none is added.
+// If any requested partition does not exist, no partition is added.
 
 import (
 	"cmp"
@@ -85,8 +85,9 @@ func (s *Service) addToTxn(t *task.T, c *caller, version int16, tx *kmsg.AddPart
 	return out
 }
 
-// deniedInTxn returns the error codes of the topics that a client may not add to a transaction.
-// The key "" is present if the transactional id is denied, because a request may have no topics.
+// deniedInTxn returns, by topic name, the error codes of the topics that the client is not allowed to add to a
+// transaction. If the transactional id itself is denied, the map also has the key "", so that it is non-empty
+// even for a request without topics.
 func deniedInTxn(c *caller, tx *kmsg.AddPartitionsToTxnRequestTransaction) map[string]int16 {
 	denied := map[string]int16{}
 	idCode := c.Authorize(acl.Write, acl.TransactionalID(tx.TransactionalID))

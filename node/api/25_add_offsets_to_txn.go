@@ -1,6 +1,7 @@
 package api
 
-// AddOffsetsToTxn: adds a group's partition of __consumer_offsets to a transaction of version 1.
+// AddOffsetsToTxn adds a group's partition of __consumer_offsets to a transaction. Only version 1 of the
+// transaction protocol uses it.
 //
 // Changes by version:
 //

@@ -1,13 +1,13 @@
 package api
 
-// EndTxn: commits or aborts a transaction.
+// EndTxn commits or aborts a transaction.
 //
 // Changes by version:
 //
 //	0-1  identical     2  PRODUCER_FENCED     3  flexible     4  TRANSACTION_ABORTABLE
-//	5    version 2 of the protocol: the response has the producer's next id and epoch
+//	5    transactions v2: the response has the producer's next id and epoch
 //
-// The response is sent once the decision is committed. The markers are written afterwards.
+// The response is sent once the decision is replicated in __transaction_state. The markers are written afterwards.
 
 import (
 	"github.com/twmb/franz-go/pkg/kmsg"

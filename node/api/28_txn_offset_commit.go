@@ -1,11 +1,11 @@
 package api
 
-// TxnOffsetCommit: offsets that become visible when their transaction commits.
+// TxnOffsetCommit stores offsets that become visible when their transaction commits.
 //
 // Changes by version:
 //
 //	0-1  identical     2  leader epoch     3  flexible; member and generation (KIP-447)
-//	4    TRANSACTION_ABORTABLE     5  version 2 of the protocol: no AddOffsetsToTxn before it
+//	4    TRANSACTION_ABORTABLE     5  transactions v2: no AddOffsetsToTxn before it
 //	6    topics by id
 //
 // A topic or partition that does not exist gets its own error; the rest is committed.
@@ -46,8 +46,9 @@ func (s *Service) txnOffsetCommit(t *task.T, r *conn.Request, req *kmsg.TxnOffse
 	return resp
 }
 
-// resolveTxnOffsets returns the response, the request without unknown or denied partitions, and where in the
-// response the codes of the remaining ones go.
+// resolveTxnOffsets checks the request's partitions. It returns the response to complete, and in `valid` a
+// copy of req without the unknown and denied partitions. `slots` points to the response's error code for each
+// partition in `valid`.
 func (s *Service) resolveTxnOffsets(c *caller, req *kmsg.TxnOffsetCommitRequest) (resp *kmsg.TxnOffsetCommitResponse, valid *kmsg.TxnOffsetCommitRequest, slots []*int16) {
 	resp, valid = kmsg.NewPtrTxnOffsetCommitResponse(), ptr(*req)
 	valid.Topics = nil

@@ -1,6 +1,6 @@
 package api
 
-// CreateAcls: decided by the controller.
+// CreateAcls creates ACLs. The broker forwards the request to the controller.
 //
 // Changes by version:
 //

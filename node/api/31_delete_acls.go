@@ -1,6 +1,6 @@
 package api
 
-// DeleteAcls: decided by the controller.
+// DeleteAcls deletes the ACLs that match filters. The broker forwards the request to the controller.
 //
 // Changes by version:
 //

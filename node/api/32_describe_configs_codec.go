@@ -10,9 +10,10 @@ import (
 )
 
 const (
-	// configsBytesMax bounds the settings in one DescribeConfigs response: about 40,000 topics.
+	// configsBytesMax limits the encoded size of one DescribeConfigs response. It is enough for about 40,000
+	// topics.
 	configsBytesMax = 64 << 20
-	// configsGrowth is the memory reserved for settings per byte of the request.
+	// configsGrowth is how many bytes of memory are reserved for the response per byte of the request.
 	configsGrowth = 1024
 )
 
@@ -33,7 +34,8 @@ func (c *configsResponse) overflow() (int16, string) {
 	return kerr.PolicyViolation.Code, "The response exceeds 64 MiB. Describe fewer resources per request."
 }
 
-// add encodes one resource. kmsg encodes only whole responses, so the resource's bytes are cut out of one.
+// add encodes one resource. kmsg can encode only whole responses, so add encodes a response with just this
+// resource, and strips the surrounding fields.
 func (c *configsResponse) add(resource kmsg.DescribeConfigsResponseResource) {
 	one := kmsg.DescribeConfigsResponse{Version: c.Version, Resources: []kmsg.DescribeConfigsResponseResource{resource}}
 	c.scratch = one.AppendTo(c.scratch[:0])

@@ -1,6 +1,6 @@
 package api
 
-// AlterConfigs: replaces all overrides of a resource.
+// AlterConfigs replaces all dynamic settings of a resource.
 //
 // Changes by version:
 //

@@ -1,13 +1,13 @@
 package api
 
-// SaslAuthenticate: carries one SASL message.
+// SaslAuthenticate carries one SASL message.
 //
 // Changes by version:
 //
 //	1  session lifetime (KIP-368)     2  flexible
 //
 // Package conn handles authentication. A request reaches this handler only if the connection does not expect
-// one.
+// a SASL message.
 
 import (
 	"github.com/twmb/franz-go/pkg/kerr"

@@ -1,6 +1,7 @@
 package api
 
-// Delegation tokens (KIP-48). The controller decides the first three.
+// The APIs for delegation tokens (KIP-48), with their changes by version. The broker forwards the first three
+// to the controller.
 //
 //	38  CreateDelegationToken      1    2  flexible    3  for another owner (KIP-373)
 //	39  RenewDelegationToken       1    2  flexible
@@ -23,9 +24,9 @@ import (
 	"seedlog/node/sasl"
 )
 
-// mayManageTokens reports whether the client has authenticated by other means than a delegation token.
-// Otherwise a stolen token could be used to obtain new ones. It returns true for a forwarded request, which
-// the forwarding broker has already checked.
+// mayManageTokens reports whether the client has authenticated, and not with a delegation token. Without this
+// check, a stolen token could be used to obtain new ones. It returns true for a forwarded request, which the
+// forwarding broker has already checked.
 func (s *Service) mayManageTokens(r *conn.Request) bool {
 	c := callerOf(r)
 	if forwarded := r.Conn.State != any(c); forwarded {
@@ -35,7 +36,8 @@ func (s *Service) mayManageTokens(r *conn.Request) bool {
 	return !r.Conn.UsedToken() && (protocol.UsesSASL() || protocol == config.SSL && c.Principal != conn.Anonymous)
 }
 
-// changeToken has the controller decide a request. It returns the response, or else an error code.
+// changeToken sends a request to create, renew or expire a token to the controller. It returns the response,
+// or else an error code.
 func (s *Service) changeToken(t *task.T, r *conn.Request, req kmsg.Request) (kmsg.Response, int16) {
 	if !s.mayManageTokens(r) {
 		return nil, kerr.DelegationTokenRequestNotAllowed.Code

@@ -1,12 +1,12 @@
 package api
 
-// DeleteGroups: deletes groups without members, and their offsets.
+// DeleteGroups deletes groups without members, and their offsets.
 //
 // Changes by version:
 //
 //	2  flexible    3  error message
 //
-// A repeated group gets one result.
+// If the request lists the same group twice, the response has only one result for it.
 
 import (
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -33,8 +33,8 @@ func (s *Service) deleteGroups(t *task.T, r *conn.Request, req *kmsg.DeleteGroup
 	return resp
 }
 
-// deleteInBatches sends the deletion command from build to the coordinator of group id, and repeats it while
-// more tombstones remain to be written.
+// deleteInBatches sends the deletion command that build() returns to the given group's coordinator. It repeats
+// the command while more tombstones remain to be written.
 func (s *Service) deleteInBatches(t *task.T, id string, build func(group.Ticket) group.Command) group.DeleteReply {
 	for {
 		msg, code := s.Groups.Do(t, id, build)

@@ -1,6 +1,6 @@
 package api
 
-// IncrementalAlterConfigs: sets, deletes, appends to and subtracts from single overrides.
+// IncrementalAlterConfigs sets or deletes individual dynamic settings, or adds and removes list elements.
 //
 // Changes by version:
 //
@@ -15,7 +15,7 @@ import (
 
 func (s *Service) incrementalAlterConfigs(t *task.T, r *conn.Request, req *kmsg.IncrementalAlterConfigsRequest) kmsg.Response {
 	local := s.alterLoggers(callerOf(r), req)
-	if len(local) > 0 && len(req.Resources) == 0 { // log levels must change without a controller too
+	if len(local) > 0 && len(req.Resources) == 0 { // a request that changes only log levels must work even while there is no controller
 		return &kmsg.IncrementalAlterConfigsResponse{Resources: local}
 	}
 	local = append(local, s.screenIncrementalConfigs(t, callerOf(r), req)...)

@@ -1,6 +1,6 @@
 package api
 
-// OffsetDelete: deletes a group's offsets of topics that it does not subscribe to (KIP-496).
+// OffsetDelete deletes a group's offsets of topics that it does not subscribe to (KIP-496).
 
 import (
 	"github.com/twmb/franz-go/pkg/kerr"

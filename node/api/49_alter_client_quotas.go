@@ -1,6 +1,6 @@
 package api
 
-// AlterClientQuotas: decided by the controller.
+// AlterClientQuotas sets and removes quotas. The broker forwards the request to the controller.
 //
 // Changes by version:
 //

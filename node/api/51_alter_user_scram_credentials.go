@@ -1,6 +1,6 @@
 package api
 
-// AlterUserScramCredentials: sets and deletes SCRAM credentials (KIP-554).
+// AlterUserScramCredentials sets and deletes SCRAM credentials (KIP-554).
 //
 // Changes by version:
 //
@@ -18,7 +18,8 @@ import (
 )
 
 func (s *Service) alterScramCredentials(t *task.T, r *conn.Request, req *kmsg.AlterUserSCRAMCredentialsRequest) kmsg.Response {
-	// The bytes point into the frame, and the controller may read them after a timeout has freed it.
+	// Copy these slices, because they point into the request frame. The controller might read them after a timeout
+	// has freed the frame.
 	for i := range req.Upsertions {
 		u := &req.Upsertions[i]
 		u.Salt, u.SaltedPassword = slices.Clone(u.Salt), slices.Clone(u.SaltedPassword)

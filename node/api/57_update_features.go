@@ -1,6 +1,6 @@
 package api
 
-// UpdateFeatures: raises or lowers finalized feature levels (KIP-584).
+// UpdateFeatures raises or lowers finalized feature levels (KIP-584).
 //
 // Changes by version:
 //

@@ -30,7 +30,7 @@ func (s *Service) envelope(t *task.T, r *conn.Request, req *kmsg.EnvelopeRequest
 	if !s.prepare(c, e, opened.From.ID) {
 		return fail(kerr.NotController.Code)
 	}
-	inner := *r // keeps the forwarding broker's client id, which identifies the attempt
+	inner := *r // keeps the forwarding broker's client id, by which retries are recognized; see attemptLedger
 	inner.Key, inner.Version, inner.Body, inner.Caller = opened.Key, opened.Version, opened.Body, c
 	decoded, held, err := s.decode(t, e, &inner)
 	if errors.Is(err, errBusy) || errors.Is(err, errStopping) {
@@ -41,7 +41,7 @@ func (s *Service) envelope(t *task.T, r *conn.Request, req *kmsg.EnvelopeRequest
 	defer held.release()
 	resp := e.handle(s, t, &inner, decoded)
 	if resp.SetVersion(opened.Version); control.NotController(resp) {
-		return fail(kerr.NotController.Code) // a Kafka broker retries only on the envelope's code
+		return fail(kerr.NotController.Code) // a Kafka broker retries only if NOT_CONTROLLER is in the outer response
 	}
 	return opened.Respond(resp)
 }

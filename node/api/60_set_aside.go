@@ -1,6 +1,7 @@
 package api
 
-// Seedlog's extension of DescribeCluster, which lists and removes the data that this node has set aside.
+// This file handles Seedlog's extension of DescribeCluster. It lists and removes the data that this node has
+// set aside instead of deleting it: stray partition folders and backups.
 
 import (
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -11,7 +12,8 @@ import (
 	"seedlog/node/internal/security/acl"
 )
 
-// setAside needs the permission of DescribeLogDirs to list, and that of AlterReplicaLogDirs to remove.
+// setAside lists or removes set-aside data. Listing needs DESCRIBE on the cluster, like DescribeLogDirs.
+// Removing needs ALTER, like AlterReplicaLogDirs.
 func (s *Service) setAside(t *task.T, r *conn.Request, req *kmsg.DescribeClusterRequest, command health.SetAsideRequest) kmsg.Response {
 	needs := acl.Describe
 	if command.Remove != nil {

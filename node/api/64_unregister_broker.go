@@ -1,6 +1,6 @@
 package api
 
-// UnregisterBroker: forgets a broker that will not come back.
+// UnregisterBroker forgets a broker that will not come back.
 //
 // Changes by version:
 //

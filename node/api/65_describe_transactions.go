@@ -6,7 +6,7 @@ package api
 //
 //	0  flexible
 //
-// A repeated id gets one result.
+// If the request lists the same id twice, the response has only one result for it.
 
 import (
 	"slices"

@@ -48,7 +48,8 @@ func (s *Service) listTransactions(t *task.T, r *conn.Request, req *kmsg.ListTra
 	return resp
 }
 
-// txnIDFilter matches whole ids against a pattern. It is nil if the pattern is invalid.
+// txnIDFilter returns a function that reports whether an entire transactional id matches the pattern. It
+// returns nil if the pattern is invalid.
 func txnIDFilter(pattern *string) func(id string) bool {
 	if pattern == nil || *pattern == "" {
 		return func(string) bool { return true }

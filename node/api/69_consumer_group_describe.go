@@ -6,7 +6,7 @@ package api
 //
 //	1  the protocol of each member (KIP-1099)
 //
-// A repeated group gets one result.
+// If the request lists the same group twice, the response has only one result for it.
 
 import (
 	"slices"
@@ -59,7 +59,8 @@ func (s *Service) describeConsumerGroup(t *task.T, c *caller, id string) kmsg.Co
 	return failed
 }
 
-// authorizeAssignments denies a description that would reveal a hidden topic.
+// authorizeAssignments returns an error code if a member of g is assigned a topic that the caller is not
+// authorized to describe.
 func authorizeAssignments(c *caller, g kmsg.ConsumerGroupDescribeResponseGroup) int16 {
 	for _, m := range g.Members {
 		for _, assigned := range slices.Concat(m.Assignment.TopicPartitions, m.TargetAssignment.TopicPartitions) {

@@ -6,7 +6,7 @@ package api
 //
 //	1  the first stable version
 //
-// A repeated group gets one result.
+// If the request lists the same group twice, the response has only one result for it.
 
 import (
 	"github.com/twmb/franz-go/pkg/kerr"

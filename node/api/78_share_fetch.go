@@ -144,7 +144,8 @@ func encodeSharePartition(w *wire.Writer, result *sharefetch.Result, leader, epo
 	return cut
 }
 
-// insertRecords splits buf at the cuts, and inserts each result's file ranges there.
+// insertRecords appends the encoded response buf to parts, with the file ranges of results[i] inserted at the
+// byte position cuts[i].
 func insertRecords(parts []net.Part, buf []byte, cuts []int, results []*sharefetch.Result) []net.Part {
 	from := 0
 	for i, result := range results {

@@ -17,8 +17,8 @@ import (
 	"seedlog/node/replica"
 )
 
-// shareAcknowledge handles ShareAcknowledge. The callback read releases the request's memory, and is called
-// before the wait for the share coordinator (see withEarlyRelease).
+// shareAcknowledge handles ShareAcknowledge. It calls read() to release the request's memory before it waits
+// for the share coordinator; see withEarlyRelease.
 func (s *Service) shareAcknowledge(t *task.T, r *conn.Request, req *kmsg.ShareAcknowledgeRequest, read func()) kmsg.Response {
 	op, failure := s.beginShareAcknowledge(t, r, req)
 	if op == nil {

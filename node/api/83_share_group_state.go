@@ -1,6 +1,6 @@
 package api
 
-// The requests of the share coordinator (KIP-932), which only brokers send:
+// The APIs of the share coordinator (KIP-932), with their changes by version. Only brokers call them.
 //
 //	83  InitializeShareGroupState    0
 //	84  ReadShareGroupState          0

@@ -72,7 +72,8 @@ func subtopologyTopics(sources, sinks []string, repartition, changelogs []kmsg.T
 	return names
 }
 
-// checkTopologyTopics requires valid names of ordinary topics that the client may describe.
+// checkTopologyTopics returns an error if the topology names a topic whose name is invalid, that is one of
+// Kafka's internal topics, or that the client is not authorized to describe.
 func checkTopologyTopics(c *caller, topology *kmsg.StreamsGroupHeartbeatRequestTopology) *membership.Error {
 	if topology == nil {
 		return nil
@@ -97,9 +98,9 @@ func checkTopologyTopics(c *caller, topology *kmsg.StreamsGroupHeartbeatRequestT
 	return nil
 }
 
-// createStreamsTopics creates internal topics on behalf of r's client. It returns a description of any failure
-// for the status detail, or "". After a failure it returns the same description, without retrying, until pause
-// has passed.
+// createStreamsTopics creates a topology's repartition and changelog topics on behalf of r's client. It
+// returns "", or a description of the failure for the status in the heartbeat response. For the duration
+// `pause` after a failure, it returns the same description without retrying.
 func (s *Service) createStreamsTopics(t *task.T, r *conn.Request, topics []kmsg.CreateTopicsRequestTopic, pause time.Duration) string {
 	var problems []string
 	for _, topic := range topics {

@@ -6,7 +6,7 @@ package api
 //
 //	1  the assignor; topology descriptions (KIP-1331), of which none is stored
 //
-// A repeated group gets one result.
+// If the request lists the same group twice, the response has only one result for it.
 
 import (
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -38,7 +38,8 @@ func (s *Service) streamsGroupDescribe(t *task.T, r *conn.Request, req *kmsg.Str
 	return resp
 }
 
-// describeStreamsGroup denies a description that would reveal a hidden topic.
+// describeStreamsGroup describes one group. It returns an error code instead if the description would reveal a
+// topic that the caller is not authorized to describe.
 func (s *Service) describeStreamsGroup(t *task.T, c *caller, id string) (g kmsg.StreamsGroupDescribeResponseGroup, code int16) {
 	switch {
 	case !s.streamsProtocolEnabled():

@@ -1,6 +1,6 @@
 package api
 
-// AlterShareGroupOffsets: sets the start offsets of a share group without members, and discards its
+// AlterShareGroupOffsets sets the start offsets of a share group without members, and discards its
 // delivery state (KIP-932). It creates the group if needed.
 //
 // A partition that is named more than once gets INVALID_REQUEST.
@@ -42,8 +42,8 @@ func (s *Service) alterShareGroupOffsets(t *task.T, r *conn.Request, req *kmsg.A
 
 type alteredPartition = kmsg.AlterShareGroupOffsetsResponseTopicPartition
 
-// checkShareStarts validates the requested start offsets. It returns a response that holds the errors, the
-// valid offsets, and a pointer into the response for each valid offset.
+// checkShareStarts validates the requested start offsets. resp holds the errors of the invalid ones. `starts`
+// lists the valid ones, and places[i] points to the result in resp for starts[i].
 func (s *Service) checkShareStarts(c *caller, topics []kmsg.AlterShareGroupOffsetsRequestTopic) (resp *kmsg.AlterShareGroupOffsetsResponse, starts []sharegroup.Start, places []*alteredPartition) {
 	type named struct {
 		topic     string
@@ -80,7 +80,8 @@ func (s *Service) checkShareStarts(c *caller, topics []kmsg.AlterShareGroupOffse
 	return resp, starts, places
 }
 
-// changeShareOffsets repeats a command until the group has carried it out.
+// changeShareOffsets sends the command that build() returns to the group's coordinator. While the group is
+// busy, it retries for up to shareChangeTimeout.
 func (s *Service) changeShareOffsets(t *task.T, id string, build func(group.Ticket) group.Command) group.ShareReply {
 	if id == "" || membership.TooLong(id) {
 		return group.ShareReply{Err: &membership.Error{Code: kerr.InvalidGroupID.Code}}

@@ -1,8 +1,8 @@
 package api
 
-// DeleteShareGroupOffsets: deletes the state of whole topics from a share group without members (KIP-932).
+// DeleteShareGroupOffsets deletes the state of whole topics from a share group without members (KIP-932).
 //
-// A repeated topic gets one result.
+// If the request lists the same topic twice, the response has only one result for it.
 
 import (
 	"github.com/twmb/franz-go/pkg/kerr"

@@ -1,8 +1,10 @@
 package api
 
-// StreamsGroupTopologyDescriptionUpdate: a member uploads a readable description of its topology (KIP-1331).
+// StreamsGroupTopologyDescriptionUpdate lets a member upload a readable description of its topology
+// (KIP-1331).
 //
-// Kafka hands it to a Java plugin, and refuses it without one. No heartbeat asks a member to send it.
+// Kafka passes the description to a Java plugin, and refuses the request if no plugin is configured. Seedlog
+// always refuses it, and its heartbeat responses never ask a member to send it.
 
 import (
 	"github.com/twmb/franz-go/pkg/kerr"

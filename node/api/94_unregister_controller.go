@@ -1,6 +1,6 @@
 package api
 
-// UnregisterController: removes the registration of a controller that has left the cluster.
+// UnregisterController removes the registration of a controller that has left the cluster.
 //
 // Changes by version:
 //

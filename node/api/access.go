@@ -26,7 +26,7 @@ const (
 	byController
 )
 
-// public requests need no permission.
+// public declares that a request needs no permission.
 func public() access { return access{by: byNobody} }
 
 // needs declares that a request requires permission for op on the resource that [resourceOf] returns. This is

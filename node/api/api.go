@@ -2,7 +2,7 @@
 // added.
 //
 // The package owns the table of supported APIs ([table]) and the memory budgets of requests. It translates
-// between Kafka's messages and the parts of the node that decide: partitions (node/replica), metadata
+// between Kafka's messages and the parts of the node that do the work: partitions (node/replica), metadata
 // (node/control), and groups and transactions (node/coord). Hand-written codecs are in internal/wire, and
 // fetch sessions in internal/fetchsession.
 //
@@ -99,15 +99,16 @@ func (s *Service) Supports(key, version int16) (ok, flexible bool) {
 	return version >= e.min && version <= e.max, version >= e.flexible
 }
 
-// queuedBudgets limits the queues of the budgets Service.slow and Service.wideFetches: together, the waiting
-// requests may ask for this many times the budget's size. A slow request asks for at least growthText bytes
-// per byte of its frame, so the frames of waiting slow requests take at most 64 MiB.
+// queuedBudgets limits how many requests can queue for the memory budgets Service.slow and
+// Service.wideFetches. The total memory that queued requests ask for is at most queuedBudgets times the
+// budget's size. A request on Service.slow asks for at least growthText bytes per byte of its frame, so the
+// frames in that queue take at most 64 MiB.
 const queuedBudgets = 6
 
 // forwardedHeaderBytes is the allowance for the header that a broker adds when it forwards a request.
 const forwardedHeaderBytes = 1 << 10
 
-// MaxFrame is the largest frame that is read for the key, in bytes.
+// MaxFrame returns the size limit, in bytes, of a request frame with the given API key.
 func (s *Service) MaxFrame(key, version int16) int32 {
 	e := s.entry(key)
 	if e == nil {
@@ -172,7 +173,7 @@ func (s *Service) malformed(r *conn.Request, reply *conn.Reply, err error) {
 // handler returns the response to a decoded request, or nil to send none.
 type handler func(s *Service, t *task.T, r *conn.Request, req kmsg.Request) kmsg.Response
 
-// on adapts a handler of one request type to the table.
+// on converts a function that handles one request type into a handler for the API table.
 func on[R kmsg.Request](fn func(s *Service, t *task.T, r *conn.Request, req R) kmsg.Response) handler {
 	return func(s *Service, t *task.T, r *conn.Request, req kmsg.Request) kmsg.Response {
 		return fn(s, t, r, req.(R))

@@ -24,12 +24,12 @@ type cachedResponse struct {
 	body         []byte // set before done; nil if it is too large to keep
 }
 
-// cachedResponseBytesMax is the size of the largest response that is cached for retries. It stays cached until the
-// same router connection sends its next request.
+// cachedResponseBytesMax is the size of the largest response that is cached for retries. A response stays
+// cached until the forwarding broker sends its next request on the same control.Router connection.
 const cachedResponseBytesMax = 16 << 10
 
-// attempt parses the attempt number that a broker's router puts in its client id. It returns false on broker
-// listeners and for other clients.
+// attempt parses the control.Attempt that a forwarding broker puts in its client id. It returns false on
+// broker listeners and for other clients.
 func (s *Service) attempt(r *conn.Request) (control.Attempt, bool) {
 	if s.role != Controller || r.ClientID == nil {
 		return control.Attempt{}, false
@@ -82,8 +82,8 @@ type epochProposer interface {
 	ProposeIn(t *task.T, epoch int32, req kmsg.Request, until clock.Instant) (resp kmsg.Response, offset int64, err error)
 }
 
-// submit submits req to the controller. A forwarded attempt is accepted only in the controller epoch that it was
-// sent to.
+// submit passes req to the controller. If a broker forwarded req, the controller accepts it only in the epoch
+// that the broker named in its control.Attempt.
 func (s *Service) submit(t *task.T, r *conn.Request, req kmsg.Request, until clock.Instant) (kmsg.Response, int64, error) {
 	if a, ok := s.attempt(r); ok {
 		if host, ok := s.Control.(epochProposer); ok {

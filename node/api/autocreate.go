@@ -19,7 +19,8 @@ import (
 // usable. Callers check the metadata image for the result.
 func (s *Service) CreateMissing(t *task.T, names []string) { s.createMissing(t, nil, names) }
 
-// createMissing acts for the client of r, or for the broker if r is nil.
+// createMissing is like CreateMissing, but creates the topics on behalf of the client that sent r. If r is
+// nil, it creates them on behalf of the broker.
 func (s *Service) createMissing(t *task.T, r *conn.Request, names []string) {
 	if len(names) == 0 {
 		return

@@ -7,14 +7,15 @@ import (
 	"seedlog/clock/task"
 )
 
-// budget limits the memory of requests that are being decoded and handled. Usage is tracked per owner, which
-// identifies a client (see conn.OwnerOf). An owner that holds more than half of total must wait before it
-// takes more. One request may take all of total, so small requests may also draw on a reserve beyond it. Each
-// owner may use half of that reserve.
+// budget limits the memory of requests that are being decoded and handled to `total` bytes. Usage is tracked
+// per owner, which identifies a client (see conn.OwnerOf). An owner that holds more than total/2 must wait
+// before it gets memory for another large request. A single request can take the whole budget, so small
+// requests may also use an extra reserve of total/reserveParts. One owner may use at most half of that
+// reserve.
 type budget struct {
 	mu        task.Mutex
 	total     int64
-	wantedMax int64 // limits the sum that waiting requests ask for, since each holds its frame; negative is unlimited
+	wantedMax int64 // limits the bytes that all queued requests ask for, because each keeps its frame in memory; negative means no limit
 	all       demand
 	owners    map[string]demand
 	freed     task.Signal
@@ -112,8 +113,8 @@ type reservation struct {
 	bytes  int64
 }
 
-// take reserves bytes from b, waiting if necessary. It first releases the previous reservation, because two
-// requests that both need more could otherwise deadlock.
+// take reserves the given number of bytes from b, waiting if necessary. It first releases what h already
+// holds, because two requests that each hold some memory and wait for more could deadlock.
 func (h *reservation) take(t *task.T, b *budget, owner string, bytes int64) error {
 	h.release()
 	if err := b.reserve(t, owner, bytes); err != nil {
@@ -123,7 +124,7 @@ func (h *reservation) take(t *task.T, b *budget, owner string, bytes int64) erro
 	return nil
 }
 
-// shrink reduces the reservation to at most bytes.
+// shrink reduces the reservation to at most the given number of bytes.
 func (h *reservation) shrink(bytes int64) {
 	if bytes < h.bytes {
 		h.budget.release(h.owner, h.bytes-bytes)

@@ -8,8 +8,8 @@ import (
 	"seedlog/clock/task"
 )
 
-// A request that waits for memory keeps its frame, which blocks other requests. The queue is therefore
-// bounded.
+// A request that waits for decoding memory keeps its frame, whose memory other requests may need. The queue of
+// such requests must therefore be bounded.
 func TestTheQueueForMemoryIsBounded(t *testing.T) {
 	rt := live.New(live.Options{})
 	live.Main(rt, func(tk *task.T) {

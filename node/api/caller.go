@@ -49,7 +49,7 @@ func (s *Service) newCaller(principal, host string) *caller {
 // identify returns the caller of a connection.
 func (s *Service) identify(from *conn.Conn) *caller {
 	c, _ := from.State.(*caller)
-	if c == nil || c.Principal != from.Principal() { // ApiVersions may come before SASL
+	if c == nil || c.Principal != from.Principal() { // the principal can change, because ApiVersions may arrive before SASL authentication
 		c = s.newCaller(from.Principal(), from.RemoteHost())
 		from.State = c
 	}
@@ -80,7 +80,8 @@ func (s *Service) refreshACLs(c *caller) bool {
 	return image.MetadataVersion() != 0
 }
 
-// authorizeData is a caching Authorize for Produce and Fetch. topic may point into a request frame.
+// authorizeData is like Authorize for a topic, but caches the decision. Produce and Fetch use it. The string
+// `topic` may point into a request frame.
 func (c *caller) authorizeData(op acl.Operation, topic string) int16 {
 	if !c.Restricted() {
 		return 0
@@ -101,7 +102,8 @@ func (c *caller) authorizeData(op acl.Operation, topic string) int16 {
 	return c.Authorize(op, acl.Topic(strings.Clone(topic)))
 }
 
-// authorizeNode authorizes a request that only nodes send. Such a request is never throttled.
+// authorizeNode checks CLUSTER_ACTION for a request that only nodes send. If that is granted, the request is
+// exempt from the request quota.
 func (c *caller) authorizeNode() int16 {
 	code := c.Authorize(acl.ClusterAction, acl.Cluster())
 	c.exempt = code == 0
@@ -109,8 +111,8 @@ func (c *caller) authorizeNode() int16 {
 }
 
 // authorizeTopic authorizes op on a topic that a request gives by name or by id, and returns an error code.
-// found is nil if the topic does not exist. An unknown id returns 0, because there is no name to match ACLs
-// against.
+// `found` is the topic's metadata, or nil if it does not exist. For an unknown id the result is 0, because
+// there is no name to match ACLs against.
 func (c *caller) authorizeTopic(op acl.Operation, found *meta.Topic, name string, byID bool) int16 {
 	if found != nil {
 		name = found.Name
@@ -137,7 +139,7 @@ func (c *caller) clusterOperations() int32 {
 	return 0
 }
 
-// denialLog counts the denials of the current second.
+// denialLog counts the authorization failures of the current second, to log at most denialsPerSecond of them.
 type denialLog struct {
 	mu                 task.Mutex
 	until              clock.Instant

@@ -20,7 +20,7 @@ type codecs struct {
 func (c *codecs) init(rt task.Runtime) {
 	c.mu.Init(rt, "api.codecs")
 	c.decoders.WindowMaxBytes = record.SmallWindowBytes
-	c.decoders.Keep = max(4, 2*task.Cores(rt)) // with fewer, busy cores would keep making new ones
+	c.decoders.Keep = max(4, 2*task.Cores(rt)) // with a smaller pool, busy cores would keep creating new decompressors
 }
 
 // decoder returns a decompressor that supports a window of windowMaxBytes.
@@ -99,8 +99,9 @@ func (s *Service) validate(t *task.T, owner string, batch []byte, limits record.
 	return info, err
 }
 
-// recompress converts a batch to another codec. It reserves memory for the decompressed records and as much
-// again for the output, and rejects a batch for which that exceeds the budget.
+// recompress converts a batch to another codec. `inflated` is the size of its decompressed records. It
+// reserves twice that much memory, for the records and the output, and rejects the batch if the budget is too
+// small.
 func (s *Service) recompress(t *task.T, owner string, batch []byte, codec record.Codec, inflated int64, settings *config.Topic) ([]byte, error) {
 	needs, window := record.InflateNeeds(batch)
 	held := needs + 2*inflated

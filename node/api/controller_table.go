@@ -8,8 +8,8 @@ import (
 	"seedlog/node/internal/security/acl"
 )
 
-// controllerEntries lists APIs that the controller decides. Brokers forward those that are served on both
-// kinds of listener.
+// controllerEntries lists APIs that the active controller handles. Those marked `at: both` are also accepted
+// on broker listeners, and forwarded to the controller.
 func controllerEntries() []entry {
 	return []entry{
 		{key: 43, access: forwarded(acl.Alter), slow: true, at: both, min: 0, max: 2, maxFrame: mediumFrame, handle: on((*Service).electLeaders)},
@@ -30,8 +30,9 @@ func controllerEntries() []entry {
 // decideMaxMs is how long a request without a timeout field waits for the controller.
 const decideMaxMs = 30_000
 
-// decide passes a broker's request to this node's controller. If no decision is reached, it returns
-// refuse(code), whose code makes the broker retry with the current quorum leader.
+// decide passes a broker's request to this node's controller, and returns the response. If that fails, for
+// example because this controller is not active, it returns refuse(code). The error code makes the broker
+// retry with the current quorum leader.
 func (s *Service) decide(t *task.T, r *conn.Request, req kmsg.Request, refuse func(code int16) kmsg.Response) kmsg.Response {
 	resp, _, err := s.submit(t, r, req, t.Now().Add(millis(decideMaxMs)))
 	if err != nil {

@@ -19,9 +19,9 @@ const (
 	growthFlexible = 128
 )
 
-// growthText is the growth factor for the strings that a wire.Layout finds. Real large requests consist
-// mostly of names, which take far less memory than tiny elements do. The factor covers a string's copies in
-// the request, an error message and the response buffer.
+// growthText is the growth factor for the bytes of a request that are strings, as counted by a wire.Layout. It
+// is lower than the other factors, which matters because real large requests consist mostly of names. It
+// covers a string's copies in the decoded request, an error message and the response buffer.
 const growthText = 24
 
 var (
@@ -30,7 +30,7 @@ var (
 	errBusy       = errors.New("too many requests of this kind wait for memory")
 )
 
-// decode reserves memory and decodes the body. The caller must release held.
+// decode reserves memory and decodes the request body. The caller must release the returned reservation.
 func (s *Service) decode(t *task.T, e *entry, r *conn.Request) (req kmsg.Request, held reservation, err error) {
 	needs, err := e.cost(r)
 	if err != nil {

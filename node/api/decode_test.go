@@ -13,8 +13,9 @@ import (
 	"seedlog/node/conn"
 )
 
-// withFalseLengths yields bodies of about size bytes. Each is a prefix of body followed by an array length that claims the
-// rest as minimal elements. Every position is tried.
+// withFalseLengths yields corrupt request bodies of about `size` bytes. For every position in body, it keeps
+// the bytes before that position and appends a false array length and filler. The length declares the filler
+// to be a great many tiny elements.
 func withFalseLengths(body []byte, flexible bool, size int, yield func([]byte)) {
 	for at := range body {
 		for _, element := range []int{1, 2, 3, 4, 6, 8, 10, 13, 18, 22} {

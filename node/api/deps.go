@@ -43,7 +43,7 @@ type Deps struct {
 	ClusterID string
 	// Config is the newest settings of this broker.
 	Config func() *config.Config
-	// Image is the newest metadata that this broker's replicas have caught up with.
+	// Image returns the newest metadata that has been applied to this broker's replicas.
 	Image    func() *meta.Image
 	Quorum   *quorum.Host
 	Control  Proposer
@@ -56,7 +56,7 @@ type Deps struct {
 	Txns *txnrpc.Broker
 	// ShareState may be nil; then no share coordinator is available.
 	ShareState *sharerpc.Broker
-	// ShareLag is set if ShareState is.
+	// ShareLag must be non-nil if ShareState is non-nil.
 	ShareLag *sharelag.Reader
 	// ShareFetches may be nil; then share consumers are refused.
 	ShareFetches *sharefetch.Manager
@@ -64,9 +64,9 @@ type Deps struct {
 	StreamsServed func()
 	// CheckSecurity reports whether the TLS and SASL settings of cfg can be loaded; it may be nil.
 	CheckSecurity func(t *task.T, cfg *config.Config) error
-	// StoreProblem returns a lasting problem with the object store, or nil. It may be nil itself.
+	// StoreProblem returns a lasting problem with the object store, or nil. The field itself may be nil.
 	StoreProblem func() error
-	// Watchdog knows the broker's partial failures. It may be nil.
+	// Watchdog reports whether the broker is isolated or its disk is stalled. It may be nil.
 	Watchdog *watchdog.Watchdog
 	// Reports holds the health reports of this node and others, which list work that keeps failing. It may be nil.
 	Reports *stuck.Exchange

@@ -13,12 +13,12 @@ import (
 	"seedlog/storage/record"
 )
 
-// codes translates errors of the node to Kafka's codes; the first that matches counts.
+// codes maps the node's errors to Kafka's error codes. The first matching entry is used.
 var codes = []struct {
 	is   error
 	code int16
 }{
-	{storage.ErrCorrupt, kerr.KafkaStorageError.Code}, // first: its cause may be an error of package record
+	{storage.ErrCorrupt, kerr.KafkaStorageError.Code}, // must come first, because it may wrap an error of package record, which has another code
 
 	{record.ErrTooLarge, kerr.MessageTooLarge.Code},
 	{record.ErrCodec, kerr.UnsupportedCompressionType.Code},

@@ -45,7 +45,7 @@ func TestCoordinatorsOfManyGroupsTakeOneAttempt(t *testing.T) {
 	if err != nil || proposer.attempts != 1 {
 		t.Errorf("%d attempts, answered with %v", proposer.attempts, err)
 	}
-	// A service without a transaction coordinator creates no topic for one.
+	// A service without a transaction coordinator must not try to create __transaction_state.
 	req.CoordinatorType = coordinatorTransaction
 	live.Main(rt, func(t *task.T) { s.findCoordinator(t, &conn.Request{Version: 4, Caller: new(caller)}, req) })
 	if proposer.attempts != 1 {

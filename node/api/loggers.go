@@ -49,7 +49,8 @@ func (s *Service) checkLoggerNodeID(node string) (code int16, message string) {
 	return 0, ""
 }
 
-// alterLoggers applies the logger resources of a request, removes them from it, and returns their results.
+// alterLoggers applies the log level changes in req's BROKER_LOGGER resources, and returns their results. It
+// removes those resources from req, so that they are not sent to the controller.
 func (s *Service) alterLoggers(from *caller, req *kmsg.IncrementalAlterConfigsRequest) (results []kmsg.IncrementalAlterConfigsResponseResource) {
 	isLogger := func(res kmsg.IncrementalAlterConfigsRequestResource) bool {
 		return res.ResourceType == kmsg.ConfigResourceTypeBrokerLogger

@@ -9,8 +9,9 @@ import (
 	"seedlog/node/internal/security/acl"
 )
 
-// Origin is the conn.Config.Origin of a listener that other nodes use. A request comes from a node if
-// its principal has CLUSTER_ACTION, and its API or its client id is one that only nodes use.
+// Origin tells whether a request comes from a client or from another node. It implements conn.Config.Origin
+// for listeners that nodes use. A request comes from a node if its principal has CLUSTER_ACTION, and its API
+// or its client id is one that only nodes use.
 func (s *Service) Origin(c *conn.Conn, key, version int16, clientID []byte) conn.Origin {
 	e := s.entry(key)
 	if e == nil || !onlyNodesSend(e, version) && !isNodeClientID(unsafeText(clientID)) {

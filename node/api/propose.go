@@ -19,8 +19,8 @@ const visibleMaxMs = 5000
 // its memory meanwhile.
 const proposeMaxMs = 600_000
 
-// propose has the controller decide req, waits until the change is committed, and then
-// until this broker has seen it, so that the client's next request finds what it created.
+// propose sends req to the controller and waits until the change is committed. It then waits until this
+// broker's metadata has the change, so that the client's next request sees it.
 func (s *Service) propose(t *task.T, r *conn.Request, req kmsg.Request, timeoutMs int32) (kmsg.Response, error) {
 	if timeoutMs <= 0 { // as in Kafka, a request that has already expired changes nothing
 		return nil, control.ErrTimeout
@@ -40,9 +40,9 @@ func (s *Service) propose(t *task.T, r *conn.Request, req kmsg.Request, timeoutM
 	return resp, nil
 }
 
-// visibleDeadline returns when to stop waiting for a committed change to appear in this broker's metadata: the
-// later of committed + visibleMaxMs and began + half of req's timeout. A request without a timeout field gets
-// only the former, because franz-go retries it after 10 s.
+// visibleDeadline returns when to stop waiting for a committed change to appear in this broker's metadata:
+// max(committed + visibleMaxMs, began + timeout/2), where timeout is that of req. For a request without a
+// timeout field it is committed + visibleMaxMs, because franz-go retries such a request after 10 s.
 func visibleDeadline(req kmsg.Request, began, committed clock.Instant) clock.Instant {
 	until := committed.Add(millis(visibleMaxMs))
 	if r, ok := req.(kmsg.TimeoutRequest); ok {
@@ -94,7 +94,8 @@ func (s *Service) submitForClient(t *task.T, r *conn.Request, req kmsg.Request, 
 	return resp, offset, err
 }
 
-// optionalTimeout replaces a timeout of 0 or less with the default, for requests that Kafka serves even then.
+// optionalTimeout returns timeoutMs, or decideMaxMs if timeoutMs is 0 or less. It is for APIs where Kafka does
+// not treat such a timeout as already expired.
 func optionalTimeout(timeoutMs int32) int32 {
 	if timeoutMs <= 0 {
 		return decideMaxMs
@@ -102,8 +103,8 @@ func optionalTimeout(timeoutMs int32) int32 {
 	return timeoutMs
 }
 
-// awaitEffect waits until the predicate shows holds for this broker's metadata. It is used when the active
-// controller is another node, whose response carries no metadata offset to wait for.
+// awaitEffect waits until shows(image) is true for this broker's metadata image, or until the deadline. It is
+// used when the active controller is another node, whose response carries no metadata offset to wait for.
 func (s *Service) awaitEffect(t *task.T, shows func(*meta.Image) bool, until clock.Instant) {
 	for {
 		image := s.Image()
@@ -113,8 +114,8 @@ func (s *Service) awaitEffect(t *task.T, shows func(*meta.Image) bool, until clo
 	}
 }
 
-// visible reports whether the image reflects the successful changes in resp. It returns true for other kinds
-// of change, because a delay in those does not make the client's next request fail.
+// visible reports whether the image reflects the successful changes in resp. For response types that it does
+// not list, it returns true, because a delay in those changes does not make the client's next request fail.
 func visible(image *meta.Image, req kmsg.Request, resp kmsg.Response) bool {
 	switch r := resp.(type) {
 	case *kmsg.CreateTopicsResponse:

@@ -78,11 +78,12 @@ func (s *Service) brokerProblem(t *task.T, from *caller, broker string, override
 }
 
 // securityProblem validates the TLS and SASL settings in a broker's overrides, and returns an error code and
-// message, or 0. This reads the files and URLs that they name, so it authorizes the caller first.
+// message, or 0. Validation reads the files and URLs that the settings name, so the caller is authorized
+// first.
 func (s *Service) securityProblem(t *task.T, from *caller, broker string, overrides map[string]string) (code int16, message *string) {
 	own := broker == decimal(int64(s.NodeID))
 	if broker == "" || !own && !slices.ContainsFunc(slices.Sorted(maps.Keys(overrides)), config.IsSecurity) {
-		return 0, nil // the controller decides
+		return 0, nil // leave the validation to the controller
 	}
 	if code := from.Authorize(acl.AlterConfigs, acl.Cluster()); code != 0 || s.CheckSecurity == nil {
 		return code, nil
@@ -111,7 +112,8 @@ func (s *Service) checkOwnSecurity(t *task.T, overrides map[string]string) error
 	return s.CheckSecurity(t, next)
 }
 
-// applyConfigOp applies a valid operation. The controller reports an invalid one.
+// applyConfigOp applies the operation c to overrides. It ignores an invalid operation, which the controller
+// will reject.
 func applyConfigOp(overrides map[string]string, c kmsg.IncrementalAlterConfigsRequestResourceConfig) {
 	switch {
 	case c.Op == kmsg.IncrementalAlterConfigOpDelete:

@@ -24,7 +24,7 @@ func invalidShareRequest(message string) sharefetch.Failure {
 	return sharefetch.Failure{Code: kerr.InvalidRequest.Code, Message: message}
 }
 
-// prepareShareRequest validates and authorizes the group and member, and stores them in share.
+// prepareShareRequest validates the group and member IDs, authorizes the group, and stores both IDs in *share.
 func (s *Service) prepareShareRequest(r *conn.Request, group, member *string, share *sharefetch.Request) sharefetch.Failure {
 	c := callerOf(r)
 	if s.ShareFetches == nil || !s.Image().ShareGroupsEnabled() {
@@ -54,7 +54,7 @@ func (s *Service) resolveSharePartition(c *caller, k replica.Key) (led *replica.
 	if topic == nil {
 		return nil, 0, kerr.UnknownTopicID.Code
 	}
-	s.refreshACLs(c) // the request may have waited
+	s.refreshACLs(c) // the ACLs may have changed while the request waited
 	if code = c.authorizeData(acl.Read, topic.Name); code != 0 {
 		return nil, 0, code
 	}

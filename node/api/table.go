@@ -45,8 +45,8 @@ type entry struct {
 	// growth is the memory that request and response take per byte of the body, if the default factors are too
 	// small.
 	growth int64
-	// slow means that the response may wait for the controller, replicas or disks, for a time that the client
-	// chooses. Such requests have their own memory budget, so that they block no others.
+	// slow means that the response may wait for the controller, replicas or disks, for as long as the request's
+	// timeout. Such requests have their own memory budget, so that they cannot block fast ones.
 	slow bool
 	// txn means that the API is served only if Deps.Txns is set.
 	txn bool
@@ -54,7 +54,8 @@ type entry struct {
 	measure func(body []byte, version int16) (int64, error)
 	// layout locates the strings in a body; see wire.LayoutOf.
 	layout wire.Layout
-	// handle serves a request that kmsg has decoded. If raw is set instead, it decodes and responds itself.
+	// Either `handle` or `raw` is set. `handle` gets a request that kmsg has decoded, and returns the response.
+	// `raw` decodes the request and sends the response itself.
 	handle handler
 	raw    func(s *Service, t *task.T, r *conn.Request, reply *conn.Reply)
 }
@@ -109,7 +110,8 @@ func table() []entry {
 	return es
 }
 
-// firstFlexible asks kmsg for the first flexible version of a key, or one past max.
+// firstFlexible returns the first flexible version of an API according to kmsg, or max+1 if no version up to
+// max is flexible.
 func firstFlexible(key, max int16) int16 {
 	req := kmsg.RequestForKey(key)
 	for v := int16(0); v <= max; v++ {

@@ -11,8 +11,9 @@ import (
 	"seedlog/node/conn"
 )
 
-// A compact string has a variable-size length, but a string in a coordinator record has a two-byte one.
-// Requests that produce records must reject a longer string in any field.
+// A compact string in a request can have any length, but a string in a coordinator's record has a two-byte
+// length field. Requests that a coordinator stores must therefore be rejected if any string is too long for
+// that field.
 func TestStringsTooLongForARecordAreRefused(t *testing.T) {
 	commit := func(group, metadata string) kmsg.Request {
 		req := kmsg.NewPtrOffsetCommitRequest()

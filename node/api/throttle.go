@@ -13,12 +13,13 @@ import (
 	"seedlog/node/internal/limits/quota"
 )
 
-// requestOverhead is charged for reading a request and writing its response, which are not timed.
+// requestOverhead is added to the time that each request is charged against request_percentage. It stands for
+// reading the request and writing the response, which are not timed.
 const requestOverhead = 10 * time.Microsecond
 
-// throttle charges the request's processing time to the client's request_percentage quota. It mutes the
-// connection for the resulting throttle time or for delay, whichever is longer, and returns that time in
-// milliseconds.
+// throttle charges the request's processing time to the client's request_percentage quota. `delay` is the
+// throttle time from other quotas. throttle mutes the connection for the longer of the two throttle times, and
+// returns that time in milliseconds.
 func (s *Service) throttle(t *task.T, r *conn.Request, delay time.Duration) int32 {
 	c := callerOf(r)
 	if limit := &c.limits[quota.RequestTime]; limit.Rate != 0 && !c.exempt {
@@ -75,7 +76,8 @@ func (op *fetchOp) limitToQuota(t *task.T) {
 	}
 }
 
-// chargeQuota charges the records of a consumer's response.
+// chargeQuota charges the record bytes in a consumer's response to its fetch quota, and returns the throttle
+// time.
 func (op *fetchOp) chargeQuota(t *task.T) time.Duration {
 	if op.fromReplica() {
 		return 0

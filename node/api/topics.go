@@ -20,7 +20,8 @@ const (
 	operationsOmitted    = -1 << 31
 )
 
-// isInternal reports whether clients must not write to the topic.
+// isInternal reports whether the topic is one of the coordinators' internal topics, which clients must not
+// write to.
 func isInternal(name string) bool {
 	return name == "__consumer_offsets" || name == "__transaction_state" || name == "__share_group_state"
 }
@@ -71,8 +72,8 @@ func (s *Service) controllerID(brokers []wire.Endpoint) int32 {
 	return best
 }
 
-// offlineReplicas are those on brokers that are fenced, unknown, or not on the listener, and those
-// whose directory failed.
+// offlineReplicas returns p's replicas whose log directory has failed, or whose broker is fenced, is
+// unregistered or lacks the listener.
 func offlineReplicas(image *meta.Image, p *meta.Partition, listener string) []int32 {
 	offline := []int32{}
 	for _, id := range p.Replicas {

@@ -23,7 +23,8 @@ func txnEntries() []entry {
 	}
 }
 
-// validTxnID reports whether a record can have the transactional id as its key.
+// validTxnID reports whether a transactional id is non-empty, and short enough for the key of a record in
+// __transaction_state.
 func validTxnID(id string) bool { return id != "" && len(id) <= wire.TextMax }
 
 // decideTxn passes a command to the transaction coordinator. knowsFenced is set if the client understands

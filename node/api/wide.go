@@ -9,8 +9,9 @@ import (
 )
 
 // A wide request is a Produce or Fetch of thousands of partitions. It takes tens of megabytes and holds them
-// while it waits. Wide Produces and wide Fetches have separate budgets, because a Produce waits for followers'
-// Fetches. The memory of fetch sessions is bounded by their cache instead.
+// while it waits. Wide Produces and wide Fetches have separate memory budgets: a Produce waits for followers'
+// Fetches, so it must not hold memory that they need. The memory of fetch sessions is bounded by their cache
+// instead.
 
 const (
 	// A Fetch of more than wideFetchBytes is wide. wideFetchGrowth is its memory per byte, including the response
@@ -18,8 +19,8 @@ const (
 	wideFetchBytes  = keepParts * wire.FetchPartMin
 	wideFetchGrowth = 48
 	// wideFetchWaitMs is how long a wide Fetch may wait for records; it equals the default fetch.max.wait.ms. The
-	// limit drops to a tenth while another wide Fetch is waiting for memory, because that request ties up its
-	// frame meanwhile.
+	// limit drops to a tenth while another wide Fetch is queued for memory, because the queued request keeps its
+	// frame in memory meanwhile.
 	wideFetchWaitMs = 500
 	// wideProducePart is the memory per partition of a wide Produce, in bytes, without the records.
 	wideProducePart = 512

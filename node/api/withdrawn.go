@@ -15,8 +15,8 @@ import (
 	"seedlog/node/meta"
 )
 
-// commandLineClient is the client ID of the seedlog command. It keeps its connection, so that an operator can
-// ask a withdrawn broker what is wrong.
+// commandLineClient is the client ID of the seedlog command. A withdrawn broker does not close this client's
+// connections, so that an operator can still ask what is wrong.
 const commandLineClient = "seedlog"
 
 var errWithdrawn = errors.New("this broker is isolated or its disk hangs")

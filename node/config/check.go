@@ -30,7 +30,8 @@ func holdsSecret(value string) bool {
 		func(mark string) bool { return strings.Contains(value, mark) })
 }
 
-// trim removes the space around a value. As in Kafka, a password keeps spaces outside ASCII. d may be nil.
+// trim removes the white space around a value. As in Kafka, a password loses only ASCII spaces and control
+// characters. d may be nil.
 func (d *Def) trim(value string) string {
 	if d != nil && d.Type == Password {
 		return strings.TrimFunc(value, func(r rune) bool { return r <= ' ' })
@@ -45,7 +46,8 @@ func (d *Def) invalid(value, why string) error {
 	return &ValueError{Name: d.Name, Value: value, Why: why}
 }
 
-// validate applies the type and the validator, whatever the status is.
+// validate checks value against the setting's type and validator. It ignores d.Status, which says whether
+// Seedlog supports the setting.
 func (d *Def) validate(value string) error {
 	v, why := strings.TrimSpace(value), ""
 	switch d.Type {

@@ -45,8 +45,8 @@ func fill(v reflect.Value, n int) {
 	}
 }
 
-// Wide returns one valid request of about size bytes for each array in the API's schema. That array takes up
-// nearly all of the request. Its elements are zero unless filled is set.
+// Wide returns one valid request for each array field in the API's schema. In each request that one array is
+// so long that the request has about `size` bytes. The array's elements are zero unless `filled` is set.
 func Wide(key, version int16, size int, filled bool) []kmsg.Request {
 	var out []kmsg.Request
 	for path := range arrays(reflect.TypeOf(kmsg.RequestForKey(key)).Elem(), nil) {

@@ -19,11 +19,11 @@ const (
 	// evictionAge is the idle time after which a session can be evicted. It is also the age after which a session
 	// that is in use can be evicted for a larger one.
 	evictionAge = 2 * time.Minute
-	// partitionsPerSlot bounds the partitions of all sessions, on average per slot.
+	// All sessions together may hold at most partitionsPerSlot times as many partitions as the cache has slots.
 	partitionsPerSlot = 1000
-	// searchPause is how long a full cache rejects similar new sessions without searching for a victim
-	// again. Searches would otherwise be frequent, because a consumer without a session requests one in every
-	// Fetch.
+	// searchPause is how long a full cache remembers that it found no session to evict (see refusal). Meanwhile it
+	// rejects similar new sessions without searching again. Searches would otherwise be frequent, because a
+	// consumer without a session requests one in every Fetch.
 	searchPause = 10 * time.Millisecond
 )
 
@@ -55,9 +55,10 @@ func IsFull(q *wire.FetchRequest) bool {
 	return q.SessionEpoch == epochInitial || q.SessionEpoch == epochFinal
 }
 
-// Open finds or creates the session of a request, and applies the request's partitions to it. replica is set
-// for a follower, and owner is from conn.OwnerOf. A full request always succeeds, but may get no session. An
-// incremental request gets a session or a Kafka error code. The caller must pass a session to Release.
+// Open finds or creates the session of a request, and applies the request's partitions to it. `replica` is
+// true if the client is a follower, and `owner` comes from conn.OwnerOf. A full request always succeeds, but
+// may get no session. An incremental request gets a session or a Kafka error code. If Open returns a session,
+// the caller must pass it to Release.
 func (c *Cache) Open(q *wire.FetchRequest, replica bool, owner string, now clock.Instant) (s *Session, code int16) {
 	if !IsFull(q) {
 		return c.openIncremental(q, now)
@@ -105,8 +106,8 @@ func (c *Cache) Release(s *Session, targets []Target) {
 	c.release(s)
 }
 
-// begin creates a session for n partitions, or returns nil if the cache has no room. replica is set for a
-// follower.
+// begin creates a session for n partitions, or returns nil if the cache has no room. `replica` is true if the
+// client is a follower.
 func (c *Cache) begin(n int, replica bool, owner string, now clock.Instant) *Session {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -154,7 +155,7 @@ func (c *Cache) remove(s *Session) {
 	}
 }
 
-// end removes a session by its id.
+// end removes the session with the given id, unless a request is using it.
 func (c *Cache) end(id int32) {
 	c.mu.Lock()
 	defer c.mu.Unlock()

@@ -9,7 +9,7 @@ import (
 // refusal remembers the last search that found no session to evict for a consumer.
 type refusal struct {
 	until clock.Instant
-	size  int    // the partitions of the rejected session
+	size  int    // the number of partitions in the rejected session
 	owner string // the owner of the rejected session
 	fair  bool   // no owner had more than half of the cache, so the result holds for all owners
 }
@@ -55,10 +55,10 @@ func (c *Cache) outdated(n int, replica bool, now clock.Instant) *Session {
 	return cmp.Or(stalest, smallest)
 }
 
-// outranked returns a consumer's session that the new session may evict regardless of age, even during a
-// request. A follower may evict any consumer's session. A consumer may evict only a session whose owner (see
-// conn.OwnerOf) holds more than half of the cache, and only if its own owner stays within half. fair reports
-// that no owner holds more than half.
+// outranked returns a consumer's session that a new session of n partitions may evict, even if it is young or
+// in use. A new follower session may evict any consumer's session. A new consumer session may evict only a
+// session whose owner (see conn.OwnerOf) holds more than half of the cache, and only if the new session's
+// owner stays within half. The result `fair` is true if no owner holds more than half.
 func (c *Cache) outranked(n int, replica bool, owner string) (victim *Session, fair bool) {
 	// A session counts as its share of the slots or its share of the partitions, whichever is larger.
 	weights := map[string]int{}

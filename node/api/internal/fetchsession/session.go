@@ -13,9 +13,9 @@ import (
 	"seedlog/node/replica"
 )
 
-// Session is one fetch session. At most one request uses it at a time, from [Cache.Open] to
-// [Cache.Release]. That request's task owns parts, index, active and lastOrder. Without a request, the task
-// that evicts the session owns them. mu guards the fields below it.
+// Session is one fetch session. At most one request uses it at a time, from [Cache.Open] to [Cache.Release].
+// Only that request's task may access the fields parts, index, active and lastOrder. Between requests, only a
+// task that evicts the session may access them. mu guards the fields below it.
 type Session struct {
 	id      int32
 	byID    bool   // the client identifies topics by id
@@ -104,8 +104,8 @@ type View struct {
 }
 
 // Report remembers a result and reports whether an incremental response must include it. A client ignores the
-// high watermark that comes with an error or a diverging epoch, so the next response repeats it even if it has
-// not moved.
+// high watermark that comes with an error or a diverging epoch, so the next response sends the high watermark
+// again even if it has not moved.
 func (p *Partition) Report(r *wire.FetchResult) bool {
 	changed := r.Data.Size > 0 || r.HighWatermark != p.hw || r.LogStart != p.logStart || r.Diverges || r.Code != 0 || r.HasPreferred
 	p.hw, p.logStart = r.HighWatermark, r.LogStart
@@ -115,7 +115,8 @@ func (p *Partition) Report(r *wire.FetchResult) bool {
 	return changed
 }
 
-// Subscribe makes changes of the replica r mark p for the next read. Call it before each read of r.
+// Subscribe subscribes p to the replica r, so that any change of r queues p for the next read. Call it before
+// each read of r.
 func (p *Partition) Subscribe(r *replica.Partition) { p.subscription.Subscribe(&r.Appended, p) }
 
 // Changed implements replica.Subscriber. It marks the partition for the next read. Between requests it also
@@ -133,9 +134,9 @@ func (p *Partition) Changed() (keep bool) {
 	return keep
 }
 
-// mark queues p for the next read. Requests skip an idle partition, so its replica has not seen the follower's
-// recent fetches. mark therefore tells the replica that the follower was still caught up at s.readAt. mu must
-// be held.
+// mark queues p for the next read. If p was idle and the client is a follower, mark also tells the leader's
+// replica that the follower was still caught up at s.readAt. The replica would not know otherwise, because
+// requests skip idle partitions. mu must be held.
 func (s *Session) mark(p *Partition) {
 	if p.marked {
 		return
@@ -208,7 +209,7 @@ func (s *Session) MoveToEnd(p *Partition) {
 func (s *Session) remove(p *Partition) {
 	p.subscription.Cancel()
 	s.mu.Lock()
-	s.mark(p) // reports a follower's idle time to the leader; activate then drops p
+	s.mark(p) // tells the leader's replica that a follower stayed caught up while p was idle; Session.activate then drops p
 	s.mu.Unlock()
 	last := len(s.parts) - 1
 	moved := s.parts[last]
@@ -258,15 +259,15 @@ func (s *Session) activate(view View, now clock.Instant) []*Partition {
 	return s.active
 }
 
-// Wait parks until enough new data may be readable, the session is evicted, or the deadline passes. need is
-// the required number of bytes, counted from the targets' last read. It returns false if the node stops.
+// Wait parks until `need` bytes may have become readable since the targets' last read, the session is evicted,
+// or the deadline passes. It returns false if the node stops.
 func (s *Session) Wait(t *task.T, purgatory *replica.Purgatory, targets []Target, need int64, deadline clock.Instant) bool {
 	seen := s.woken.Generation()
 	return s.expect(targets, need) || purgatory.Park(t, &s.woken, seen, deadline) != task.Stopping
 }
 
-// expect arranges for s.woken to be raised once the bytes that became readable since the targets' last read
-// reach need. It reports whether the wait is already over.
+// expect arranges for s.woken to be raised once at least `need` bytes have become readable since the targets'
+// last read. It reports whether the wait is already over.
 func (s *Session) expect(targets []Target, need int64) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()

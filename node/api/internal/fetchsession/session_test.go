@@ -212,7 +212,7 @@ func TestAFullCacheEvictsTheStaleThenTheSmaller(t *testing.T) {
 		t.Fatal("no session")
 	}
 	c.release(small)
-	fresh := c.begin(2, false, "a", at(121)) // large was idle for longer than two minutes
+	fresh := c.begin(2, false, "a", at(121)) // the session `large` has been idle for more than two minutes
 	if fresh == nil || !large.evicted || small.evicted {
 		t.Fatalf("evicted large %t, small %t", large.evicted, small.evicted)
 	}

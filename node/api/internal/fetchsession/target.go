@@ -30,8 +30,8 @@ type LastRead struct {
 	RemoteLoads int64 // the value of Replica.RemoteLoads
 }
 
-// Gained returns how many bytes have become readable since the read. If now is true, the partition must be
-// read again regardless of that number.
+// Gained returns how many bytes have become readable since the read. If the second result is true, the
+// partition must be read again at once, regardless of that number.
 func (r *LastRead) Gained() (bytes int64, now bool) {
 	switch {
 	case r.Replica == nil:

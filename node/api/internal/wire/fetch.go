@@ -198,8 +198,8 @@ type cut struct {
 	result *FetchResult
 }
 
-// Encode appends the response, without its batches, to buf. To parts it appends the whole response as
-// alternating slices of buf and file ranges. The caller takes ownership of the ranges.
+// Encode appends the response, without its batches, to buf. It then appends the complete response to `parts`,
+// as alternating slices of buf and file ranges. The caller takes ownership of the ranges.
 func (f *FetchResponse) Encode(buf []byte, parts []net.Part) ([]byte, []net.Part) {
 	w := Writer{Buf: buf, Flexible: f.Version >= 12}
 	f.cuts = f.cuts[:0]

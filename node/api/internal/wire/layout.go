@@ -5,9 +5,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// shortTextBytes is the number of leading bytes of each string that a Layout leaves out of its count. Counted
-// bytes get a low memory estimate. The first few bytes are not cheap, because they suffice to make a name
-// distinct, and each distinct name adds a result to the response.
+// shortTextBytes is how many bytes of each string a Layout leaves out of its count. Package api reserves less
+// memory for the counted bytes than for the rest of a request. The first few bytes must not get that discount:
+// they suffice to make a name distinct, and each distinct name adds a result to the response.
 const shortTextBytes = 4
 
 // A Layout locates the strings of a request without decoding it. It reads one field and returns the number of
@@ -58,7 +58,7 @@ func arrayOf(element Layout) Layout {
 
 func structsOf(fields ...Layout) Layout { return arrayOf(inOrder(inOrder(fields...), tagsField)) }
 
-// changedIn is a field that has another layout from the given version on.
+// changedIn returns a Layout that is `before` for versions below `first`, and `after` for the others.
 func changedIn(first int16, before, after Layout) Layout {
 	return func(r *reader, version int16) int {
 		if version < first {
@@ -70,8 +70,8 @@ func changedIn(first int16, before, after Layout) Layout {
 
 func addedIn(first int16, field Layout) Layout { return changedIn(first, inOrder(), field) }
 
-// LayoutOf describes a request up to the end of its list of names. It returns nil for requests
-// that do not grow with the number of topics or groups.
+// LayoutOf returns the Layout of an API's requests, which ends after their list of topic or group names. It
+// returns nil for APIs whose requests do not grow with the number of topics or groups.
 func LayoutOf(key kmsg.Key) Layout {
 	i8, i16, i32, i64, uuid := fixedField(1), fixedField(2), fixedField(4), fixedField(8), fixedField(16)
 	text, texts, ids := textField, arrayOf(textField), arrayOf(i32)

@@ -112,8 +112,8 @@ func (m *meter) pairs() {
 	}
 }
 
-// MeasureEnvelope counts only the tags. The fields stay in the frame, and the inner request
-// reserves its own memory.
+// MeasureEnvelope estimates the memory needed for an Envelope request. Only its tagged fields add to a fixed
+// cost: the other fields are not copied out of the frame, and the inner request reserves its own memory.
 func MeasureEnvelope(body []byte, _ int16) (int64, error) {
 	m := newMeter(body, true)
 	for range 3 {

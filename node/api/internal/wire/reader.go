@@ -16,8 +16,8 @@ const TopicNameMax = 249
 // ErrLongText means that a request has a string longer than TextMax.
 var ErrLongText = errors.New("a string is longer than 32767 bytes")
 
-// reader reads the fields of a request in the flexible or the classic encoding. Reading past the end
-// yields zeros and makes err return an error.
+// reader reads the fields of a request in the flexible or the classic encoding. Reading past the end yields
+// zeros, and reader.err then returns an error.
 type reader struct {
 	kbin.Reader
 	flexible bool
@@ -80,7 +80,7 @@ func (r *reader) array(elementSize int) int {
 	return max(n, 0)
 }
 
-// tags reads tagged fields and calls field for each, with a reader of its value.
+// tags reads the tagged fields, and passes each tag and a reader of its value to the callback.
 func (r *reader) tags(field func(tag uint32, v *reader)) {
 	if !r.flexible {
 		return
