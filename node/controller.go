@@ -8,7 +8,8 @@ import (
 )
 
 // controllerRole is the part of a node that only a controller has. Its methods run on the task that calls
-// [Node.Run]. The tasks of watchBrokers and start share the quorum's group and stop with it.
+// [Node.Run]. The methods watchBrokers and start launch their tasks in the quorum's task group, so those tasks
+// stop with the quorum.
 type controllerRole struct {
 	*services
 	host    *control.Host
@@ -36,7 +37,7 @@ func (c *controllerRole) watchBrokers(g *task.Group) {
 	g.Go("failure detector", d.Run)
 }
 
-// start runs the controller and keeps it registered.
+// start launches the controller task, and a task that keeps this node registered with the active controller.
 func (c *controllerRole) start(g *task.Group) {
 	c.env.state.goCritical(g, "controller", c.host.Run)
 	g.Go("controller registration", newRegistrar(c.env, c.quorum, c.routers.lifecycle).run)

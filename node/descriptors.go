@@ -18,9 +18,9 @@ type descriptorBudget struct {
 }
 
 const (
-	// minDescriptors is the lowest limit that a node starts with.
+	// minDescriptors is the lowest RLIMIT_NOFILE at which a node will start.
 	minDescriptors = 128
-	// brokerListenerWeight is the share of a broker listener relative to a controller listener.
+	// brokerListenerWeight is how many times as many descriptors a broker listener gets as a controller listener.
 	brokerListenerWeight = 4
 	// spareConnectionsMax is how many extra connections a full listener accepts, in case they come from other nodes.
 	spareConnectionsMax = 256
@@ -55,8 +55,8 @@ func (b descriptorBudget) spareConnections() int {
 	return min(cmp.Or(b.sparePerListener, spareConnectionsMax), spareConnectionsMax)
 }
 
-// connections returns a listener's connection limit: configured, capped at the descriptors budgeted for a
-// listener of this kind. 0 means no limit.
+// connections returns a listener's connection limit. That is the configured limit, capped at the number of
+// descriptors budgeted for a listener of this kind. 0 means no limit.
 func (b descriptorBudget) connections(configured int, kind listenerKind) int {
 	share := b.perBrokerListener
 	if kind == controllerListener {

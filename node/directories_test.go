@@ -11,7 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 )
 
-// in lists the partitions of a topic that a node has in one of its directories.
+// in returns the partitions of a topic that node m stores in the log directory named by sub.
 func (c *cluster) in(m *member, sub, topic string) (ids []int32) {
 	c.t.Helper()
 	adm := c.admin()
@@ -45,7 +45,7 @@ func TestAFailedDirectoryLosesItsLeadershipAndNothingElse(t *testing.T) {
 		t.Fatal(err)
 	}
 	m := c.members[0]
-	// A new partition has its ISR before it has its logs.
+	// The metadata shows a new partition's ISR before the brokers have created its logs, so wait for the logs.
 	c.await("all there", func() bool { return len(c.in(m, "meta", "t"))+len(c.in(m, "a", "t"))+len(c.in(m, "b", "t")) == 12 })
 	lost := c.in(m, "b", "t")
 	if len(lost) == 0 || len(lost) == 12 {

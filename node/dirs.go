@@ -29,24 +29,24 @@ type openDir struct {
 	id       meta.UUID
 	metadata bool // holds the metadata log
 	data     bool // holds partitions: it is one of log.dirs, and the node is a broker
-	lost     bool // offline since the start, before its logs and perhaps its id were read
+	lost     bool // offline since startup: its logs were never read, and its id may be unknown
 }
 
-// lose takes the directory offline at startup.
+// lose marks a directory that is unusable at startup as lost, and takes it offline.
 func (d *openDir) lose(err error) {
 	d.lost = true
 	d.Fail(err)
 }
 
-// logDirs owns a node's log directories. Startup calls check, open and identify, in that order. After
-// that, all and identity never change, and any task may read them.
+// logDirs owns a node's log directories. Startup calls the methods check, open and identify, in that order.
+// After that, the fields logDirs.all and logDirs.identity never change, and any task may read them.
 type logDirs struct {
 	env      *env
 	all      []*openDir      // in the order of dirPaths
 	identity quorum.Identity // from the metadata directory
 
 	unreadable   map[string]error // directories whose meta.properties could not be read; they are not opened
-	storedTopics []*meta.Topic    // the topics in the metadata on disk, including deleted ones; load clears it
+	storedTopics []*meta.Topic    // the topics in the metadata on disk, including deleted ones; cleared by logDirs.load
 }
 
 // dirPaths lists log.dirs and the metadata log directory, each once.
@@ -84,8 +84,8 @@ func (l *logDirs) open(t *task.T, descriptorsPerDir int) error {
 }
 
 // identify reads each directory's meta.properties, or formats the directories if mayFormat allows it. As in
-// Kafka, a directory whose file cannot be read is lost. A file that is missing, damaged or from another
-// node is an error.
+// Kafka, a read error only takes that directory offline. A file that is missing, damaged or from another node
+// makes identify fail.
 func (l *logDirs) identify(t *task.T, advertised []config.Listener) error {
 	paths := dirPaths(l.env.cfg)
 	found, err := quorum.Load(t, l.metadataDir().Disk(), l.env.cfg.NodeID, paths)
@@ -147,7 +147,8 @@ func (l *logDirs) format(t *task.T, paths []string, endpoint config.Listener) (m
 	return quorum.Format(t, l.metadataDir().Disk(), spec)
 }
 
-// start runs the background work of the directories without partitions. The replica manager runs the others.
+// start runs the background task of each directory that holds no partitions. The replica manager does so for
+// the other directories.
 func (l *logDirs) start(g *task.Group) {
 	for _, d := range l.all {
 		if !d.data {

@@ -17,7 +17,7 @@ type env struct {
 	cfg   *config.Config // the static settings
 	state runState
 
-	// Only the metadata listeners store these.
+	// The next two fields are written only by the callbacks that receive metadata changes.
 	image    task.Published[meta.Image]    // the metadata that requests see
 	settings task.Published[config.Config] // cfg with the dynamic settings applied
 }
@@ -34,7 +34,8 @@ func (e *env) reportStage(stage string, number int64, text string) {
 	e.Events.Emit(event.NodeState{Stage: stage, Number: number, Text: text})
 }
 
-// settingsIn returns the static settings with the image's dynamic ones, for this broker and for all brokers.
+// settingsIn returns the static settings overridden by the dynamic settings in image, both this broker's and
+// the cluster-wide ones.
 func (e *env) settingsIn(image *meta.Image) *config.Config {
 	own := image.Config(meta.BrokerResource, fmt.Sprint(e.cfg.NodeID)).Map()
 	return e.cfg.WithDynamic(own, image.Config(meta.BrokerResource, "").Map())

@@ -20,7 +20,7 @@ type writer struct {
 	topic   string
 	mu      sync.Mutex
 	acked   []string
-	longest time.Duration // between two acknowledgements
+	longest time.Duration // the longest gap between two acknowledgements
 	stop    context.CancelFunc
 	done    chan struct{}
 }
@@ -64,7 +64,7 @@ func (w *writer) count() int {
 	return len(w.acked)
 }
 
-// finish stops the writer and checks that each acknowledged record is there exactly once.
+// finish stops the writer and checks that the topic holds each acknowledged record exactly once.
 func (c *cluster) finish(w *writer) {
 	c.t.Helper()
 	w.end()

@@ -92,7 +92,8 @@ func requestFrame(req kmsg.Request, body []byte) []byte {
 	return b
 }
 
-// checkAnswer expects a response or a closed connection. A request that can wait may also get neither.
+// checkAnswer checks that the node responds to req or closes the connection. A timeout is accepted too for a
+// request that can block, such as Fetch.
 func checkAnswer(t *testing.T, c net.Conn, req kmsg.Request) {
 	waits := req.Key() == int16(kmsg.Fetch) || req.Key() == int16(kmsg.JoinGroup) || req.Key() == int16(kmsg.SyncGroup)
 	within := patience

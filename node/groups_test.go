@@ -13,7 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// find waits until the group's coordinator serves.
+// find waits until the group's coordinator has loaded and accepts requests.
 func (w *raw) find(group string) {
 	w.t.Helper()
 	for until := time.Now().Add(patience); time.Now().Before(until); <-time.After(10 * time.Millisecond) {
@@ -155,7 +155,8 @@ func (w *raw) allOffsets(id [16]byte) {
 	}
 }
 
-// staleCommit commits with a generation for a group that does not exist.
+// staleCommit checks the error for an OffsetCommit that carries a generation although its group does not
+// exist.
 func (w *raw) staleCommit(id [16]byte) {
 	for v, want := range map[int16]*kerr.Error{8: kerr.IllegalGeneration, 9: kerr.GroupIDNotFound} {
 		req := kmsg.NewPtrOffsetCommitRequest()

@@ -13,7 +13,7 @@ import (
 	"seedlog/storage/record"
 )
 
-// unreadableBatch has two records, a right CRC and gzip data that is cut off.
+// unreadableBatch returns a batch of two records whose CRC is valid, but whose gzip data is truncated.
 func unreadableBatch(t *testing.T, timestamp int64) []byte {
 	r := record.Record{Key: []byte("k"), Value: bytes.Repeat([]byte("value "), 50)}
 	b := batch(t, func(o *record.Options) { o.Codec = record.Gzip }, r, r)

@@ -25,7 +25,7 @@ type healthMonitor struct {
 	nodeID   int32
 	tracker  *stuck.Tracker // all of the node's events pass through it
 	reports  *stuck.Exchange
-	setAside *setaside.Keeper // set by start, before the quorum runs
+	setAside *setaside.Keeper // set by healthMonitor.start, before the quorum runs
 }
 
 func newHealthMonitor(rt task.Runtime, nodeID int32, events event.Sink) *healthMonitor {
@@ -34,11 +34,11 @@ func newHealthMonitor(rt task.Runtime, nodeID int32, events event.Sink) *healthM
 	return m
 }
 
-// start scans the directories and polls the probes until g stops.
+// start launches tasks in g that scan dirs for set-aside data and poll the probes for failures.
 func (m *healthMonitor) start(g *task.Group, e *env, dirs []*storage.Dir, probes []stuck.Probe) {
 	m.setAside = setaside.New(setaside.Env{RT: e.RT, Disk: e.Disk, Node: m.nodeID, Events: e.Events, Dirs: dirs})
 	g.Go("set-aside data", func(t *task.T) {
-		e.state.ready.Wait(t, clock.Never) // a scan would slow down startup, which also sets stray logs aside
+		e.state.ready.Wait(t, clock.Never) // scan only after startup, so as not to slow it down or miss the stray logs that it sets aside
 		m.setAside.Run(t)
 	})
 	g.Go("stuck conditions", func(t *task.T) { m.tracker.Run(t, probes...) })
@@ -64,7 +64,8 @@ func (e controllerRequestFailed) Fields(f *event.Fields) {
 	f.Err(e.err)
 }
 
-// noteRequest emits the failure of a request to the controller, or clears its stuck condition if err is nil.
+// noteRequest records the outcome of a request to the controller. If err is not nil, it emits a failure event.
+// Otherwise it clears any [StuckCondition] for that request.
 func noteRequest(sink event.Sink, request string, err error) {
 	if e := (controllerRequestFailed{request, err}); err != nil {
 		sink.Emit(e)

@@ -51,9 +51,9 @@ func (b *brokerLifecycle) heartbeat(t *task.T) (pause time.Duration, err error) 
 	return pause, nil
 }
 
-// awaitUnfenced waits until the local metadata shows this broker as unfenced and has reached offset, so that
-// it includes the leader elections that the unfencing caused. Clients must not connect earlier. It returns
-// false on a timeout or shutdown.
+// awaitUnfenced waits until the local metadata shows this broker as unfenced and has reached the given offset.
+// The metadata then includes the leader elections that the unfencing caused. The broker must not accept
+// clients before that. awaitUnfenced returns false on a timeout or shutdown.
 func (b *brokerLifecycle) awaitUnfenced(t *task.T, offset int64) bool {
 	until := t.Now().Add(b.requestTimeout())
 	for {

@@ -50,7 +50,8 @@ func TestControllersListOnlyWhatIsServedThere(t *testing.T) {
 			t.Errorf("listed %v, want %v", got[i], want[i])
 		}
 	}
-	// Each listener closes the connection on an API key that only the other serves.
+	// The controller listener and the broker listener each close the connection on an API key that only the other
+	// serves.
 	for addr, req := range map[string]kmsg.Request{c.members[0].control: kmsg.NewPtrMetadataRequest(), c.members[0].broker: kmsg.NewPtrVoteRequest()} {
 		r := &running{t: t, addr: addr}
 		w := r.raw()

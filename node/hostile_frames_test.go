@@ -12,8 +12,8 @@ import (
 	"seedlog/storage/record"
 )
 
-// A waiting fetch of thousands of partitions releases its request memory, so it does not block a producer. The
-// memory fits only one of the two requests.
+// A waiting fetch of thousands of partitions releases its request memory, so it does not block a producer.
+// queued.max.request.bytes is set so low that the Fetch and the Produce do not both fit.
 func TestAFetchThatWaitsHoldsNoFrame(t *testing.T) {
 	r := start(t, t.TempDir(), map[string]string{"queued.max.request.bytes": "65536"}, nil)
 	defer r.stop()

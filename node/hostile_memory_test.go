@@ -15,7 +15,7 @@ import (
 	"seedlog/node/api/apitest"
 )
 
-// peak runs fn and returns by how much the heap grew meanwhile, garbage included.
+// peak runs fn and returns the peak growth of the heap meanwhile, in bytes, including uncollected garbage.
 func peak(fn func()) int64 {
 	defer debug.SetGCPercent(debug.SetGCPercent(25))
 	runtime.GC()
@@ -64,7 +64,7 @@ func TestWideRequestsStayWithinTheBudget(t *testing.T) {
 		size := 2<<20 - 4096
 		switch k[0] {
 		case 0, 1:
-			continue // these have hand-written decoders, which account for their memory
+			continue // Produce and Fetch have hand-written decoders, which account for their memory
 		case 12, 16, 18, 22, 48, 55, 57, 60, 64, 74, 80, 81:
 			size = 60 << 10
 		case 32:

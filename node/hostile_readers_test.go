@@ -81,7 +81,8 @@ func TestAFetchWaitsNoLongerThanAConnectionMayBeIdle(t *testing.T) {
 	}
 }
 
-// A large frame that trickles in is cut off by its own time-out, whatever else is sent.
+// Large frames that stop arriving do not block small requests, even if their announced sizes together exceed
+// queued.max.request.bytes.
 func TestALargeFrameThatTricklesInHoldsNoMoreThanItself(t *testing.T) {
 	r := start(t, t.TempDir(), map[string]string{"queued.max.request.bytes": "8388608", "connections.max.idle.ms": "2000"}, nil)
 	defer r.stop()

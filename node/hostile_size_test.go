@@ -75,7 +75,7 @@ func largest() []large {
 		mt.Topic = kmsg.StringPtr("x")
 		metadata.Topics = append(metadata.Topics, mt)
 		groups.Groups = append(groups.Groups, "g")
-		if i < 50_000 { // a request with more is rejected, because each could be a different topic
+		if i < 50_000 { // the node rejects a DescribeConfigs with more resources, because each could be a different topic
 			dr := kmsg.NewDescribeConfigsRequestResource()
 			dr.ResourceType, dr.ResourceName = kmsg.ConfigResourceTypeBroker, "1"
 			describe.Resources = append(describe.Resources, dr)
@@ -139,7 +139,7 @@ func TestDescribeConfigsResponseIsBounded(t *testing.T) {
 	defer r.stop()
 	r.createTopic("x", 1, map[string]string{name: strings.Repeat("0", 32_000) + ":1"})
 	req := &kmsg.DescribeConfigsRequest{Version: 4, IncludeSynonyms: true}
-	for i := range 2000 { // 64 KB each
+	for i := range 2000 { // each adds 64 KB to the response
 		req.Resources = append(req.Resources, kmsg.DescribeConfigsRequestResource{
 			ResourceType: kmsg.ConfigResourceTypeTopic, ResourceName: "x", ConfigNames: []string{name, strconv.Itoa(i)}})
 	}

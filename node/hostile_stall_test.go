@@ -26,7 +26,8 @@ func TestAnnouncedRequestsTakeNoMemoryFromOthers(t *testing.T) {
 	}
 }
 
-// Only a principal with CLUSTER_ACTION is treated as a node.
+// A listener at max.connections still serves other nodes of the cluster. A peer counts as a node only if its
+// principal has CLUSTER_ACTION.
 func TestAFullListenerServesOnlyAuthorizedNodes(t *testing.T) {
 	for superUser, served := range map[string]bool{"User:ANONYMOUS": true, "User:other": false} {
 		r := start(t, t.TempDir(), map[string]string{

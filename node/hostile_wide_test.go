@@ -9,7 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// wideFetch asks for partition 0 of "x" 65,536 times.
+// wideFetch returns a Fetch that lists partition 0 of topic "x" 65,536 times.
 func wideFetch(wait time.Duration) *kmsg.FetchRequest {
 	req := fetchRequest(11, "x", [16]byte{}, 0)
 	req.MaxWaitMillis = int32(wait.Milliseconds())

@@ -13,8 +13,8 @@ import (
 	"seedlog/node/peer"
 )
 
-// impairmentMonitor runs a broker's watchdog and reacts to the partial failures that it detects. Its
-// fields are immutable. If detection is off, watchdog and disconnect are nil.
+// impairmentMonitor runs a broker's watchdog and reacts to the partial failures that it detects. Its fields
+// are immutable. If detection is off, the fields watchdog and disconnect are nil.
 type impairmentMonitor struct {
 	env            *env
 	timeout        time.Duration // partial.failure.timeout.ms
@@ -22,8 +22,8 @@ type impairmentMonitor struct {
 	heartbeatNow   func()
 
 	watchdog   *watchdog.Watchdog
-	changed    *task.Signal // the watchdog's status has changed
-	disconnect *task.Signal // clients must be disconnected
+	changed    *task.Signal // raised when the watchdog's status changes
+	disconnect *task.Signal // raised to disconnect all clients
 }
 
 func newImpairmentMonitor(e *env, sec *security, diskCalls *watchdog.DiskCalls, heartbeatNow func()) *impairmentMonitor {
@@ -59,8 +59,9 @@ func (m *impairmentMonitor) statusChanged(before, after watchdog.Status) {
 	}
 }
 
-// heartbeatWhileStalled sends heartbeats to every other controller while a disk hangs. A node learns of a new
-// active controller only after writing to its metadata directory, so the usual heartbeats may go to an old one.
+// heartbeatWhileStalled sends heartbeats to all controllers on other nodes while a disk hangs. A node learns
+// of a new active controller only after writing to its metadata directory, so the usual heartbeats may still
+// go to the former controller.
 func (m *impairmentMonitor) heartbeatWhileStalled(t *task.T, build heartbeatBuilder) {
 	for {
 		seen, next := m.changed.Generation(), clock.Never

@@ -5,13 +5,13 @@ import (
 	"strconv"
 )
 
-// Cleaner is the broker's settings of retention and compaction.
+// Cleaner holds the broker's retention and compaction settings.
 type Cleaner struct {
 	RetentionInitialDelayMs int64
 	CleanerThreads          int // 0 switches compaction off
 	CleanerBackoffMs        int64
 	CleanerMapBytes         int64 // the total for all threads
-	CleanerMapLoadPPM       int64 // parts per million
+	CleanerMapLoadPPM       int64 // the load factor of the offset map, in parts per million
 	CleanerBytesPerSecond   int64 // math.MaxInt64 is no limit
 }
 

@@ -9,12 +9,12 @@ import (
 
 // Cluster holds a node's roles and the addresses of the quorum.
 type Cluster struct {
-	// IsBroker and IsController are process.roles. At least one is set.
+	// IsBroker and IsController record the roles listed in process.roles. At least one is true.
 	IsBroker, IsController bool
-	// ControllerListeners are the names of controller.listener.names. They are empty only on
-	// a node that is a quorum by itself and needs no controller listener.
+	// ControllerListeners are the listener names in controller.listener.names. The list is empty only on a
+	// standalone node (see [Config.Alone]).
 	ControllerListeners []string
-	// InterBrokerListener is the listener that brokers fetch from each other through.
+	// InterBrokerListener is the name of the listener that brokers use to fetch from each other.
 	InterBrokerListener string
 	// Voters are the static voters of controller.quorum.voters (kraft.version 0).
 	Voters []Voter
@@ -121,8 +121,8 @@ func TrimListenerName(addr string) string {
 	return addr
 }
 
-// splitHostPort splits "host:port", where an IPv6 host is in brackets. The last result names the invalid part,
-// and is empty on success.
+// splitHostPort splits "host:port", where an IPv6 host is in brackets. The third result names the part of addr
+// that is invalid, such as "port". It is empty on success.
 func splitHostPort(addr string) (host string, port int32, what string) {
 	addr = TrimListenerName(addr)
 	colon := strings.LastIndexByte(addr, ':')
@@ -244,8 +244,9 @@ func (c *Config) checkAdvertised() error {
 	return nil
 }
 
-// AdvertisedBrokers returns the endpoints for clients and other brokers: advertised.listeners, or else
-// listeners, without the controller listeners. Hosts may be empty and ports zero.
+// AdvertisedBrokers returns the endpoints that clients and other brokers connect to. They come from the
+// setting "advertised.listeners" or, if that is unset, from "listeners". Controller listeners are left out.
+// Hosts may be empty and ports zero.
 func (c *Config) AdvertisedBrokers() []Listener {
 	list := c.Advertised
 	if len(list) == 0 {
@@ -260,9 +261,10 @@ func (c *Config) AdvertisedBrokers() []Listener {
 	return out
 }
 
-// AdvertisedControllers returns the endpoints for the members of the quorum, in the order of
-// controller.listener.names. Unless advertised.listeners has the first one, its address comes from this node's
-// entry in controller.quorum.voters, because listeners gives only the bind address.
+// AdvertisedControllers returns the endpoints at which other nodes reach this controller, in the order of
+// controller.listener.names. If the first controller listener is not in "advertised.listeners", its address
+// comes from this node's entry in controller.quorum.voters, because the setting "listeners" gives only the
+// bind address.
 func (c *Config) AdvertisedControllers() []Listener {
 	var out []Listener
 	for at, n := range c.ControllerListeners {

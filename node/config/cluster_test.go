@@ -7,7 +7,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 )
 
-// with returns a copy of props with more keys and values.
+// with returns a copy of props, extended by the remaining arguments, which alternate between keys and values.
 func with(props map[string]string, more ...string) map[string]string {
 	out := map[string]string{}
 	for k, v := range props {

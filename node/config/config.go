@@ -10,13 +10,13 @@ import (
 	"seedlog/node/meta"
 )
 
-// Config is the resolved settings of one broker. It is never changed: [Config.WithDynamic]
-// returns another.
+// Config holds the resolved settings of one broker. It is immutable: [Config.WithDynamic] returns a new
+// Config.
 type Config struct {
 	NodeID  int32
 	Rack    string
 	LogDirs []string
-	// MetadataLogDir holds __cluster_metadata-0.
+	// MetadataLogDir is the directory that contains the metadata log, __cluster_metadata-0.
 	MetadataLogDir string
 
 	// Features are the feature levels that this node supports. internal.*.version.max can lower them to imitate an
@@ -196,10 +196,12 @@ const (
 	unlimitedBytes = 1 << 50
 )
 
-// millis reads a duration in milliseconds that is safe to convert to a time.Duration.
+// millis returns the named setting, a duration in milliseconds. It clamps the value to [0, foreverMs], so that
+// conversion to a time.Duration cannot overflow.
 func (c *Config) millis(name string) int64 { return min(max(c.num(name), 0), foreverMs) }
 
-// numOr returns a numeric limit, capped at unlimited. As in Kafka, a value of 0 or less means unlimited.
+// numOr returns the named limit, capped at the argument `unlimited`. As in Kafka, a setting of 0 or less means
+// no limit, and numOr then returns the cap.
 func (c *Config) numOr(name string, unlimited int64) int64 {
 	if n := c.num(name); n > 0 {
 		return min(n, unlimited)

@@ -40,7 +40,7 @@ const (
 type Scope uint8
 
 const (
-	// ReadOnly needs a restart.
+	// ReadOnly settings can be changed only by a restart.
 	ReadOnly Scope = iota
 	// PerBroker may be changed for one broker or for all.
 	PerBroker
@@ -56,7 +56,7 @@ type Def struct {
 	Unset    bool // there is no default: the value is null
 	Doc      string
 	Scope    Scope
-	Internal bool // works, but is not listed
+	Internal bool // DescribeConfigs lists the setting only if it is set
 	Status   Status
 	Reason   string // why the status is not Supported
 
@@ -65,7 +65,8 @@ type Def struct {
 	oneOf    []string
 	nonEmpty bool
 	foldCase bool
-	// rule returns what is wrong with a value of the right type, or "".
+	// rule validates a value that has passed the type check. It returns the reason why the value is invalid, or
+	// "".
 	rule func(name, value string) string
 	// synonyms are the broker settings that supply the value, in order of precedence. Each has a factor that
 	// converts its unit to this setting's.
@@ -109,7 +110,8 @@ func SplitList(v string) []string {
 	return parts
 }
 
-// EditList appends the elements that a comma-separated list lacks, or subtracts them from it.
+// EditList edits the comma-separated list in value. It appends each entry of the list `elements` that is not
+// present yet. If subtract is true, it removes those entries instead.
 func EditList(value, elements string, subtract bool) string {
 	list, given := SplitList(value), SplitList(elements)
 	if subtract {

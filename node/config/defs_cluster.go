@@ -51,7 +51,8 @@ func clusterDefs() []*Def {
 	}
 }
 
-// newest defines the setting that caps a feature's level. min and max are the levels that this build supports.
+// newest defines the setting that caps a feature's level. min and max are the lowest and highest levels that
+// this build supports.
 func newest(feature string, min, max int64) *Def {
 	return def("internal."+feature+".max", Short, strconv.FormatInt(max, 10), "The newest level of "+feature+" that the node serves, for tests of mixed clusters.").between(min, max).internal()
 }

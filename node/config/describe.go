@@ -16,7 +16,7 @@ const (
 	SourceDefault        Source = 5
 )
 
-// Entry is one described setting.
+// Entry is one setting in a DescribeConfigs response.
 type Entry struct {
 	Name      string
 	Value     string
@@ -36,7 +36,7 @@ type Synonym struct {
 	Source      Source
 }
 
-// DescribeTopic lists every topic setting in the order of names.
+// DescribeTopic lists the settings of a topic that has the given overrides, sorted by name.
 func (c *Config) DescribeTopic(overrides map[string]string) []Entry {
 	out := make([]Entry, 0, len(topicDefs))
 	for _, d := range topicDefs {
@@ -107,7 +107,8 @@ func (c *Config) listenerDefs() []*Def {
 	return out
 }
 
-// DescribeDynamic lists the overrides that were set on brokers: of one broker, or of all.
+// DescribeDynamic lists only the given dynamic overrides, sorted by name. source is the layer that they belong
+// to.
 func (c *Config) DescribeDynamic(overrides map[string]string, source Source) []Entry {
 	var out []Entry
 	for _, name := range sortedKeys(overrides) {
@@ -122,9 +123,10 @@ func (c *Config) DescribeDynamic(overrides map[string]string, source Source) []E
 	return out
 }
 
-// layers lists all values of the broker settings in names, without converting units. The order is by source
-// (this broker's dynamic value, the dynamic default, the static value, the default), and within a source that
-// of names. As in Kafka, the list starts at the first value of names[0], and is empty if there is none.
+// layers lists all values of the given broker settings, without converting units. The values are ordered by
+// source: this broker's dynamic value, the dynamic default, the static value, the default. Values of the same
+// source keep the order of the argument. As in Kafka, the list starts at the first value of names[0], and is
+// empty if that setting has no value.
 func (c *Config) layers(names []synonym) []Synonym {
 	var out []Synonym
 	add := func(name, value string, source Source) {

@@ -7,22 +7,23 @@ import (
 	"seedlog/node/meta"
 )
 
-// SourceGroup is the source of a setting of one group.
+// SourceGroup is the [Source] of a value that is overridden for one group.
 const SourceGroup Source = 8
 
 // ConsumerGroups holds the settings of consumer groups (KIP-848).
 type ConsumerGroups struct {
-	// Authorized says that ACLs limit the topics that a regular expression matches.
+	// Authorized is true if ACLs limit the topics that a regular-expression subscription matches.
 	Authorized bool
-	// Enabled says that group.coordinator.rebalance.protocols includes consumer.
+	// Enabled is true if group.coordinator.rebalance.protocols includes "consumer".
 	Enabled              bool
 	SessionTimeoutMs     int32
 	HeartbeatIntervalMs  int32
 	AssignmentIntervalMs int32
 	MaxSize              int32
-	// Assignors is a comma-separated list of uniform and range; the first is the default.
+	// Assignors is a comma-separated list of assignor names, each "uniform" or "range". The first is the default.
 	Assignors string
-	// Upgrade and Downgrade allow a group with members to change its protocol.
+	// Upgrade allows a non-empty group to convert from the classic protocol to the consumer protocol. Downgrade
+	// allows the reverse.
 	Upgrade, Downgrade bool
 
 	bounds *groupBounds

@@ -7,7 +7,7 @@ import (
 	"strings"
 )
 
-// groupSettingDefs are the settings of single groups, in the order of names.
+// groupSettingDefs are the settings that can be overridden per group, sorted by name.
 var groupSettingDefs = newGroupSettingDefs()
 
 func newGroupSettingDefs() []*Def {
@@ -79,7 +79,7 @@ func (c *Config) CheckGroup(overrides map[string]string) error {
 	return cmp.Or(c.ConsumerGroups.Check(overrides), share.fields().check(share.bounds, overrides), streams.fields().check(streams.bounds, overrides))
 }
 
-// DescribeGroup lists every group setting in the order of names.
+// DescribeGroup lists the settings of a group that has the given overrides, sorted by name.
 func (c *Config) DescribeGroup(overrides map[string]string) (out []Entry) {
 	for _, d := range groupSettingDefs {
 		e := Entry{Name: d.Name, Type: d.Type, Doc: d.documentation()}

@@ -25,7 +25,8 @@ func timeFields(typ string, assignment, heartbeat, session *int32) groupFields {
 	return groupFields{{typ + ".assignment.interval.ms", assignment}, {typ + ".heartbeat.interval.ms", heartbeat}, {typ + ".session.timeout.ms", session}}
 }
 
-// groupBounds holds what this broker allows for each of the groupFields. It does not change.
+// groupBounds holds the range of values that this broker allows for each entry of a groupFields, at the same
+// index. It is immutable once filled.
 type groupBounds []struct{ min, max int64 }
 
 func (b *groupBounds) of(i int) (lower, upper int64) {
@@ -47,8 +48,8 @@ func defaultGroups() *Config {
 	return &c
 }
 
-// set parses an already validated value into f.to, clamping a number to [lower, upper]. inside is false if the
-// number had to be clamped.
+// set parses an already validated value into f.to, clamping a number to [lower, upper]. It returns false if
+// the number had to be clamped.
 func (f groupField) set(value string, lower, upper int64) (inside bool) {
 	value = strings.TrimSpace(value)
 	n, err := strconv.ParseInt(value, 10, 64)
@@ -72,7 +73,9 @@ func (f groupField) set(value string, lower, upper int64) (inside bool) {
 	return err != nil || held == n
 }
 
-// bound reads the broker setting group.TYPE.min.NAME or group.TYPE.max.NAME, if there is one.
+// bound returns the name and value of the broker setting that limits the group setting TYPE.NAME. That is
+// group.TYPE.min.NAME if side is "min", and group.TYPE.max.NAME if it is "max". If there is no such setting,
+// the value is the argument `none`.
 func (c *Config) bound(setting, side string, none int64) (name string, n int64) {
 	typ, rest, _ := strings.Cut(setting, ".")
 	name = "group." + typ + "." + side + "." + strings.TrimPrefix(rest, "num.")
@@ -82,7 +85,7 @@ func (c *Config) bound(setting, side string, none int64) (name string, n int64) 
 	return name, c.num(name)
 }
 
-// resolveFields fills the fields with this broker's defaults, and bounds with its bounds.
+// resolveFields sets each field to this broker's default, and stores the allowed range of each in *bounds.
 func (c *Config) resolveFields(fields groupFields, bounds *groupBounds) error {
 	*bounds = make(groupBounds, len(fields))
 	for i, f := range fields {

@@ -21,7 +21,7 @@ type StreamsGroups struct {
 	TaskOffsetIntervalMs  int32
 	AcceptableRecoveryLag int64
 
-	// Enabled says that group.coordinator.rebalance.protocols includes streams.
+	// Enabled is true if group.coordinator.rebalance.protocols includes "streams".
 	Enabled bool
 	MaxSize int32
 

@@ -1,6 +1,7 @@
 package config
 
-// Integrity is the broker's settings of scrubbing, cold reads and background syncs. Kafka has none of them.
+// Integrity holds the broker's settings for scrubbing (checking stored data in the background), cold reads and
+// background syncs. Kafka has none of these settings.
 type Integrity struct {
 	ScrubBytesPerSecond int64 // 0 switches the scrubber off
 	ScrubIntervalMs     int64

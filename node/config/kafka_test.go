@@ -19,7 +19,8 @@ var ownDefaults = map[string]string{
 	"queued.max.request.bytes":  "134217728",
 }
 
-// ownValidators lists, by reason, the settings whose validator differs from Kafka's ConfigDef.
+// ownValidators lists the settings whose validator differs from Kafka's ConfigDef. The key is the reason for
+// the difference, and the value holds the setting names.
 var ownValidators = map[string]string{
 	"Parse checks them together with other settings": `listeners advertised.listeners controller.listener.names
 		controller.quorum.voters controller.quorum.bootstrap.servers log.dir log.dirs`,

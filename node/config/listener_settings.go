@@ -8,8 +8,8 @@ import (
 
 const listenerPrefix = "listener.name."
 
-// RestrictsTLS reports whether a name, with or without a listener prefix, is a setting that a running
-// listener can only make stricter.
+// RestrictsTLS reports whether name, with or without a listener prefix, is a TLS setting that can be tightened
+// at run time, but whose relaxation takes effect only after a restart.
 func RestrictsTLS(name string) bool {
 	if rest, ok := strings.CutPrefix(name, listenerPrefix); ok {
 		_, name, _ = strings.Cut(rest, ".")
@@ -22,8 +22,9 @@ func (c *Config) StaticListenerSecurity(listener string) Security {
 	return (&Config{static: c.static, protocols: c.protocols}).ListenerSecurity(listener)
 }
 
-// CheckClientAuth refuses dynamic settings that would make a listener's ssl.client.auth weaker than
-// the static settings do. Otherwise ALTER_CONFIGS alone could open it to anonymous clients.
+// CheckClientAuth returns an error if the change from c to next would set a listener's ssl.client.auth to a
+// weaker value than the static one. Without this check, the ALTER_CONFIGS permission would be enough to open
+// the listener to anonymous clients.
 func (c *Config) CheckClientAuth(next *Config) error {
 	const name = "ssl.client.auth"
 	levels := []string{"none", "requested", "required"}
@@ -51,8 +52,8 @@ func (c *Config) listenerNames() []string {
 	return names
 }
 
-// ListenerWarnings describes the static and dynamic settings that do not apply to a listener as
-// their names suggest.
+// ListenerWarnings returns a warning for each static or dynamic setting that looks as if it applied to a
+// listener but does not.
 func (c *Config) ListenerWarnings() (warnings []string) {
 	names := slices.Concat(sortedKeys(c.static), sortedKeys(c.perBroker), sortedKeys(c.allBrokers))
 	for _, name := range slices.Compact(slices.Sorted(slices.Values(names))) {

@@ -45,7 +45,7 @@ func TestClientAuthCannotFallBelowTheStaticSetting(t *testing.T) {
 	}{
 		{"none", "none", "requested", true},
 		{"requested", "required", "requested", true},
-		{"required", "none", "none", true}, // a stored value does not block other changes
+		{"required", "none", "none", true}, // a weak value that is already stored is accepted, so that it does not block changes to other settings
 		{"required", "required", "requested", false},
 		{"requested", "required", "none", false},
 	} {

@@ -4,7 +4,7 @@ const twoSnapshots = " Negative means no limit. The newest two snapshots always 
 
 // MetadataLog holds the settings of the metadata log, its snapshots and their transfer.
 type MetadataLog struct {
-	SnapshotIntervalMs int64 // 0: snapshots are taken by size alone
+	SnapshotIntervalMs int64 // 0 means that only the growth of the log triggers snapshots
 	SegmentBytes       int64
 	SegmentMs          int64
 

@@ -1,6 +1,7 @@
 package config
 
-// Monitoring holds the settings of the HTTP monitoring endpoint. The program that runs the node serves it.
+// Monitoring holds the settings of the HTTP monitoring endpoint. The endpoint is served by the program that
+// embeds the node, not by the node itself.
 type Monitoring struct {
 	HTTPAddress      string // empty if there is no endpoint
 	MetricsMaxSeries int

@@ -50,7 +50,8 @@ func (c *Config) ObjectStore() ObjectStore {
 // Named reports whether the settings name a store.
 func (o ObjectStore) Named() bool { return o.Dir != "" || o.Bucket != "" }
 
-// prefixMaxBytes leaves room for the longest key within S3's 1,024 bytes.
+// prefixMaxBytes limits ObjectStore.Prefix, so that the longest object key stays within S3's limit of 1,024
+// bytes.
 const prefixMaxBytes = 512
 
 // Check reports settings that are malformed or contradict each other.

@@ -16,7 +16,7 @@ const MaxPropertiesBytes = 1 << 20
 // Property is one entry of a properties file.
 type Property struct {
 	Name, Value string
-	// Line is where the entry begins, from 1.
+	// Line is the 1-based number of the line on which the entry begins.
 	Line int
 	// UTF8 is set if the entry has non-ASCII UTF-8 text. Java would misread it as ISO-8859-1.
 	UTF8 bool

@@ -18,7 +18,7 @@ func TestPropertiesAreReadAsInJava(t *testing.T) {
 		"\\\n#a=1\nb=2":             {"b": "2"},
 		"a=1\\\n\nb=2\\":            {"a": "1", "b": "2"},
 		"a=\\u00\\\r\n  41 \\\\\nb": {"a": "A \\", "b": ""},
-		// Java reads UTF-8 as ISO-8859-1 too.
+		// Entry a is UTF-8 and entry b is ISO-8859-1. Java would read both as ISO-8859-1.
 		"# \xfc\na=Grüße\nb=\xfc": {"a": "Grüße", "b": "ü"},
 	} {
 		if got, err := ParseProperties(text); err != nil || !maps.Equal(got, want) {

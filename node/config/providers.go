@@ -18,7 +18,7 @@ const (
 	directoryProvider = "org.apache.kafka.common.config.provider.DirectoryConfigProvider"
 )
 
-// ProviderEnv is what config providers read.
+// ProviderEnv gives config providers access to environment variables and files.
 type ProviderEnv struct {
 	LookupEnv func(name string) (string, bool)
 	ReadFile  func(path string) ([]byte, error)

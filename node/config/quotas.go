@@ -16,8 +16,8 @@ const (
 // Quotas holds the settings of client quotas and connection limits.
 type Quotas struct {
 	Window, ControllerWindow QuotaWindow
-	// ConnectionRates has max.connection.creation.rate by listener, and the broker's under "".
-	// An unlimited rate has no entry.
+	// ConnectionRates maps a listener name to its max.connection.creation.rate. The key "" holds the broker-wide
+	// rate. An unlimited rate has no entry.
 	ConnectionRates map[string]float64
 	HostLimits      []HostLimit
 }
@@ -34,7 +34,8 @@ type HostLimit struct {
 	Connections int
 }
 
-// ParseIP returns the same address for each of its spellings, or the zero Addr for other text.
+// ParseIP parses an IP address and normalizes it, so that all spellings of one address compare equal. It
+// returns the zero Addr if host is not an IP address.
 func ParseIP(host string) netip.Addr {
 	addr, _ := netip.ParseAddr(strings.Trim(host, "[]"))
 	return addr.Unmap().WithZone("")

@@ -8,7 +8,8 @@ type Rebalance struct {
 	MaxMoves            int
 	ImbalancePercentage int
 	ExcludedTopics      []string
-	// ThrottledRate limits the copying of added replicas, in bytes a second; Unthrottled if unset.
+	// ThrottledRate limits how fast the replicas that a reassignment adds are copied, in bytes per second. It is
+	// [Unthrottled] if unset.
 	ThrottledRate int64
 }
 

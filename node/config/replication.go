@@ -8,7 +8,7 @@ const RackAwareSelector = "org.apache.kafka.common.replica.RackAwareReplicaSelec
 
 const leaderSelector = "org.apache.kafka.common.replica.LeaderSelector"
 
-// Unthrottled is the rate of replication that is not throttled, in bytes a second.
+// Unthrottled is the value of a replication rate that means "no limit".
 const Unthrottled = math.MaxInt64
 
 // Replication holds the settings of replication and leader election.

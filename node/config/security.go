@@ -20,7 +20,7 @@ const (
 
 var protocolNames = [...]string{"PLAINTEXT", "SSL", "SASL_PLAINTEXT", "SASL_SSL"}
 
-// ParseProtocol returns the protocol with the given name, in any case.
+// ParseProtocol returns the protocol with the given name, ignoring letter case.
 func ParseProtocol(name string) (Protocol, bool) {
 	for p, known := range protocolNames {
 		if strings.EqualFold(strings.TrimSpace(name), known) {
@@ -86,8 +86,8 @@ func (c *Config) interBrokerListener(advertised []string) (string, error) {
 	return advertised[0], nil
 }
 
-// Security is the effective TLS and SASL settings of a listener or a client, by their names
-// without a prefix. It includes the defaults, and holds passwords: never print it.
+// Security holds the effective TLS and SASL settings of a listener or a client. The keys are setting names
+// without a listener prefix. It includes the defaults. Never print it, because it holds passwords.
 type Security map[string]string
 
 // Int returns a numeric setting, or 0 if it is unset.
@@ -96,7 +96,8 @@ func (s Security) Int(name string) int64 {
 	return n
 }
 
-// Millis returns a setting in milliseconds, or 0 if it is unset or negative.
+// Millis converts a setting that is given in milliseconds to a Duration. It returns 0 if the setting is unset
+// or negative.
 func (s Security) Millis(name string) time.Duration {
 	return time.Duration(min(max(s.Int(name), 0), foreverMs)) * time.Millisecond
 }
@@ -121,7 +122,7 @@ func securityDefaults() Security {
 }
 
 // overlay copies into s the security settings of props whose names start with prefix, and strips the prefix.
-// Names match in any case; prefix must be in lower case.
+// The names are matched case-insensitively, but prefix must be in lower case.
 func (s Security) overlay(props map[string]string, prefix string) {
 	for _, key := range sortedKeys(props) {
 		if name, ok := strings.CutPrefix(strings.ToLower(key), prefix); ok && perListener(name) {
@@ -136,7 +137,8 @@ func (c *Config) overlaySecurity(s Security, prefix string) {
 	}
 }
 
-// ListenerSecurity returns the settings of a listener: listener.name.LISTENER.NAME, or else NAME.
+// ListenerSecurity returns the security settings of a listener. For each setting NAME,
+// listener.name.LISTENER.NAME takes precedence over plain NAME.
 func (c *Config) ListenerSecurity(listener string) Security {
 	s := securityDefaults()
 	c.overlaySecurity(s, "")

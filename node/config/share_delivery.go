@@ -1,9 +1,9 @@
 package config
 
-// ShareDelivery holds the settings by which a broker delivers records to all share groups.
+// ShareDelivery holds the broker-wide settings for delivering records to share groups.
 type ShareDelivery struct {
 	MemoryMaxBytes int64
-	// DeadLetterPrefix begins the name of every dead-letter topic.
+	// DeadLetterPrefix is the prefix that the name of every dead-letter topic must have.
 	DeadLetterPrefix       string
 	CreateDeadLetterTopics bool
 }

@@ -29,7 +29,7 @@ func (d *Def) noEffect(reason string) *Def { d.Status, d.Reason = NoEffect, reas
 
 func (d *Def) refused(reason string) *Def { d.Status, d.Reason = Refused, reason; return d }
 
-// NoEffectPrefix starts the described documentation of a NoEffect setting.
+// NoEffectPrefix is the prefix of the documentation that DescribeConfigs returns for a NoEffect setting.
 const NoEffectPrefix = "Has no effect: "
 
 // documentation is the text that DescribeConfigs returns.

@@ -13,7 +13,7 @@ const TieringGeneration = "internal.remote.storage.generation"
 // followsTotal is the value of local.retention.{ms,bytes} that means "the same as retention.{ms,bytes}".
 const followsTotal = -2
 
-// Tiering is the broker's settings of tiered storage.
+// Tiering holds the broker's tiered storage settings.
 type Tiering struct {
 	Enabled bool
 
@@ -49,7 +49,7 @@ func (c *Config) resolveTiering() error {
 		FetchMaxWaitMs:       c.millis("remote.fetch.max.wait.ms"),
 		ListOffsetsTimeoutMs: c.millis("remote.list.offsets.request.timeout.ms"),
 	}
-	if !c.Tiering.Enabled || len(c.perBroker)+len(c.allBrokers) > 0 { // with dynamic settings, an error would discard all of them
+	if !c.Tiering.Enabled || len(c.perBroker)+len(c.allBrokers) > 0 { // skip the check if there are dynamic settings: on an error, WithDynamic would discard all of them
 		return nil
 	}
 	r := topicResolver{c: c}
@@ -155,8 +155,9 @@ func (r topicResolver) checkCopyDisabled(unit string) error {
 	return nil
 }
 
-// NextTieringGeneration returns a topic's generation after its overrides change. It is an error to
-// disable tiering without remote.log.delete.on.disable.
+// NextTieringGeneration returns the value of [TieringGeneration] for a topic whose overrides change. The
+// arguments are the old and the new overrides. It is an error to disable tiering without
+// remote.log.delete.on.disable.
 func (c *Config) NextTieringGeneration(before, after map[string]string) (int64, error) {
 	was, next := topicResolver{c, before}.tiering(), topicResolver{c, after}
 	switch {

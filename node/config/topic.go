@@ -139,13 +139,13 @@ func (r topicResolver) num(name string) int64 {
 
 func (r topicResolver) flag(name string) bool { return strings.EqualFold(r.text(name), "true") }
 
-// topicDefault is a topic setting without its override: the first of its broker synonyms
-// that is set, in the topic setting's unit, or the default.
+// topicDefault returns the value of d for a topic that does not override it. That is the value of the first
+// broker setting in d.synonyms that is set, converted to d's unit. If none is set, it is the default.
 func (c *Config) topicDefault(d *Def) (string, Source) {
 	for _, s := range d.synonyms {
 		if v, src, ok := c.lookup(s.name); ok {
 			if d.Name == "retention.ms" && strings.HasPrefix(v, "-") {
-				return "-1", src // on a broker, every negative retention is unlimited
+				return "-1", src // in a broker setting, any negative retention means unlimited
 			}
 			return scaled(v, s.factor), src
 		}

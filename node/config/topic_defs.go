@@ -10,7 +10,7 @@ const (
 
 var cleanupPolicies = []string{"compact", "delete"}
 
-// topicDefs is every topic setting, by name. Each takes its default from a broker setting.
+// topicDefs defines every topic setting. The broker settings passed to Def.from supply a setting's default.
 var topicDefs = []*Def{
 	def("cleanup.policy", List, "delete", "Whether old segments are deleted (by time or size), compacted (the newest value of each key stays), or both. Empty keeps everything.").in(cleanupPolicies...).from("log.cleanup.policy"),
 	def("compression.gzip.level", Int, "-1", "The gzip level used when compression.type is gzip; -1 is the codec's default.").checkedBy(checkGzipLevel).from("compression.gzip.level"),

@@ -9,7 +9,8 @@ type Transactions struct {
 	TxnIDExpirationMs    int64
 	// TxnPrepareWaitMs is how long a request waits for the markers of the previous transaction.
 	TxnPrepareWaitMs int64
-	// TxnVerification makes leaders verify the partitions of version 1 transactions.
+	// TxnVerification makes a leader check with the coordinator that a partition was added to the transaction
+	// before it accepts writes. It applies to version 1 of the transaction protocol (KIP-890).
 	TxnVerification bool
 }
 

@@ -23,22 +23,22 @@ const (
 	readAheadBytes = 8
 	// graceBytes is the frame size above which a frame has its own deadline.
 	graceBytes = 64 << 10
-	// gracePiece is the size of the pieces of such a frame. Each piece has a deadline too.
+	// A frame over graceBytes is read in pieces of gracePiece bytes. Each piece has its own deadline too.
 	gracePiece = 1 << 20
 	// graceRate is the minimum transfer rate of large frames and of responses, in bytes per second.
 	graceRate = 32 << 10
 	// A frame keeps pace if it fills 1/paceParts of its buffer in each stallTime. A slower frame may be evicted to
 	// make room for others; see arrival.lags.
 	paceParts = 8
-	// A frame of any size is not stalled while it receives aliveBytes in each stallTime. That is half the rate
-	// needed to meet a gracePiece's deadline, so a slow client is not mistaken for a silent one.
+	// A frame that receives at least aliveBytes in each stallTime never counts as stalled, whatever its size. That
+	// is half the rate needed to meet a gracePiece's deadline, so a slow client is not mistaken for a silent one.
 	aliveBytes = 16 << 10
-	// pollTime is how often the task that reads a frame wakes while no bytes arrive. It must wake often enough
-	// that arrival.clock does not mistake the wait for a stall of this node, and stop.
+	// pollTime is how often the task that reads a frame wakes while no bytes arrive. It must be short, because
+	// arrival.clock treats a long gap between readings as a pause of this node and does not count it.
 	pollTime = stallTime / 5
 )
 
-// transferTime returns how long it takes to transfer bytes at graceRate.
+// transferTime returns how long it takes to transfer the given number of bytes at graceRate.
 func transferTime(bytes int) time.Duration { return time.Duration(bytes/graceRate) * time.Second }
 
 // arrival is the large frame that a connection is reading. The reading task writes its fields, except
@@ -58,7 +58,7 @@ type arrival struct {
 	clock            stall.Clock
 	alive, keepsPace progress
 	noted            clock.Instant // when the task last checked the progress
-	received         task.Int64    // the clock.Instant at which alive last advanced
+	received         task.Int64    // the clock.Instant at which a.alive last completed a step
 
 	began         clock.Instant
 	deadline      clock.Instant // when the whole frame must have arrived
@@ -83,8 +83,8 @@ func (p *progress) restart(step, read int, at clock.Instant) {
 	p.publish()
 }
 
-// note records that read bytes of the frame have arrived so far. It reports whether that completes another
-// p.step bytes.
+// note records the total number of the frame's bytes that have been read so far. It reports whether another
+// p.step bytes have arrived since p was last restarted.
 func (p *progress) note(read int, at clock.Instant) bool {
 	if read >= p.next {
 		p.restart(p.step, read, at)
@@ -107,9 +107,9 @@ func (p *progress) publish() {
 
 func (p *progress) stalled(now clock.Instant) bool { return clock.Instant(p.stalledAt.Load()) <= now }
 
-// lags reports whether a's frame is slow enough that its connection may be closed in favor of a frame that
-// waits for memory. waiting is that frame's size. It must be at most half of a.size, or slow clients with
-// similar requests would evict each other forever.
+// lags reports whether a's frame is slow enough that its connection may be closed in favor of another frame,
+// which waits for memory. The second argument is the size of that other frame. lags returns false if that size
+// is over half of a.size, or slow clients with similar requests would evict each other forever.
 func (a *arrival) lags(now clock.Instant, waiting int) bool {
 	return waiting <= a.size/2 && a.keepsPace.stalled(now)
 }
@@ -132,14 +132,13 @@ func (a *arrival) note(now clock.Instant) {
 	}
 }
 
-// mayWrite makes the frame count as stalled from now+stallTime on, until a.alive.publish is called. The
-// reading task calls it before it may write held responses (see hold.go), because the client can block that
-// write, and the task cannot measure progress meanwhile.
+// mayWrite prepares for the reading task to write held responses (see hold.go). The client can block that
+// write, and the task cannot measure progress meanwhile. So the frame counts as stalled from now+stallTime on,
+// until a.alive.publish is called.
 func (a *arrival) mayWrite(now clock.Instant) { a.alive.stalledAt.Store(int64(now.Add(stallTime))) }
 
 // nextCharge returns the size and kind of the buffer that replaces the frame's current, full one. Each size is
-// the final buffer's divided by a power of growth, so the bytes copied add up to at most a third of the final
-// buffer.
+// finalSize/growth^k for some k, so the bytes copied add up to at most a third of the final buffer.
 func (a *arrival) nextCharge() charge {
 	next := charge{a.owner, earned, bufferSize(a.size)}
 	for n := 1 << sizeClass(a.size) / growth; n > max(a.read, smallMax); n /= growth {
@@ -190,8 +189,8 @@ func (c *Conn) grace(bytes int) time.Duration {
 	return time.Duration(c.s.cfg.FrameGraceMs)*time.Millisecond + transferTime(bytes)
 }
 
-// enlarge copies the partly read frame from the buffer full into a larger one, which it returns. On an error
-// it returns full.
+// enlarge copies the partly read frame from its full buffer into a larger one, which it returns. On an error
+// it returns the old buffer.
 func (c *Conn) enlarge(t *task.T, full []byte, budget *Budget) ([]byte, error) {
 	a := &c.in.arrival
 	charged := a.charge.bytes > 0
@@ -214,7 +213,8 @@ func (c *Conn) enlarge(t *task.T, full []byte, budget *Budget) ([]byte, error) {
 	return next, nil
 }
 
-// awaitBuffer writes the held responses and waits for memory. The wait does not count against the client.
+// awaitBuffer writes the held responses and waits for memory. The time spent waiting for memory does not count
+// toward the frame's deadlines.
 func (c *Conn) awaitBuffer(t *task.T, budget *Budget) ([]byte, error) {
 	a := &c.in.arrival
 	if c.held.responses > 0 {

@@ -2,7 +2,8 @@ package conn
 
 import "seedlog/clock/task"
 
-// audit asserts, while the node is idle, that no response is ready without a task to write it.
+// audit is called while the node is idle. It asserts that every response that is ready has a task that will
+// write it.
 func (s *server) audit() {
 	for _, c := range s.conns {
 		if !c.closed && !c.writing && c.held.responses == 0 && ready(c.queue) {

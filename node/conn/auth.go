@@ -20,7 +20,8 @@ const Anonymous = "User:ANONYMOUS"
 const (
 	// authTimeout bounds the TLS handshake and the SASL exchange together.
 	authTimeout = 15 * time.Second
-	// authRequestsMax and authFrameMax bound the requests up to and including SaslHandshake.
+	// authRequestsMax limits the number of requests up to and including SaslHandshake, and authFrameMax the size
+	// of each.
 	authRequestsMax = 8
 	authFrameMax    = smallMax - 4
 )
@@ -44,7 +45,7 @@ type Mechanism struct {
 	Name string
 	// SessionMax is connections.max.reauth.ms; 0 is unlimited.
 	SessionMax time.Duration
-	// Start begins an exchange that t runs.
+	// Start returns the server side of a new SASL exchange. t is the task that will run the exchange.
 	Start func(t *task.T) sasl.Server
 }
 
@@ -127,7 +128,8 @@ func (c *Conn) endsSession(t *task.T, key int16) bool {
 	return c.session.expires != clock.Never && (key == keySASLHandshake || t.Now() > c.session.expires)
 }
 
-// renewSession re-authenticates the client after the responses to its earlier requests.
+// renewSession waits until the client's earlier requests have their responses, and then re-authenticates it.
+// It fails if key, the API key of the next request, is not SaslHandshake.
 func (c *Conn) renewSession(t *task.T, key int16) error {
 	if err := c.await(t, 0, 0); err != nil {
 		return err

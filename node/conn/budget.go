@@ -11,7 +11,8 @@ import (
 )
 
 const (
-	// stallTime is how long a frame may make too little progress while another waits for memory.
+	// stallTime is how long a frame can make too little progress before it counts as stalled. The connection of a
+	// stalled frame may be closed when another frame waits for memory.
 	stallTime = 2 * time.Second
 	// sweepDelay is how long a frame waits for memory before its task sweeps, which means closing the connections
 	// of stalled frames. It is also the interval between sweeps.
@@ -22,8 +23,8 @@ const (
 	// refusalsMax bounds the cost of scanning a long queue: a scan stops after this many frames that do not fit.
 	// Later frames move up in the queue, or retry by themselves after sweepDelay.
 	refusalsMax = 16
-	// purgeSweeps is for how many sweeps the Budget expects more stalled frames after it has found some; see
-	// Budget.purging. It is long enough for the frames that get the freed memory to stall too.
+	// purgeSweeps is the initial value of Budget.purging, a number of sweeps. After stalled frames were closed,
+	// the frames that get their memory may stall too, and this many sweeps take long enough to detect that.
 	purgeSweeps = int(2 * stallTime / (sweepDelay / 2))
 )
 
@@ -68,13 +69,14 @@ type claim struct {
 	t       *task.T
 	a       *arrival
 	since   clock.Instant
-	number  int64 // counts claims from 1
+	number  int64 // the claim's sequence number, starting at 1
 	granted bool
 
 	older, newer *claim
 }
 
-// compareClaims puts smaller frames first, then those that are nearer to their end, then older claims.
+// compareClaims puts frames of a smaller size class first, then those with more bytes already read, then older
+// claims.
 func compareClaims(x, y *claim) int {
 	return cmp.Or(cmp.Compare(sizeClass(x.a.size), sizeClass(y.a.size)), cmp.Compare(y.a.read, x.a.read), cmp.Compare(x.number, y.number))
 }
@@ -89,8 +91,8 @@ func NewBudget(rt task.Runtime, limit int64) *Budget {
 	return b
 }
 
-// tryGrow returns the frame's next buffer, or nil if grow would wait. On success, the previous buffer is no
-// longer charged.
+// tryGrow returns the frame's next buffer, or nil if there is no room for it now. On success, the previous
+// buffer is no longer charged.
 func (b *Budget) tryGrow(a *arrival) []byte {
 	b.mu.Lock()
 	if !b.admit(a) {
@@ -100,7 +102,7 @@ func (b *Budget) tryGrow(a *arrival) []byte {
 	return b.allocateAndUnlock(a)
 }
 
-// grow is tryGrow that waits for room. It returns nil if t's group stops.
+// grow is like tryGrow, but waits for room. It returns nil if t's task group stops.
 func (b *Budget) grow(t *task.T, a *arrival) []byte {
 	c := &claim{t: t, a: a, since: t.Now()}
 	b.mu.Lock()
@@ -237,7 +239,8 @@ func (b *Budget) grantAndUnlock() {
 	}
 }
 
-// finish ends the arrival of a frame, complete or not, and returns its buffer for release.
+// finish removes a frame, complete or not, from b.arriving. It returns the frame's buffer, which the caller
+// must release.
 func (b *Budget) finish(a *arrival, bytes []byte) buffer {
 	if a.charge.bytes == 0 {
 		return buffer{}
@@ -256,14 +259,14 @@ func (b *Budget) finish(a *arrival, bytes []byte) buffer {
 	return buffer{bytes, b, held}
 }
 
-// recycle puts a buffer on the free list. Its charge must have ended.
+// recycle puts buf on the free list. buf must no longer count against the budget.
 func (b *Budget) recycle(buf []byte) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	b.free.put(buf)
 }
 
-// release ends the charge for a buffer, and keeps its bytes for reuse unless they are nil.
+// release returns the buffer's memory to the budget, and keeps buf.bytes for reuse unless it is nil.
 func (buf buffer) release() {
 	b := buf.budget
 	if b == nil {
@@ -312,7 +315,8 @@ func (b *Budget) stalledConns(now clock.Instant) (conns []*Conn) {
 	return conns
 }
 
-// closeStalled closes stalledConns, unless another waiting frame has just done so.
+// closeStalled closes the connections that stalledConns returns, unless the task of another waiting frame has
+// just done so.
 func (b *Budget) closeStalled(now clock.Instant) {
 	var stalled []*Conn
 	b.mu.Lock()

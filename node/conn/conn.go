@@ -13,7 +13,8 @@ import (
 
 // Conn is one connection of a client.
 type Conn struct {
-	// State is for the Service to keep between requests. Only the task that runs Serve may use it.
+	// State holds whatever the Service wants to keep between requests. Only the task that runs Service.Serve may
+	// use it.
 	State any
 
 	s             *server
@@ -40,7 +41,7 @@ type Conn struct {
 
 	mu       task.Mutex
 	queue    []*Reply // replies that are open or waiting to be written, oldest first
-	queued   int64    // the sum of Reply.cost over the replies that retire has not freed
+	queued   int64    // the sum of Reply.cost over the replies not yet freed by Conn.retire
 	spare    []*Reply
 	requests int64
 	active   clock.Instant // when the last frame arrived or the last write finished
@@ -49,14 +50,14 @@ type Conn struct {
 	waiting  *task.T // the reading task, if it waits for replies
 	writer   *task.T // the writing task
 
-	// The task that set writing owns the following fields.
+	// The following fields belong to the task that set c.writing to true.
 	batch      []*Reply
 	out        []net.Part
 	outBytes   int // the size of the batch, without headers
 	writeUntil clock.Instant
 }
 
-// ID numbers the connections of a listener from 1.
+// ID returns the connection's sequence number on its listener, starting at 1.
 func (c *Conn) ID() int64 { return c.id }
 
 // Listener is the name of the listener that the connection came through.
@@ -187,8 +188,8 @@ func (c *Conn) begin(t *task.T, key, version int16, f frame) (*Reply, error) {
 	return r, nil
 }
 
-// newReply returns a spare Reply, or a new one. A Reply that was completed after Serve returned is never reused,
-// so that completing it twice cannot respond to another request.
+// newReply returns a spare Reply, or a new one. A Reply that was completed after Serve returned is never
+// reused. Otherwise a Service that completed it a second time by mistake would respond to a different request.
 func (c *Conn) newReply() *Reply {
 	n := len(c.spare)
 	if n == 0 {
@@ -239,8 +240,8 @@ func (c *Conn) served(r *Reply) (late bool) {
 	return late
 }
 
-// await waits until at most limit requests are in flight and c.queued is at most bytes. With a limit of 0 it
-// also waits for the last write to finish.
+// await waits until at most `limit` requests are in flight and c.queued <= bytes. With a limit of 0 it also
+// waits for the last write to finish.
 func (c *Conn) await(t *task.T, limit int, bytes int64) error {
 	for {
 		c.mu.Lock()

@@ -158,7 +158,8 @@ func TestBadFramesCloseTheConnectionWithAnEvent(t *testing.T) {
 	})
 }
 
-// parkProduce parks every Produce and answers everything else at once.
+// parkProduce makes the fake service leave every Produce unanswered for the test to complete, and respond to
+// other requests at once.
 func parkProduce(e *env) {
 	e.svc.serve = func(t *task.T, r *Request, reply *Reply) {
 		if r.Key == 0 {

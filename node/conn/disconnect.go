@@ -14,7 +14,8 @@ var errDisconnected = errors.New("the broker is closing all client connections")
 // Serve may call it.
 func (c *Conn) CloseAfterReply(why error) { c.closing = why }
 
-// OnClose has fn called in the reading task when the connection has ended. Only the task that runs Serve may call it.
+// OnClose registers fn to run in the reading task after the connection has closed. Only the task that runs
+// Serve may call OnClose.
 func (c *Conn) OnClose(fn func(t *task.T)) { c.onClose = append(c.onClose, fn) }
 
 // disconnectOnSignal closes all connections each time that Config.Disconnect is raised.

@@ -37,8 +37,8 @@ func (f *freeList) take(n int) []byte {
 	return buf
 }
 
-// put keeps a buffer, which may be nil. To make room it drops buffers of other sizes, whose traffic may have
-// ended.
+// put adds buf, which may be nil, to the free list. To make room it drops buffers of other sizes, because
+// clients may no longer send frames of those sizes.
 func (f *freeList) put(buf []byte) {
 	size := int64(cap(buf))
 	if size == 0 || size > min(f.limit, retainMax) {
@@ -56,7 +56,7 @@ func (f *freeList) put(buf []byte) {
 	}
 }
 
-// setLimit drops the largest buffers until the others fit.
+// setLimit changes f.limit, and drops buffers, largest first, until the rest fit within it.
 func (f *freeList) setLimit(limit int64) {
 	f.limit = limit
 	for c := sizeClass(retainMax); c >= 0 && f.kept > limit; {

@@ -39,8 +39,8 @@ func seedStreams() map[string][]byte {
 	}
 }
 
-// TestWriteFuzzSeeds checks that testdata has the seeds; go test ./node/conn -run Seeds
-// -seeds rewrites them.
+// TestWriteFuzzSeeds checks that the files in testdata match seedStreams. To rewrite them, run "go test
+// ./node/conn -run Seeds -seeds".
 func TestWriteFuzzSeeds(t *testing.T) {
 	for name, b := range seedStreams() {
 		path := filepath.Join("testdata", "fuzz", "FuzzStream", name)

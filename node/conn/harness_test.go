@@ -20,7 +20,7 @@ import (
 	"seedlog/sim/simnet"
 )
 
-// env is a test environment with a server and a client network.
+// env is a test environment. The server and the client each have their own net.Network.
 type env struct {
 	t              *testing.T
 	live           bool
@@ -36,7 +36,8 @@ type env struct {
 	group  *task.Group
 }
 
-// onBoth runs a case on goroutines with TCP, and in the simulator under several seeds.
+// onBoth runs the test fn both on real goroutines with TCP, and in the simulator under several seeds. The
+// function set, if not nil, configures the environment first.
 func onBoth(t *testing.T, set func(e *env), fn func(e *env, t *task.T) error) {
 	t.Run("tcp", func(t *testing.T) {
 		rt := live.New(live.Options{Chaos: 1})
@@ -125,7 +126,7 @@ type fakeService struct {
 	group *task.Group
 
 	mu   sync.Mutex
-	late []*Reply // parked replies
+	late []*Reply // the parked replies: those left open for the test to complete
 }
 
 func (s *fakeService) Supports(key, version int16) (ok, flexible bool) {
@@ -212,7 +213,7 @@ func (r *recorder) Emit(e event.Event) {
 	r.mu.Unlock()
 }
 
-// closed waits for the n-th closed connection.
+// closed waits for the n-th ConnectionClosed event and returns it.
 func (r *recorder) closed(t *task.T, n int) (event.ConnectionClosed, error) {
 	for range 20_000 {
 		r.mu.Lock()
@@ -301,7 +302,7 @@ func (c *client) receive(t *task.T) (int32, []byte, error) {
 	return int32(binary.BigEndian.Uint32(b)), b[4:], nil
 }
 
-// expect reads a reply and compares it.
+// expect reads a response and checks its correlation id and body.
 func (c *client) expect(t *task.T, corr int32, want []byte) error {
 	got, body, err := c.receive(t)
 	if err != nil {

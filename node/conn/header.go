@@ -36,7 +36,7 @@ func headerVersion(key, version int16, flexible bool) int {
 type header struct {
 	key, version  int16
 	correlationID int32
-	client        []byte // within the frame
+	client        []byte // the client id, as a subslice of the frame
 	null          bool   // the client id is null
 }
 

@@ -21,8 +21,8 @@ type held struct {
 	prompt    bool // see Prompt
 }
 
-// Prompt keeps the response to the current request from being held for the next request. Only the
-// task that runs Serve may call it.
+// Prompt ensures that the response to the current request is not held back to share a write with the next
+// response. Only the task that runs Serve may call it.
 func (c *Conn) Prompt() { c.held.prompt = true }
 
 // hold decides whether to delay the reply r, which Serve has just completed, so that it shares a write with
@@ -57,8 +57,8 @@ func (c *Conn) flushHeld(t *task.T) error {
 	return c.flush(t)
 }
 
-// Flush writes the responses to earlier requests that were held to share a write with this one.
-// Serve calls it before a wait that may be long. Only the task that runs Serve may call it.
+// Flush writes the earlier responses that were held back to share a write with the current one. A Service
+// calls it before a wait that may be long. Only the task that runs Serve may call it.
 func (c *Conn) Flush(t *task.T) {
 	if err := c.flushHeld(t); err != nil {
 		c.shut(err)

@@ -41,7 +41,8 @@ func TestResponsesToRequestsThatArriveTogetherAreHeld(t *testing.T) {
 	}
 }
 
-// A client may wait for a response before it completes its next request.
+// A client may send part of its next request and then wait for the previous response. Holding that response
+// until the rest arrives would deadlock.
 func TestAHeldResponseDoesNotWaitForAnIncompleteRequest(t *testing.T) {
 	for _, sizes := range [][2]int{{10, 10}, {10, 20_000}, {20_000, 20_000}, {10, 200_000}} {
 		for _, sent := range []int{1, 8, 15} {

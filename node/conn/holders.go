@@ -14,8 +14,9 @@ const (
 )
 
 // holders limits memory that a client can pin for as long as it likes, such as a response that it does not
-// read. Other clients cannot wait for such memory. So when the limit is exceeded, holders picks the owner
-// ([OwnerOf]) with the most bytes, and closes the connection of that owner's oldest entry in list.
+// read. Making other clients wait for such memory could block them forever. So when the limit is exceeded,
+// holders picks the owner ([OwnerOf]) with the most bytes, and closes the connection of that owner's oldest
+// holding.
 type holders struct {
 	what  string
 	mu    task.Mutex
@@ -56,7 +57,7 @@ func (h *holders) add(added holding) {
 }
 
 // victim returns the index in h.list of the holding to evict: the oldest one of the owner with the most bytes.
-// added is not in the list yet, but counts towards its owner's bytes.
+// The holding passed in is not in the list yet, but counts towards its owner's bytes.
 func (h *holders) victim(added holding) int {
 	byOwner := map[string]int{added.owner: added.bytes}
 	for _, held := range h.list {
@@ -71,7 +72,7 @@ func (h *holders) victim(added holding) int {
 	return victim
 }
 
-// remove forgets a holding, unless it was evicted.
+// remove deletes the holding of c and r. It does nothing if that holding was already evicted.
 func (h *holders) remove(c *Conn, r *Reply) {
 	h.mu.Lock()
 	defer h.mu.Unlock()

@@ -31,7 +31,8 @@ func TestTheOldestUnreadResponseIsEvicted(t *testing.T) {
 		if err != nil || !ev.Bad || ev.Remote != clients[0].nc.LocalAddr() || !strings.Contains(ev.Reason, "unread response") {
 			return fmt.Errorf("closed: %+v, %v", ev, err)
 		}
-		// A response stops counting once it is read, so the third client's requests never evict the second client.
+		// A response no longer counts against the limit once it is read, so the third client's requests never evict
+		// the second client.
 		for corr := range int32(3) {
 			if err := clients[2].expect(t, corr+1, make([]byte, size)); err != nil {
 				return err

@@ -362,7 +362,8 @@ func TestRangesOfRepliesAreSentAndReleased(t *testing.T) {
 	})
 }
 
-// TestSteadyStateAllocatesNothing measures a whole exchange over TCP, both sides.
+// TestSteadyStateAllocatesNothing counts the allocations of both client and server for one request and
+// response over TCP.
 func TestSteadyStateAllocatesNothing(t *testing.T) {
 	for _, size := range []int{10, 20_000} {
 		rt := live.New(live.Options{})
@@ -463,8 +464,8 @@ func memory() int64 {
 	return int64(m.HeapAlloc + m.StackInuse)
 }
 
-// timedOutConn is a connection whose reads end at once, as after a TLS handshake that
-// timed out.
+// timedOutConn is a connection whose reads all fail at once with a timeout, like those of a connection whose
+// TLS handshake has timed out.
 type timedOutConn struct{ net.Conn }
 
 func (timedOutConn) Read(*task.T, []byte, clock.Instant) (int, error) { return 0, net.ErrTimeout }

@@ -8,7 +8,8 @@ import (
 
 // Meter measures requests. It is on the data path, so it must neither wait nor allocate.
 type Meter interface {
-	// RequestDone reports the time from a complete request to its written response.
+	// RequestDone records a finished request. The duration runs from the arrival of the whole request until its
+	// response was written.
 	RequestDone(key int16, took time.Duration, requestBytes, responseBytes int64)
 }
 

@@ -12,10 +12,11 @@ type Origin uint8
 const (
 	// FromClient is any request that is not known to come from a node.
 	FromClient Origin = iota
-	// FromNode is the cluster's own traffic. It waits neither for the memory of clients nor for a
-	// connection slot.
+	// FromNode is a request that another node sends on its own behalf. It is charged to Config.NodeBudget, so it
+	// does not compete with clients for memory, and it needs no connection slot (see slots.go).
 	FromNode
-	// Forwarded is sent by a node for a client. It uses the memory of clients, but needs no slot.
+	// Forwarded is a request that a node relays for a client. It is charged to Config.Budget like a client's, but
+	// needs no connection slot.
 	Forwarded
 )
 

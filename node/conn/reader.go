@@ -39,7 +39,7 @@ type frame struct {
 	bytes []byte
 }
 
-// input is a connection's read state. The reading task owns it, except for live, which Conn.mu guards.
+// input is a connection's read state. The reading task owns it, except for input.live, which Conn.mu guards.
 type input struct {
 	small []byte
 	r, w  int // small[r:w] is read and not yet used
@@ -61,7 +61,7 @@ func (c *Conn) read(t *task.T, p []byte) (int, error) {
 		n, err := c.nc.Read(t, p, c.session.deadline)
 		if errors.Is(err, net.ErrTimeout) {
 			if c.requests == 0 && c.in.w == 0 {
-				return 0, errIdle // a health check, which is not worth a warning
+				return 0, errIdle // the peer sent nothing, so it is probably a health check, which is not worth a warning
 			}
 			err = refuse("authentication took too long")
 		}
@@ -73,7 +73,7 @@ func (c *Conn) read(t *task.T, p []byte) (int, error) {
 			return n, err
 		}
 		now := t.Now()
-		if now < c.in.until { // another deadline expired: after a TLS handshake times out, every read returns a timeout
+		if now < c.in.until { // the timeout is not from c.in.until, so do not retry: after a TLS handshake times out, every read returns a timeout
 			return n, err
 		}
 		idleAt := c.idleAt(now)

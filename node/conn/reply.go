@@ -24,7 +24,7 @@ type Reply struct {
 	parts       []net.Part
 	buf         []byte // the memory that Buffer returns
 	closeReason string // the reason passed to Close
-	tags        bool   // the response header ends with (empty) tags
+	tags        bool   // the response header ends with an empty list of tagged fields
 	head        [9]byte
 	frame       frame // holds the request's body
 	cost        int64 // bytes counted against PipelineBytes
@@ -65,13 +65,14 @@ func (r *Reply) Send(parts []net.Part) {
 	r.complete(replySend)
 }
 
-// SendBody completes the reply with b as the response body, and keeps b for the next Buffer.
+// SendBody completes the reply with b as the response body, and keeps b's memory for a later call of Buffer to
+// reuse.
 func (r *Reply) SendBody(b []byte) {
 	r.buf = b
 	r.Send(append(r.parts[:0], net.Part{Bytes: b}))
 }
 
-// Keep keeps b, the memory behind the response's parts, for the next Buffer.
+// Keep saves b, the memory behind the response's parts, for a later call of Buffer to reuse.
 func (r *Reply) Keep(b []byte) { r.buf = b }
 
 // None completes a request that has no response (Produce with acks=0).

@@ -7,8 +7,8 @@ import (
 	"seedlog/node/event"
 )
 
-// Request is one request of a client. The connection reuses it, so neither it nor its contents, except
-// ClientID, may be kept after the reply is completed.
+// Request is one request of a client. The connection reuses it, so a Service must not keep the Request or its
+// contents after the reply is completed. The exception is ClientID.
 type Request struct {
 	Key, Version  int16
 	CorrelationID int32
@@ -50,8 +50,9 @@ type Config struct {
 	// IdleMaxMs is connections.max.idle.ms (600,000). A connection is closed after this long without a complete
 	// request or a response, unless a reply is pending.
 	IdleMaxMs int64
-	// FrameGraceMs (30,000), plus a second per 32 KiB, is the time allowed for a frame over 64 KiB to arrive. The
-	// same rule applies to each MiB of the frame. Such frames hold memory that others may need.
+	// FrameGraceMs (30,000), plus a second per 32 KiB, is the time allowed for a frame over 64 KiB to arrive. Each
+	// MiB of the frame also has its own deadline, computed in the same way. The deadlines exist because such
+	// frames hold memory that others may need.
 	FrameGraceMs int64
 	// MaxConnections returns the current max.connections; nil or 0 is unlimited. A client beyond the limit waits
 	// until another connection closes or goes silent, or the limit rises.
@@ -61,7 +62,7 @@ type Config struct {
 	// MaxConnectionsPerIP returns the current max.connections.per.ip; nil or 0 is unlimited. A connection beyond
 	// the limit is closed at once.
 	MaxConnectionsPerIP func() int
-	// Limiter may be nil. Otherwise it replaces MaxConnectionsPerIP.
+	// Limiter, if not nil, limits new connections, and MaxConnectionsPerIP is then ignored.
 	Limiter Limiter
 	// PipelineMax (64) and PipelineBytes (64 MiB) bound the requests of one connection that
 	// run or wait for their reply.
@@ -69,8 +70,8 @@ type Config struct {
 	PipelineBytes int64
 	// Budget limits the memory of frames, and is shared by all listeners. It is required.
 	Budget *Budget
-	// Origin classifies a request other than Produce by its header, in the reading task. clientID
-	// is cut to 64 bytes and must not be kept. If it is nil, all requests are FromClient.
+	// Origin classifies a request other than Produce by its header. It runs in the reading task. clientID is cut
+	// to 64 bytes and must not be kept. If Origin is nil, all requests are FromClient.
 	Origin func(c *Conn, key, version int16, clientID []byte) Origin
 	// NodeBudget is charged for requests that are FromNode. It defaults to Budget.
 	NodeBudget *Budget

@@ -21,7 +21,8 @@ const (
 	keySASLHandshake    = int16(kmsg.SASLHandshake)
 	keySASLAuthenticate = int16(kmsg.SASLAuthenticate)
 
-	// sessionMaxMs keeps the lifetime of a token that expires in the far future from overflowing.
+	// sessionMaxMs caps a session's lifetime, so that a token that expires in the far future does not overflow the
+	// session's expiry time.
 	sessionMaxMs = 10 * 365 * 24 * 3600 * 1000
 )
 
@@ -31,7 +32,7 @@ type exchange struct {
 	c         *Conn
 	security  *Security
 	mechanism Mechanism
-	request   header // the last one read
+	request   header // the header of the last request read
 	bare      bool   // after SaslHandshake v0, messages have a size but no header
 }
 

@@ -18,7 +18,7 @@ const acceptRetry = 100 * time.Millisecond
 
 var errPerIP = errors.New("too many connections from this address (max.connections.per.ip)")
 
-// server is one listener's connections.
+// server holds the connections of one listener.
 type server struct {
 	rt    task.Runtime
 	cfg   Config
@@ -147,7 +147,7 @@ func (s *server) open(t *task.T, nc net.Conn) {
 	s.group.Go(s.taskName("conn", c.id), c.run)
 }
 
-// closed takes a connection off the list.
+// closed removes c, which has closed, from s.conns.
 func (s *server) closed(c *Conn) {
 	ip := addrIP(c.nc.RemoteAddr())
 	s.mu.Lock()

@@ -4,7 +4,8 @@ package conn
 type chargeKind uint8
 
 const (
-	// An earned buffer fits the whole frame, and a proportional part of the frame has already arrived.
+	// An earned buffer is large enough for the whole frame, and was granted only after a fixed fraction of the
+	// frame had arrived.
 	earned chargeKind = iota
 	// A growing buffer fits only the start of the frame, which will need a larger one.
 	growing
@@ -37,7 +38,7 @@ func (u usage) plus(c charge, sign int64) usage {
 
 // shares divides a memory limit among owners (see OwnerOf).
 //
-// An owner that has held bytes may take a buffer of n bytes from the free bytes if
+// Let held be the bytes that an owner holds, and free the bytes that nobody holds. The owner may take n more if
 //
 //	held + 2*n <= 3 * (free - n)
 //
@@ -58,7 +59,8 @@ func newShares(limit int64) shares {
 	return shares{limit: min(limit, 1<<60), owners: map[string]usage{}}
 }
 
-// fits reports whether an owner that already has held bytes may take n of the free bytes.
+// fits reports whether an owner may take n more bytes, given how many bytes it already holds and how many are
+// free. See [shares] for the formula.
 func fits(held, n, free int64) bool { return held+2*n <= shareOfFree*(free-n) }
 
 func (s *shares) allows(used, held usage, c charge) bool {
@@ -74,7 +76,8 @@ func (s *shares) allows(used, held usage, c charge) bool {
 // canEverHold reports whether c would fit if nothing else were held.
 func (s *shares) canEverHold(c charge) bool { return s.allows(usage{}, usage{}, c) }
 
-// exchange replaces old, which may be zero, with next if that fits. Both have the same owner.
+// exchange replaces the charge old, which may be zero, with the charge next, and reports whether there was
+// room to do so. Both charges must have the same owner.
 func (s *shares) exchange(old, next charge) bool {
 	used, held := s.used.plus(old, -1), s.owners[next.owner].plus(old, -1)
 	if !s.allows(used, held, next) {

@@ -1,8 +1,9 @@
 package conn
 
-// This file assigns connection slots. A listener serves at most MaxConnections client connections. It accepts
-// SpareConnections more in order to identify their peers. Another node is then served at once. A client waits
-// for a slot, and may take the slot of a silent connection.
+// This file assigns connection slots. A listener has MaxConnections slots, and serves a client only if its
+// connection has one. The listener accepts SpareConnections more connections in order to identify their peers.
+// A peer that turns out to be a node of the cluster is served at once. A client waits for a slot, and may take
+// the slot of a silent connection.
 
 import (
 	"slices"
@@ -51,7 +52,8 @@ func (s *server) awaitRoom(t *task.T) bool {
 			s.mu.Unlock()
 			return true
 		}
-		// The next connection may be another node's, so one spare place is kept free.
+		// The next connection may come from another node. Make room for it by closing the oldest client connection
+		// that has no slot, once its spareTime has passed.
 		i := slices.IndexFunc(s.spare, func(c *Conn) bool { return !c.slot.node })
 		var oldest *Conn
 		if i >= 0 && t.Now().Sub(s.spare[i].slot.opened) >= s.spare[i].slot.spareTime() {
@@ -69,7 +71,7 @@ func (s *server) awaitRoom(t *task.T) bool {
 }
 
 // spareTime returns how long a connection without a slot is safe from being closed to make room for a new one.
-// It is longer before the first request, because the client may still be in its handshake.
+// The time is longer if no request has arrived yet, because the client may still be in its handshake.
 func (s *slotState) spareTime() time.Duration {
 	if s.owner == "" {
 		return silentTime
@@ -181,8 +183,8 @@ func (s *server) transfer(from, to *Conn) {
 	}
 }
 
-// idleFor reports whether the connection has had no request in progress for d. A request that has
-// stopped arriving does not count.
+// idleFor reports whether the connection has had no request in progress for d. A partly received request whose
+// bytes have stopped arriving does not count as in progress.
 func (c *Conn) idleFor(now clock.Instant, d time.Duration) bool {
 	received := clock.Instant(c.in.arrival.received.Load())
 	c.mu.Lock()

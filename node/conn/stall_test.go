@@ -16,8 +16,8 @@ func acknowledge(e *env) {
 	e.svc.serve = func(_ *task.T, _ *Request, reply *Reply) { reply.SendBody([]byte("ok")) }
 }
 
-// sendPart sends the start of a Produce whose body has size bytes. It then keeps sending slowly, at a rate of
-// drip bytes per second.
+// sendPart opens a connection and sends only the start of a Produce request. size is the length of the whole
+// body, `first` is how many bytes to send at once, and drip is how many more to send each second.
 func (e *env) sendPart(t *task.T, size, first, drip int) (*client, error) {
 	c, err := e.dial(t)
 	if err != nil {
@@ -225,7 +225,7 @@ func TestEveryOwnerLeavesRoom(t *testing.T) {
 	}
 }
 
-// fetchesAreNodes makes every Fetch a node's request.
+// fetchesAreNodes is a Config.Origin that classifies the test client's Fetch requests as FromNode.
 func fetchesAreNodes(_ *Conn, key, _ int16, clientID []byte) Origin {
 	if key == keyFetch && string(clientID) == "tester" {
 		return FromNode
@@ -319,7 +319,7 @@ func TestOnlyAnIdleConnectionGivesUpItsSlot(t *testing.T) {
 			return err
 		}
 		t.Sleep(t.Now().Add(majorityIdleTime + time.Second))
-		e.client = e.server // another address
+		e.client = e.server // connect from a different IP address
 		if err := e.servedWithin(t, time.Second, 3, 10); err != nil {
 			return err
 		}

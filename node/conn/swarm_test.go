@@ -83,7 +83,7 @@ func TestRepliesAreInOrderWhateverHappens(t *testing.T) {
 func swarmClient(e *env, t *task.T, draw func() uint64) (int, error) {
 	c, err := e.dial(t)
 	if err != nil {
-		return 0, nil // the network is allowed to refuse
+		return 0, nil // an injected network fault may refuse the connection
 	}
 	defer c.nc.Close()
 	const requests = 60

@@ -9,7 +9,7 @@ import (
 // ErrTags means that the tagged fields of a header are malformed or too many.
 var ErrTags = errors.New("malformed tagged fields")
 
-// tagsMax is how many tagged fields a header may have; none is defined.
+// tagsMax is how many tagged fields a header may have. The protocol defines no header tags so far.
 const tagsMax = 64
 
 // SkipTags skips the tagged fields of a request or response header, and returns the remaining bytes.

@@ -16,8 +16,8 @@ type Limiter interface {
 	MaxFrom(host string) int
 	// AcceptDelay counts a new connection, and returns how long the listener pauses before serving it.
 	AcceptDelay(listener string, now clock.Instant) time.Duration
-	// RefuseAfter returns 0 if the address may open a connection now. Otherwise the connection
-	// is held for that time and then closed.
+	// RefuseAfter returns 0 if host may open a connection now. Otherwise it returns how long to keep the
+	// connection waiting before closing it.
 	RefuseAfter(listener, host string, now clock.Instant) time.Duration
 }
 
@@ -46,7 +46,7 @@ func (c *Conn) pause(t *task.T) error {
 	return nil
 }
 
-// admit applies the quota of the client's address, and then authenticates the client.
+// admit enforces the connection rate quota of the client's IP address, and then authenticates the client.
 func (c *Conn) admit(t *task.T) error {
 	if l := c.s.cfg.Limiter; l != nil {
 		if hold := l.RefuseAfter(c.Listener(), c.RemoteHost(), t.Now()); hold > 0 {

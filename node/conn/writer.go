@@ -16,8 +16,8 @@ const (
 	spareMin, spareMax, spareBytes = 4, 16, 256
 )
 
-// flush writes all replies that are ready, in order, unless another task does. It returns an
-// error if the connection has to end.
+// flush writes all replies that are ready, in order, unless another task is already writing. It returns an
+// error if the connection must be closed.
 func (c *Conn) flush(t *task.T) error {
 	for {
 		c.mu.Lock()
@@ -103,7 +103,8 @@ func (c *Conn) writeBatch(t *task.T) error {
 }
 
 // retire frees the memory of a completed reply. Exactly one task calls it for each reply, normally the one
-// that wrote it. On a closed connection, the last of complete, served and shut calls it.
+// that wrote it. On a closed connection, the caller is whichever of Reply.complete, Conn.served and Conn.shut
+// runs last.
 func (c *Conn) retire(r *Reply) {
 	releaseParts(r.parts)
 	c.releaseFrame(&r.frame)

@@ -15,7 +15,7 @@ import (
 	"seedlog/node/peer"
 )
 
-// Errors of a ClientRequest. Nothing was changed.
+// These errors mean that a ClientRequest was rejected and had no effect.
 var (
 	// ErrDenied means that the client is not authorized for the cluster operation that the request needs.
 	ErrDenied = errors.New("cluster authorization failed")
@@ -26,8 +26,8 @@ var (
 	ErrEnvelope = errors.New("the controller does not accept requests forwarded by this broker")
 )
 
-// ClientRequest is a request on behalf of a client. A Host authorizes it against the controller's newest ACLs,
-// and a Router sends it to another node in an envelope.
+// ClientRequest is a request on behalf of a client. A [Host] authorizes it against the controller's newest
+// ACLs. If the controller is on another node, a [Router] forwards it in an Envelope request.
 type ClientRequest struct {
 	kmsg.Request
 	Caller   acl.Subject
@@ -38,8 +38,8 @@ type ClientRequest struct {
 	Charge func(partitions int) bool
 }
 
-// admit unwraps and authorizes a ClientRequest, and adds its caller to in. It returns other requests
-// unchanged.
+// admit authorizes a ClientRequest, sets in.Caller and in.Charge from it, and returns the request that it
+// wraps. It returns other requests unchanged.
 func (h *Host) admit(req kmsg.Request, in *controller.Input) (kmsg.Request, error) {
 	c, ok := req.(*ClientRequest)
 	if !ok {
@@ -53,7 +53,7 @@ func (h *Host) admit(req kmsg.Request, in *controller.Input) (kmsg.Request, erro
 	return c.Request, nil
 }
 
-// controllerAPIs are the requests that the controller of one epoch serves.
+// controllerAPIs lists the API versions that the active controller of one quorum epoch supports.
 type controllerAPIs struct {
 	epoch int32
 	keys  []kmsg.ApiVersionsResponseApiKey

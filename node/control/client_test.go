@@ -16,7 +16,8 @@ import (
 	"seedlog/node/internal/security/acl"
 )
 
-// versionedController serves version 0 of some keys, and records what it receives.
+// versionedController is a fake controller that supports version 0 of the given API keys, and records the keys
+// of the requests that it receives.
 type versionedController struct{ serves, received []kmsg.Key }
 
 func (*versionedController) Close() {}

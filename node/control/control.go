@@ -56,8 +56,8 @@ type Host struct {
 	cfg  *config.Config
 	rand *rand.Rand
 
-	arrived   task.Signal // raised when queue or closed changes, or the controller task has other work
-	activated task.Signal // raised when active changes; routers also raise it to wake their retries
+	arrived   task.Signal // raised when h.queue or h.closed changes, or the controller task has other work
+	activated task.Signal // raised when h.active changes; a Router also raises it to end its back-off early
 
 	mu          task.Mutex // guards the fields down to refusals
 	queue       []*command
@@ -69,7 +69,7 @@ type Host struct {
 
 	// Only the controller task uses these fields.
 	state *controller.State
-	clock stall.Clock // the time given to state; it stops while this task is stalled, so sessions do not expire
+	clock stall.Clock // the time passed to h.state; it stops while this task is stalled, so that a stall does not expire broker sessions
 	term  quorum.Term
 	next  int64 // the offset of the next record
 }
@@ -79,7 +79,7 @@ type command struct {
 	req     kmsg.Request
 	decided task.Event
 
-	// The controller task sets these fields before it sets decided.
+	// The controller task fills in these fields before it sets the event c.decided.
 	resp   kmsg.Response
 	epoch  int32
 	offset int64
@@ -105,8 +105,8 @@ func (h *Host) Propose(t *task.T, req kmsg.Request, until clock.Instant) (resp k
 	return h.ProposeIn(t, anyTerm, req, until)
 }
 
-// ProposeIn is like Propose, but returns ErrNotController outside the term of epoch. A request that was meant
-// for an earlier term of this node may have been applied by another leader since.
+// ProposeIn is like Propose, but returns ErrNotController unless this node leads in the given quorum epoch. A
+// request that was meant for an earlier epoch of this node may have been applied by another leader since.
 func (h *Host) ProposeIn(t *task.T, epoch int32, req kmsg.Request, until clock.Instant) (resp kmsg.Response, offset int64, err error) {
 	c := &command{req: req}
 	c.decided.Init(t.Runtime(), "control.command")
@@ -150,7 +150,7 @@ func translate(err error) error {
 	return err
 }
 
-// anyTerm, as an epoch, matches the current term.
+// anyTerm, when passed as an epoch, matches whichever epoch this node currently leads in.
 const anyTerm = -1
 
 // push queues a command, and blocks while the queue is full.
@@ -234,7 +234,7 @@ func (c *command) fail(err error) {
 	c.decided.Set()
 }
 
-// serve runs the controller in each of this node's terms.
+// serve runs the controller during each term in which this node leads the quorum.
 func (h *Host) serve(t *task.T) error {
 	past := int32(-1)
 	for {
@@ -260,7 +260,8 @@ func (h *Host) lead(t *task.T, term quorum.Term) error {
 	term.Image = nil // let the garbage collector free this image once the state has moved on
 	h.term, h.next = term, term.NextOffset
 	h.clock = stall.NewClock(t.Now(), time.Duration(h.cfg.BrokerSessionTimeoutMs)*time.Millisecond)
-	// A restored cluster's bootstrap records may not fit in one batch. They are one metadata transaction.
+	// The bootstrap records of a cluster that was restored from a backup may not fit in one batch. Splitting them
+	// is safe, because they form one metadata transaction.
 	for records := range slices.Chunk(h.state.Activate(h.now(t), h.q.Bootstrap()), bootstrapBatchRecords) {
 		if err := h.append(t, records); err != nil {
 			return err
@@ -306,7 +307,8 @@ func (h *Host) lead(t *task.T, term quorum.Term) error {
 	}
 }
 
-// TimedDecision tells the simulator what the controller has appended without a request.
+// TimedDecision is reported to the simulator when a timer, rather than a request, makes the controller append
+// records. From and To are the metadata images before and after those records.
 type TimedDecision struct{ From, To *meta.Image }
 
 func (h *Host) now(t *task.T) clock.Instant { return h.clock.Progress(t.Now()) }
@@ -332,7 +334,7 @@ func (h *Host) take() []*command {
 	return queue
 }
 
-// decide completes c, or ends the term with an error.
+// decide handles the command c and stores its result in c. A returned error ends the controller's term.
 func (h *Host) decide(t *task.T, c *command) error {
 	in := controller.Input{Rand: h.rand, UnixMs: t.UnixMilli()}
 	req, err := h.admit(c.req, &in)
@@ -359,8 +361,8 @@ func (h *Host) decide(t *task.T, c *command) error {
 }
 
 // decideAndAppend decides req and appends the resulting records. Records may depend on their offset, so it
-// decides again if the quorum has meanwhile written a voter change at h.next. raised reports that a new
-// kraft.version is already in the log, even if err is set.
+// decides again if the quorum has meanwhile written a voter change at h.next. The bool result reports that a
+// higher kraft.version is already in the log, which can be true even if err is not nil.
 func (h *Host) decideAndAppend(t *task.T, req kmsg.Request, in controller.Input) (resp kmsg.Response, raised bool, err error) {
 	for {
 		in.NextOffset, in.Now = h.next, h.now(t)
@@ -384,8 +386,8 @@ func (h *Host) decideAndAppend(t *task.T, req kmsg.Request, in controller.Input)
 	}
 }
 
-// raise asks the quorum to raise kraft.version, or only to validate that. It returns a response only if the
-// quorum rejects the request.
+// raise asks the quorum to raise kraft.version or, with req.ValidateOnly, to check that it could. It returns a
+// response only if the quorum rejects the request.
 func (h *Host) raise(t *task.T, req *kmsg.UpdateFeaturesRequest, level int16) (kmsg.Response, error) {
 	code, why, err := h.q.RaiseVersion(t, h.term.Epoch, level, req.ValidateOnly)
 	if err != nil || code == 0 {
@@ -394,7 +396,8 @@ func (h *Host) raise(t *task.T, req *kmsg.UpdateFeaturesRequest, level int16) (k
 	return controller.Refused(req, code, why), nil
 }
 
-// append calls tryAppend until that no longer reports moved. The records must not depend on their offset.
+// append calls tryAppend, and retries whenever a voter change has taken the offset h.next. The records must
+// therefore not depend on their offset.
 func (h *Host) append(t *task.T, records []meta.Record) error {
 	for {
 		if moved, err := h.tryAppend(t, records); !moved {

@@ -271,7 +271,7 @@ func TestManyProposersShareSyncs(t *testing.T) {
 		if got := n.quorum.Image().NumTopics(); got != 500 {
 			m.tb.Errorf("%d topics", got)
 		}
-		// One sync takes about a millisecond of simulated time or more.
+		// A sync takes at least about a millisecond of simulated time.
 		if took := time.Duration(t.Now() - began); took > 5*time.Second {
 			m.tb.Errorf("500 topics took %v", took)
 		}
@@ -418,7 +418,8 @@ func TestAnUnsupportedFeatureLevelStopsTheNode(t *testing.T) {
 		if err != nil {
 			m.tb.Fatal(err)
 		}
-		// The controller is appending the bootstrap records, so retry until this append follows them.
+		// The controller's own append of the bootstrap records moves the log end, so retry until this append lands
+		// after them.
 		for err := errors.New("first"); err != nil; {
 			if n.quorum.HighWatermark() > term.NextOffset {
 				term.NextOffset = n.quorum.HighWatermark()
@@ -449,8 +450,9 @@ func contains(s, sub string) bool {
 	return false
 }
 
-// Raising kraft.version writes the static voter to the log, along with the request's other features. A dry run
-// writes nothing. Neither a downgrade nor a restart lowers the level.
+// Raising kraft.version writes the voter set, which so far came from the static settings, to the log. The
+// other features in the request are written too. A dry run writes nothing. Neither a downgrade request nor a
+// restart lowers the level.
 func TestKRaftVersionIsRaised(t *testing.T) {
 	const kraft, mv = meta.KRaftVersionFeature, meta.MetadataVersionFeature
 	m := newMachine(t, 7)

@@ -68,7 +68,7 @@ const LedgerLines = 1024
 // Ledger ensures that each request runs at most once, in whatever order its attempts arrive. An attempt may
 // arrive late, on a connection that its sender abandoned long ago. R holds the result of a run.
 type Ledger[R any] struct {
-	lines []ledgerLine[R] // least recently advanced first
+	lines []ledgerLine[R] // ordered by when each last had a new request, oldest first
 }
 
 type ledgerLine[R any] struct {
@@ -76,8 +76,9 @@ type ledgerLine[R any] struct {
 	run    R
 }
 
-// Enter classifies the attempt a. run is the caller's holder for the request's result. For First, Enter stores
-// run. For Repeated, it returns the holder that the first attempt stored.
+// Enter classifies the attempt a. The argument run is where the caller will put the request's result. If the
+// Standing is [First], Enter stores run. If it is [Repeated], Enter returns the value that the first attempt
+// stored.
 func (l *Ledger[R]) Enter(a Attempt, run R) (R, Standing) {
 	i := slices.IndexFunc(l.lines, func(e ledgerLine[R]) bool { return e.newest.Line == a.Line })
 	if i < 0 {

@@ -50,7 +50,7 @@ func TestARequestRunsOnceInWhateverOrderItsAttemptsArrive(t *testing.T) {
 	}
 }
 
-// A full ledger evicts only the least recently advanced sequence.
+// A full ledger evicts only the sequence that has gone longest without a new request.
 func TestTheLedgerEvictsTheOldestSequence(t *testing.T) {
 	var l Ledger[int]
 	line := func(i int) Attempt { return Attempt{fmt.Sprint("line ", i), 1, 1} }

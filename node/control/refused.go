@@ -5,8 +5,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// refused reports whether a response's sender is not the active controller, and so has changed nothing. A
-// response without a top-level error code has that error in every entry.
+// refused reports whether resp says that its sender is not the active controller, in which case the request
+// had no effect. If a response type has no top-level error code, every entry carries the error, so checking
+// the first is enough.
 func refused(resp kmsg.Response) bool {
 	code, ok := codeOf(resp)
 	return ok && (code == kerr.NotController.Code || code == kerr.NotLeaderForPartition.Code)

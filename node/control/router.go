@@ -16,7 +16,7 @@ import (
 
 // Peer is the part of *peer.Client that a Router uses. Close is permanent, and interrupts DoAs.
 type Peer interface {
-	// DoAs sends req with the client id, or with the peer's own if it is "".
+	// DoAs sends req to addr with the given clientID. An empty clientID selects the Peer's default.
 	DoAs(t *task.T, addr, clientID string, req kmsg.Request, until clock.Instant) (kmsg.Response, error)
 	Close()
 }
@@ -40,8 +40,9 @@ type RouterEnv struct {
 	Leader func() Leader
 	// Connect returns a new client, which the Router closes.
 	Connect func(name string) Peer
-	// Lines is the number of connections to the controller, each with one request in flight. Client requests leave
-	// one connection free for the node's own, and one principal uses at most half of them.
+	// Lines is the maximum number of connections to the controller. Each carries one request at a time. Requests
+	// forwarded for clients always leave one connection for the node's own requests, and one principal may use at
+	// most half of the connections.
 	Lines int
 	// Process identifies this process uniquely, even across restarts, as in "node-4/9f3c2a11d0b7e655".
 	Process string
@@ -72,7 +73,7 @@ type Router struct {
 	closed    bool
 }
 
-// connection is a client, with the destination of its current request.
+// connection is a [Peer] together with the destination of its current request.
 type connection struct {
 	peer  Peer
 	addr  string
@@ -142,8 +143,8 @@ type forward struct {
 	until      clock.Instant
 	local      func() (kmsg.Response, error)
 	repeatable bool
-	// sequence supplies the Attempt by which the controller of the given epoch recognizes a retry. It is nil for a
-	// repeatable request, and as long as no controller can have applied the request.
+	// sequence supplies the Attempt by which the controller of f.epoch recognizes a retry. It is always nil for a
+	// repeatable request. For other requests it is nil while no controller can have applied the request.
 	sequence *sequence
 	epoch    int32
 	sent     bool // an attempt with the sequence's current number may have been applied

@@ -9,7 +9,8 @@ import (
 )
 
 const (
-	// These bound the work of one DeleteAcls request, whose filters may overlap. Heartbeats wait while it runs.
+	// These constants bound the work of one DeleteAcls request, whose filters may overlap. The bound matters
+	// because the controller handles no broker heartbeats while it runs the request.
 	aclsExaminedMax = 100_000_000
 	aclsMatchedMax  = 10 * maxRecordsPerRequest
 )
@@ -25,7 +26,7 @@ func (s *State) checkACLRequest(invalid error) *apiError {
 	return nil
 }
 
-// createACLs adds the valid ACLs. One that exists already is a success.
+// createACLs adds the valid ACLs of the request. Creating an ACL that already exists succeeds.
 func (s *State) createACLs(r *kmsg.CreateACLsRequest, in Input) Decision {
 	resp := r.ResponseKind().(*kmsg.CreateACLsResponse)
 	var records []meta.Record
@@ -50,7 +51,8 @@ func (s *State) createACLs(r *kmsg.CreateACLsRequest, in Input) Decision {
 	return Decision{Records: records, Response: resp}
 }
 
-// deleteACLs removes all the ACLs that a filter matches, or none of them.
+// deleteACLs handles a DeleteAcls request. Each filter is atomic: it removes either all the ACLs that it
+// matches or none.
 func (s *State) deleteACLs(r *kmsg.DeleteACLsRequest) Decision {
 	resp := r.ResponseKind().(*kmsg.DeleteACLsResponse)
 	d := aclDeletion{removed: map[meta.UUID]bool{}}

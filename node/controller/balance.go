@@ -7,7 +7,8 @@ import (
 	"seedlog/node/meta"
 )
 
-// electionsAtOnce bounds the elections of one pass. If a pass reaches it, the next runs immediately.
+// electionsAtOnce bounds the number of leader elections in one periodic pass over the partitions. If a pass
+// reaches the bound, the next pass runs immediately.
 const electionsAtOnce = 1000
 
 // timers holds the deadlines of the active controller's periodic checks.
@@ -70,8 +71,8 @@ func (s *State) electLeaderless() (records []meta.Record) {
 	return records
 }
 
-// balance returns leadership to the preferred leaders whose imbalance exceeds
-// leader.imbalance.per.broker.percentage.
+// balance moves leadership back to each preferred leader whose imbalance exceeds
+// leader.imbalance.per.broker.percentage, and returns the records.
 func (s *State) balance() (records []meta.Record) {
 	moved := s.imbalanced(int64(s.brokerConfig().LeaderImbalancePercentage))
 	for t := range s.image.Topics() {
@@ -89,8 +90,8 @@ func (s *State) balance() (records []meta.Record) {
 	return records
 }
 
-// imbalanced returns the brokers for which more than percentage of their preferred partitions are led
-// elsewhere.
+// imbalanced returns the brokers whose imbalance exceeds the given percentage. A broker's imbalance is the
+// share of its preferred partitions that it does not lead.
 func (s *State) imbalanced(percentage int64) map[int32]bool {
 	preferred, elsewhere := make(map[int32]int64), make(map[int32]int64)
 	for t := range s.image.Topics() {

@@ -17,19 +17,20 @@ import (
 // not replicated: a new controller gives every broker a fresh one.
 type session struct {
 	epoch int64
-	// until is when a silent broker is fenced.
+	// until is when the session expires and the broker is fenced, unless a heartbeat arrives first.
 	until clock.Instant
 	// heard is set once this incarnation of the broker has contacted this controller.
 	heard bool
 	// offset is the metadata offset in the broker's last heartbeat.
 	offset int64
-	// shutdownOffset is the offset that every active broker must reach before this one may stop. It is -1 outside
-	// controlled shutdown.
+	// shutdownOffset is the metadata offset that every active broker must reach before this broker may stop. It is
+	// -1 outside controlled shutdown.
 	shutdownOffset int64
 	// registered is the offset of the broker's latest registration record, if this controller wrote it. It equals
 	// the broker epoch, unless the same incarnation has registered again, which keeps the epoch.
 	registered int64
-	// Until trustedUntil, State.BrokerRefused does not end the session.
+	// Before the time trustedUntil, a report that the broker's port refuses connections (State.BrokerRefused) does
+	// not end the session.
 	trustedUntil clock.Instant
 	// logs holds what the broker has reported about its logs of leaderless partitions; see recovery.go. noReports
 	// is set if the broker runs a release that sends no such reports.
@@ -97,8 +98,8 @@ func finalizesELR(records []meta.Record) bool {
 	})
 }
 
-// Expire does the work that is due by now: it fences brokers whose sessions have expired, holds elections and
-// starts replica moves. next is when to call it again.
+// Expire does the work that is due at the given time: it fences brokers whose sessions have expired, holds
+// elections and starts replica moves. It returns the records, and the time at which to call it again.
 func (s *State) Expire(now clock.Instant) (records []meta.Record, next clock.Instant) {
 	next = clock.Never
 	for b := range s.image.Brokers() {
@@ -202,11 +203,14 @@ func (s *State) checkRegistration(r *kmsg.BrokerRegistrationRequest, now clock.I
 	return cmp.Or(s.checkDirectories(r), s.checkFeatures(r))
 }
 
-// alive reports whether the registered incarnation may still be running, which blocks a new registration. An
-// unexpired session implies that, with two exceptions. A broker in controlled shutdown may be replaced. So may
-// one that never contacted this controller, if the new incarnation has its address and one of its log
-// directories: the directory lock proves that the old process is gone. A single node therefore restarts
-// without waiting for its old session.
+// alive reports whether old, the registered incarnation of a broker, may still be running, which blocks the
+// new registration r. It assumes so while old's session has not expired, with two exceptions:
+//
+// First, old is in controlled shutdown.
+//
+// Second, old never contacted this controller, and r has old's address and one of its log directories. The
+// directory lock then proves that the old process is gone. This lets a single node restart without waiting for
+// its old session to expire.
 func (s *State) alive(old *meta.Broker, r *kmsg.BrokerRegistrationRequest, now clock.Instant) bool {
 	x := s.sessions[old.ID]
 	if x == nil || x.epoch != old.Epoch || old.Fenced || old.InControlledShutdown || now >= x.until {
@@ -239,7 +243,7 @@ func (s *State) checkDirectories(r *kmsg.BrokerRegistrationRequest) *apiError {
 	return nil
 }
 
-// checkFeatures refuses a broker that does not know a finalized level.
+// checkFeatures rejects a registration unless the broker supports the finalized level of every feature.
 func (s *State) checkFeatures(r *kmsg.BrokerRegistrationRequest) *apiError {
 	for name, level := range s.image.Features() {
 		ok := false
@@ -253,7 +257,8 @@ func (s *State) checkFeatures(r *kmsg.BrokerRegistrationRequest) *apiError {
 	return nil
 }
 
-// checkEpoch fences requests of former incarnations.
+// checkEpoch returns an error unless the broker is registered with the given epoch. This rejects requests from
+// its former incarnations.
 func (s *State) checkEpoch(broker int32, epoch int64) *apiError {
 	b := s.image.Broker(broker)
 	if b == nil {

@@ -32,12 +32,13 @@ type change struct {
 	uncleanlyStopped int32
 	// replacedBroker is a broker whose replica was lost and now appears in another directory, or -1.
 	replacedBroker int32
-	// logs holds the replicas' log reports. It is nil unless this change may elect a leader by comparing them.
+	// logs holds what the replicas have reported about their logs. It is set only if this change may elect a
+	// leader by comparing those reports.
 	logs           *recovery
 	sendsNoReports func(broker int32) bool
 	// givesUp is set if an unclean election abandons records that other replicas may hold.
 	givesUp bool
-	// newEpoch starts a new leader epoch even if the leader stays.
+	// newEpoch forces a new leader epoch even if the leader does not change.
 	newEpoch bool
 
 	// The target state. newChange initializes it to the current state.
@@ -97,7 +98,8 @@ func (c *change) record() *meta.PartitionChangeRecord {
 	return r
 }
 
-// changed returns the value of a record's list field: nil if next equals old, and otherwise a non-nil list.
+// changed returns the value for a list field of a PartitionChangeRecord, given the old and the new list. It is
+// nil, meaning unchanged, if they are equal, and otherwise the new list, never nil.
 func changed(old, next []int32) []int32 {
 	switch {
 	case slices.Equal(old, next):
@@ -114,12 +116,12 @@ func isNoOp(r *meta.PartitionChangeRecord) bool {
 		r.Directories == nil && r.LeaderRecoveryState == meta.RecoveryUnchanged
 }
 
-// brokerEvent is what happened to a broker, for the partitions it is a replica of. A field
-// that does not apply is -1.
+// brokerEvent describes a change in a broker's state that affects the partitions it hosts. Each field is a
+// broker ID, or -1 if it does not apply.
 type brokerEvent struct {
 	removed int32 // leaves every ISR
 	added   int32 // may lead from now on
-	unclean int32 // leaves every ISR and ELR
+	unclean int32 // stopped uncleanly, so it leaves every ISR and ELR
 }
 
 // partitionUpdates returns the records that apply e to each partition for which match is true.
@@ -172,7 +174,7 @@ func without(list []int32, brokers ...int32) []int32 {
 	return out
 }
 
-// within returns the elements of list that are in set, in order.
+// within returns the elements of the first slice that are also in the second, keeping their order.
 func within(list, set []int32) []int32 {
 	out := make([]int32, 0, len(list))
 	for _, b := range list {

@@ -21,8 +21,9 @@ const (
 	uncleanElectionName = "unclean.leader.election.enable"
 )
 
-// maxBytesPerRequest bounds the size of a request's batch, in which every record repeats the resource's name.
-// Kafka's metadata log accepts no larger batch, and a node that cannot fetch one stops replicating.
+// maxBytesPerRequest bounds the size of the record batch that one request produces. The batch can be far
+// larger than the request, because every record repeats the resource's name. Kafka's metadata log accepts no
+// larger batch, and a node that cannot fetch a batch stops replicating.
 const maxBytesPerRequest = 8 << 20
 
 // alteration holds the changes that a request makes to one resource.
@@ -79,9 +80,9 @@ func (s *State) alterConfigs(r *kmsg.AlterConfigsRequest, in Input) Decision {
 	return s.configDecision(records, r.ValidateOnly, resp, in)
 }
 
-// alterAll validates each alteration separately, and returns the records of the valid ones. It calls work to
-// fill in an alteration, and stores any error in its err. It skips work for repeated resources, and once the
-// request exceeds its limits.
+// alterAll validates each alteration separately, and returns the records of the valid ones. It calls work(i)
+// to fill in all[i], and stores any error in all[i].err. It does not call work(i) if the request names that
+// resource more than once, or has already exceeded its size limits.
 func (s *State) alterAll(c *acl.Subject, all []alteration, work func(i int)) (records []meta.Record) {
 	seen := make(map[meta.ConfigResource]int, len(all))
 	for i := range all {
@@ -149,7 +150,8 @@ func (s *State) incremental(a *alteration, x *kmsg.IncrementalAlterConfigsReques
 	}
 }
 
-// listOp appends to, or subtracts from, the present value of a list, or else its default.
+// listOp returns the result of the APPEND or SUBTRACT operation c on a list setting. It starts from the
+// setting's current value, or from its default if it is unset.
 func listOp(t meta.ResourceType, current meta.Config, c kmsg.IncrementalAlterConfigsRequestResourceConfig) (string, *apiError) {
 	typ, dflt, known := definition(t, c.Name)
 	if !known || typ != config.List {
@@ -166,7 +168,8 @@ func listOp(t meta.ResourceType, current meta.Config, c kmsg.IncrementalAlterCon
 	return config.EditList(value, *c.Value, c.Op == kmsg.IncrementalAlterConfigOpSubtract), nil
 }
 
-// replacing fills in an alteration for the legacy AlterConfigs, which removes every key that it does not list.
+// replacing fills in an alteration for the legacy AlterConfigs API, which removes every setting that the
+// request does not list.
 func (s *State) replacing(a *alteration, x *kmsg.AlterConfigsRequestResource) {
 	named := make(map[string]bool, len(x.Configs))
 	for _, c := range x.Configs {

@@ -40,7 +40,7 @@ func TestIncrementalAlterConfigs(t *testing.T) {
 		name  string
 		op    string
 		want  error
-		after string // the resource's configuration
+		after string // the resource's expected configuration after the request
 	}{
 		{meta.TopicResource, "t", "set retention.ms=5", nil, "[{retention.ms 5}]"},
 		{meta.TopicResource, "t", "set retention.ms=5", nil, "[{retention.ms 5}]"},

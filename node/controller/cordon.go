@@ -10,7 +10,8 @@ import (
 	"seedlog/node/meta"
 )
 
-// cordonDirs records the cordoned directories of a heartbeat (KIP-1066).
+// cordonDirs returns the records that store dirs, the cordoned directories that b reported in a heartbeat
+// (KIP-1066).
 func (s *State) cordonDirs(b *meta.Broker, dirs []meta.UUID) []meta.Record {
 	level := s.image.MetadataVersion()
 	if dirs == nil || level < meta.MetadataVersion43IV0 {

@@ -55,14 +55,14 @@ func (s *State) deleteTopics(r *kmsg.DeleteTopicsRequest, in Input) Decision {
 		if err == nil {
 			out.Topic, out.TopicID = &t.Name, t.ID
 			switch {
-			case t.Name == meta.ShareStateTopic && s.image.ShareGroupsEnabled(): // Kafka allows it
+			case t.Name == meta.ShareStateTopic && s.image.ShareGroupsEnabled(): // Kafka would allow this deletion
 				err = failf(kerr.InvalidRequest, "The topic %s has the progress of all share groups. To delete it, first lower share.version to 0.", t.Name)
 			case count[topicRef{id: t.ID}]+count[topicRef{name: t.Name, named: true}] == 1:
 				if err = in.charge(len(t.Partitions)); err == nil {
 					records = append(records, meta.Record{Body: &meta.RemoveTopicRecord{TopicID: t.ID}})
 				}
 			case entry.Topic == nil:
-				continue // the entry with its name gets the error
+				continue // the request also lists this topic by name, and that entry gets the error
 			default:
 				err = failf(kerr.InvalidRequest, "The topic is listed both by name and by id.")
 			}
@@ -88,7 +88,8 @@ func authorizeDeletion(c *acl.Subject, name *string, t *meta.Topic) int16 {
 	return c.Authorize(acl.Delete, acl.Topic(t.Name))
 }
 
-// findDeleted resolves a reference that occurs count times in a request.
+// findDeleted returns the topic that ref asks to delete. count is the number of times that ref occurs in the
+// request.
 func (s *State) findDeleted(version int16, ref topicRef, count int) (*meta.Topic, *apiError) {
 	switch enabled := s.brokerConfig().DeleteTopics; {
 	case !enabled && version < 3:

@@ -72,7 +72,7 @@ func (s *State) assignReplicasToDirs(r *kmsg.AssignReplicasToDirsRequest) Decisi
 		return Decision{Response: resp}
 	}
 	var records []meta.Record
-	next := s // each partition sees the records of the earlier ones
+	next := s // the state with the records so far applied, so that each assignment sees the earlier ones
 	for _, d := range r.Directories {
 		out := kmsg.NewAssignReplicasToDirsResponseDirectory()
 		out.ID = d.ID

@@ -12,7 +12,7 @@ type election uint8
 const (
 	// electOnline keeps the leader if it is electable, and otherwise elects the first electable replica.
 	electOnline election = iota
-	// electPreferred elects the first replica if it is electable.
+	// electPreferred elects the preferred replica, the first in the assignment, if it is electable.
 	electPreferred
 	// electUnclean falls back to a live replica that may lack committed records.
 	electUnclean
@@ -27,7 +27,7 @@ func (c *change) elect() (leader int32) {
 	case unclean:
 		c.isr, c.targetELR, c.recovery = []int32{leader}, nil, 1
 		c.givesUp = c.election == electUnclean || c.election == electForced
-		if !c.acceptable(leader) { // the log replaces a lost one, and its broker will report the new directory
+		if !c.acceptable(leader) { // the new leader's recorded directory is lost; use the default one until the broker reports the real one
 			c.movedBroker, c.movedTo = leader, c.defaultDir(leader)
 		}
 	case leader >= 0 && len(c.isr) == 0: // the leader was elected from the ELR

@@ -39,11 +39,11 @@ func (s *State) electLeaders(r *kmsg.ElectLeadersRequest) Decision {
 type electionRequest struct {
 	*State
 	kind    int8
-	elected map[*meta.Partition]bool // a topic may be named twice
+	elected map[*meta.Partition]bool // the partitions already handled, since a request may name a topic twice
 	records []meta.Record
 }
 
-// all holds the election for every partition. The result omits those that needed none.
+// all runs the requested election for every partition. The result omits partitions that needed no election.
 func (e *electionRequest) all() []kmsg.ElectLeadersResponseTopic {
 	list := []kmsg.ElectLeadersResponseTopic{}
 	for t := range e.image.Topics() {

@@ -12,7 +12,7 @@ import (
 	"seedlog/node/config"
 )
 
-// configure sets one topic setting, or that of all brokers for the topic "".
+// configure changes one setting of a topic. If topic is "", it changes the default for all brokers instead.
 func (w *world) configure(topic, name, value string) {
 	w.t.Helper()
 	req := kmsg.NewPtrIncrementalAlterConfigsRequest()
@@ -99,7 +99,7 @@ func TestLeadersAreElectedByCommand(t *testing.T) {
 	want(w.electFor(2), "INVALID_REQUEST")
 }
 
-// A topic that is named twice has one election: both entries report its result.
+// If a request names a topic twice, only one election runs, and both response entries report its result.
 func TestATopicThatIsNamedTwiceElectsOnce(t *testing.T) {
 	w := newWorld(t, nil)
 	w.start(3)
@@ -132,12 +132,12 @@ func TestPreferredLeadersAreElectedPeriodically(t *testing.T) {
 	w.create("t", 1, 2)
 	w.fence(1)
 	w.heartbeat(1, nil)
-	for _, name := range []string{"a", "b", "c"} { // led by 1, as they should be
+	for _, name := range []string{"a", "b", "c"} { // each is led by broker 1, its preferred leader
 		w.create(name, 1, 2)
 	}
 	w.propose(2, 1)
 	runCheck()
-	w.want("t", "leader=2 isr=[2 1] elr=[] last=[] recovering=0") // one of four is not above 30 %
+	w.want("t", "leader=2 isr=[2 1] elr=[] last=[] recovering=0") // broker 1 leads 3 of its 4 preferred partitions: an imbalance under 30 %
 	w.create("u", 1, 2)
 	w.electFor(preferredElectionType)
 	w.fence(1)
@@ -145,7 +145,7 @@ func TestPreferredLeadersAreElectedPeriodically(t *testing.T) {
 	w.propose(2, 1)
 	runCheck()
 	w.want("t", "leader=1 isr=[2 1] elr=[] last=[] recovering=0")
-	w.want("a", "leader=2 isr=[2] elr=[] last=[] recovering=0") // 1 is not in sync there
+	w.want("a", "leader=2 isr=[2] elr=[] last=[] recovering=0") // broker 1 is not in the ISR of topic "a"
 }
 
 func TestAnUncleanElectionFollowsItsSetting(t *testing.T) {

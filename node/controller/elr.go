@@ -10,7 +10,7 @@ import (
 // Eligible leader replicas (ELR, KIP-966) are outside the ISR, but are known to have all records below the
 // high watermark.
 //
-//	ISR member leaves, ISR stays ≥ min.insync.replicas    gone
+//	ISR member leaves, ISR stays ≥ min.insync.replicas    does not join the ELR
 //	ISR member leaves, ISR below it                        joins the ELR
 //	stopped uncleanly                                      leaves ISR and ELR for the last known ELR
 //	ISR ≥ min.insync.replicas again                        the ELR and the last known ELR are empty
@@ -66,16 +66,16 @@ func (c *change) dropNeedlessELR() {
 	}
 }
 
-// keepLastMember keeps the ISR from becoming empty while the ELR is disabled. Nothing else would record which
-// replica has all committed records.
+// keepLastMember keeps the ISR from becoming empty while the ELR feature is disabled. With an empty ISR and no
+// ELR, nothing would record which replica has all committed records.
 func (c *change) keepLastMember() {
 	if !c.elr && len(c.isr) == 0 {
 		c.isr = within(c.partition.ISR, c.replicas)
 	}
 }
 
-// lastKnown is the last known ELR: the replicas that had all committed records until they stopped
-// uncleanly. While the ISR is empty, the last leader comes first, as Kafka expects.
+// lastKnown returns the partition's new last known ELR: the replicas that had all committed records until they
+// stopped uncleanly. While the ISR is empty, the last leader comes first, as Kafka expects.
 func (c *change) lastKnown(leader int32) (list []int32) {
 	if !c.elr || c.isrSuffices() || c.givesUp {
 		return nil
@@ -95,7 +95,7 @@ func (c *change) lastKnown(leader int32) (list []int32) {
 	}
 	add(p.LastKnownELR...)
 	add(within([]int32{c.uncleanlyStopped}, slices.Concat(p.ISR, p.ELR))...)
-	if leader < 0 && slices.Contains(list, c.replacedBroker) { // its log was lost, so any other may be longer
+	if leader < 0 && slices.Contains(list, c.replacedBroker) { // that broker's log was lost, so any other replica's log may be longer
 		add(c.replicas...)
 		list = append(without(list, c.replacedBroker), c.replacedBroker)
 	}
@@ -121,7 +121,8 @@ func minISRRecord(broker string, value *string) meta.Record {
 	return meta.Record{Body: &meta.ConfigRecord{ResourceType: meta.BrokerResource, ResourceName: broker, Name: minISRName, Value: value}}
 }
 
-// fencedLeaveISR moves inactive brokers that remained as an ISR's last member to the ELR.
+// fencedLeaveISR returns the records that move inactive brokers from the ISR to the ELR when the ELR feature
+// is enabled. Until then, an inactive broker stayed in an ISR if it was the last member.
 func (s *State) fencedLeaveISR() []meta.Record {
 	var out []meta.Record
 	for t := range s.image.Topics() {
@@ -160,8 +161,9 @@ func (s *State) elrEnds() []meta.Record {
 	return out
 }
 
-// partitionInRecovery returns a partition whose last known leader is available, and whose election waits for log
-// reports. If its last known ELR were cleared, a diverged replica could win that election by a later epoch.
+// partitionInRecovery returns a partition whose last known leader is available, and whose election waits for
+// log reports (see recovery.go). The ELR feature must not be disabled at such a time. That would clear the
+// last known ELR, and a diverged replica could then win the election because its log has a later leader epoch.
 func (s *State) partitionInRecovery() (topic string, index int, found bool) {
 	for t := range s.image.Topics() {
 		for i, p := range t.Partitions {

@@ -56,7 +56,7 @@ type ISRAltered struct {
 	Partition    int32
 	Epoch        int32 // the partition epoch
 	ISR, ELR     []int32
-	Left, Joined int // numbers of ISR members
+	Left, Joined int // how many replicas left and joined the ISR
 }
 
 func (ISRAltered) Name() string       { return "partition-isr" }

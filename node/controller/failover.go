@@ -6,9 +6,9 @@ import (
 	"seedlog/clock"
 )
 
-// earlyFencingPause is how long BrokerRefused leaves a broker process alone after ending its session early. If
-// the same process is reported again, it was not dead the first time. The pause limits how often a bad network
-// link moves leadership.
+// earlyFencingPause is how long BrokerRefused ignores further reports about a broker process after ending its
+// session early. A second report about the same process shows that the first was a false alarm. The pause
+// limits how often a bad network link moves leadership.
 const earlyFencingPause = 5 * time.Minute
 
 // Refusal is evidence that a broker process has died: the controller's connection to it was closed at Since,
@@ -19,8 +19,8 @@ type Refusal struct {
 	Since  clock.Instant
 }
 
-// BrokerRefused ends the session of a broker that appears to be dead, so that [State.Expire] fences
-// it. A mistake costs only availability: the broker's next heartbeat unfences it.
+// BrokerRefused ends the session of a broker that appears to be dead, so that [State.Expire] fences it. If the
+// broker is in fact alive, only availability suffers: its next heartbeat unfences it.
 func (s *State) BrokerRefused(r Refusal, now clock.Instant) {
 	x := s.sessions[r.Broker]
 	if x == nil || x.epoch != r.Epoch || now < x.trustedUntil {

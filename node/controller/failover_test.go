@@ -11,7 +11,7 @@ func TestRefusedConnectionFencesABrokerEarly(t *testing.T) {
 	epoch := w.state.image.Broker(1).Epoch
 	for _, step := range []struct {
 		name       string
-		wait       time.Duration // before the last heartbeat
+		wait       time.Duration // the time that passes before the broker's last heartbeat
 		lostAfter  time.Duration // from that heartbeat to the loss of the connection
 		epoch      int64
 		wantFenced bool

@@ -18,8 +18,9 @@ const (
 	unsafeDowngrade = 3
 )
 
-// updateFeatures changes finalized levels atomically. Version 0 has only an AllowDowngrade flag. Version 1
-// adds the upgrade type and ValidateOnly. Version 2 drops the per-feature results.
+// updateFeatures changes finalized feature levels atomically. Version 0 of the UpdateFeatures API has only an
+// AllowDowngrade flag. Version 1 adds the upgrade type and ValidateOnly. Version 2 drops the per-feature
+// results.
 func (s *State) updateFeatures(r *kmsg.UpdateFeaturesRequest, in Input) Decision {
 	records, err := s.featureRecords(r, in)
 	if err != nil {
@@ -37,7 +38,7 @@ func (s *State) updateFeatures(r *kmsg.UpdateFeaturesRequest, in Input) Decision
 	if r.ValidateOnly {
 		records = nil
 	}
-	if len(records) > 0 && level <= in.KRaftVersion { // a higher kraft.version may still be rejected, appending nothing
+	if len(records) > 0 && level <= in.KRaftVersion { // skip if kraft.version rises: the quorum may still reject that, and then no records are appended
 		s.minISRSetAt = in.NextOffset + int64(len(records)) - 1
 	}
 	return Decision{Records: records, Response: resp, KRaftVersion: level}
@@ -165,8 +166,8 @@ func (s *State) checkLevel(u kmsg.UpdateFeaturesRequestFeatureUpdate, kind int8,
 	return s.checkDependencies(u, proposed)
 }
 
-// checkDependencies rejects an update that leaves a dependency unmet, including that of a feature that the
-// request does not change.
+// checkDependencies rejects an update that would leave one feature without the level of another that it
+// requires. The dependent feature need not be one that the request changes.
 func (s *State) checkDependencies(u kmsg.UpdateFeaturesRequestFeatureUpdate, proposed map[string]int16) *apiError {
 	for _, d := range meta.Dependencies() {
 		if proposed[d.Feature] < d.Level || proposed[d.On] >= d.OnLevel {

@@ -10,7 +10,8 @@ import (
 	"seedlog/node/meta"
 )
 
-// finalize asks for a level and returns the error's text, "" for none.
+// finalize sends UpdateFeatures, and returns the error message, or "" on success. The variadic arguments
+// alternate between feature names and levels.
 func (w *world) finalize(kind int8, dry bool, updates ...any) string {
 	w.t.Helper()
 	req := kmsg.NewPtrUpdateFeaturesRequest()
@@ -83,8 +84,8 @@ func TestFeatureLevels(t *testing.T) {
 	}
 }
 
-// The controller writes no record for kraft.version. The quorum adopts the level, or the whole request fails.
-// The level cannot be lowered.
+// The controller writes no record for kraft.version: the quorum does. If the quorum rejects the level, the
+// whole request fails. The level cannot be lowered.
 func TestKRaftVersionUpdates(t *testing.T) {
 	w := newWorld(t, nil)
 	w.start(1)
@@ -185,7 +186,7 @@ func TestELRIsSwitchedOffAndOn(t *testing.T) {
 	if why := w.finalize(safeDowngrade, false, elr, 0); why != "" {
 		t.Fatal(why)
 	}
-	// An ELR member becomes the ISR's last member.
+	// With the ELR disabled, the former ELR member is the only member of the ISR.
 	w.want("t", "leader=-1 isr=[1] elr=[] last=[] recovering=0")
 	w.heartbeat(3, nil)
 	w.heartbeat(1, nil)

@@ -3,9 +3,9 @@ package controller
 import "seedlog/node/meta"
 
 // keepGroupHash adds a record to d that persists meta.Image.LegacyGroupHash, if needed. Seedlog's first
-// release maps groups to partitions of __consumer_offsets with another hash than Kafka. Until that record
-// exists, only a registration of that release shows that the hash is in use, and d may replace or remove the
-// last one.
+// release maps groups to partitions of __consumer_offsets with a different hash than Kafka. Until the record
+// exists, the only sign that this hash is in use is the registration of a node that runs that release, and d
+// may replace or remove the last such registration.
 func (s *State) keepGroupHash(d Decision) Decision {
 	if len(d.Records) > 0 {
 		d.Records = append(d.Records, s.image.GroupHashRecords()...)

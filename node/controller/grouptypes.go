@@ -6,9 +6,9 @@ import (
 	"seedlog/node/meta"
 )
 
-// onlyListed returns an error message if share.version or streams.version is to rise from now to next while
-// some broker does not implement those group types, even if its registration lists the level. Otherwise it
-// returns "".
+// onlyListed returns an error message if the update raises share.version or streams.version while some broker
+// does not implement those group types. A broker's registration may list the level without implementing it.
+// Otherwise onlyListed returns "". The last two arguments are the current and the requested level.
 func (s *State) onlyListed(feature string, now, next int16) string {
 	if next > now && (feature == meta.ShareVersionFeature || feature == meta.StreamsVersionFeature) {
 		if id, found := s.image.BrokerWithoutGroupTypes(); found {

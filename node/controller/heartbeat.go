@@ -106,7 +106,8 @@ func (s *State) nextTransition(b *meta.Broker, x *session, r *kmsg.BrokerHeartbe
 	return mayStop
 }
 
-// shutdownTransition lets a broker stop once it leads nothing and every active broker has read that.
+// shutdownTransition lets a broker stop once it leads no partition and every active broker has read the
+// records that moved its leaderships.
 func (s *State) shutdownTransition(b *meta.Broker, x *session) transition {
 	if s.leads(b.ID) || x.shutdownOffset > s.lowestActiveOffset() {
 		return staysInShutdown

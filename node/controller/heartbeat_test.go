@@ -154,7 +154,7 @@ func (w *world) assign(id int32, dirs ...meta.UUID) {
 	}
 }
 
-// A replica in a directory that its broker does not have is out of sync.
+// A replica leaves the ISR if it is assigned to a directory that its broker does not have.
 func TestAnAssignmentToAFailedDirectory(t *testing.T) {
 	w := newWorld(t, nil)
 	w.start(2)
@@ -183,8 +183,9 @@ func TestAnUnregisteredBrokerIsNotEligible(t *testing.T) {
 	}
 }
 
-// The quorum may append a voter record between a decision and its append. Deciding the registration again must
-// then succeed.
+// The quorum may append a voter record after the controller has decided a registration, but before it appends
+// the result. The controller then decides the same registration again at a later offset, and that must
+// succeed.
 func TestARegistrationIsDecidedAnewAtAnotherOffset(t *testing.T) {
 	w := newWorld(t, nil)
 	w.start(1)

@@ -38,8 +38,8 @@ func (s *State) noteImpairment(x *session, r *kmsg.BrokerHeartbeatRequest, now c
 	}
 }
 
-// reportedSince reports whether another broker says that it cannot reach broker, in a report that changed
-// after since.
+// reportedSince reports whether the given broker is listed as unreachable in another broker's report, and that
+// report last changed after the given time.
 func (s *State) reportedSince(broker int32, since clock.Instant) bool {
 	for b := range s.image.Brokers() {
 		if s.cannotReach(b.ID, broker) && s.sessions[b.ID].impairmentChangedAt > since {
@@ -54,7 +54,8 @@ func (s *State) diskStalled(broker int32) bool {
 	return x != nil && x.impairment.DiskStalled
 }
 
-// cannotReach reports whether one broker says that it cannot fetch from the other's current process.
+// cannotReach reports whether the first broker has reported that it cannot fetch from the current process of
+// the second.
 func (s *State) cannotReach(from, to int32) bool {
 	x, b := s.sessions[from], s.image.Broker(to)
 	return x != nil && b != nil && slices.Contains(x.impairment.Unreachable, partition.Member{ID: to, BrokerEpoch: b.Epoch})
@@ -65,7 +66,7 @@ func (s *State) cannotFollow(replica, leader int32) bool {
 	return s.diskStalled(replica) || s.diskStalled(leader) || s.cannotReach(replica, leader)
 }
 
-// impairedLeader reports whether the broker leader is unfit to lead p: its disk is stalled, or an ISR member
+// impairedLeader reports whether the given broker is unfit to lead p: its disk is stalled, or an ISR member
 // cannot fetch from it.
 func (s *State) impairedLeader(p *meta.Partition, leader int32) bool {
 	return s.diskStalled(leader) || slices.ContainsFunc(p.ISR, func(b int32) bool { return s.cannotReach(b, leader) })
@@ -82,8 +83,8 @@ func (s *State) checkRejoin(t *meta.Topic, p *meta.Partition, isr []int32) *apiE
 	return nil
 }
 
-// bypassImpaired changes the leaders or ISRs of partitions that partial failures block. next is when to call
-// it again.
+// bypassImpaired changes the leader or ISR of each partition that is blocked by a partial failure. It returns
+// the records, and the time at which to call it again.
 func (s *State) bypassImpaired(now clock.Instant) (records []meta.Record, next clock.Instant) {
 	var reporters []int32
 	for b := range s.image.Brokers() {
@@ -150,10 +151,10 @@ func (s *State) appendBypass(to []meta.Record, c *change) []meta.Record {
 	return s.appendChange(to, c)
 }
 
-// bypass chooses a leader and the replicas that can follow it, itself included. The current leader stays if a
-// majority of the ISR, and at least min.insync.replicas, can follow it. Replicas outside the ISR are
-// considered only as a last resort: no candidate has enough followers in the ISR, and the current leader has
-// too few among all replicas.
+// bypass chooses a leader for a blocked partition. It also returns the replicas that can follow that leader,
+// counting the leader itself. The current leader stays if a majority of the ISR, and at least
+// min.insync.replicas, can follow it. Replicas outside the ISR count as followers only as a last resort: when
+// no candidate has enough followers in the ISR, and the current leader has too few even among all replicas.
 func (s *State) bypass(c *change) (leader int32, followers []int32) {
 	leader, least := c.partition.Leader, c.effectiveMinISR()
 	if followers = s.followers(leader, c.isr); 2*len(followers) > len(c.isr) && len(followers) >= least {
@@ -171,16 +172,17 @@ func (s *State) followers(leader int32, members []int32) []int32 {
 	return slices.DeleteFunc(slices.Clone(members), func(b int32) bool { return s.cannotFollow(b, leader) })
 }
 
-// bestLeader returns the in-sync replica that the most members can follow, with those members. Among equals it
-// prefers the one that the fewest brokers cannot reach, and then the current leader.
+// bestLeader returns the in-sync replica that the largest number of the given members can follow, and those
+// members. In a tie it prefers the replica that is reported unreachable by the fewest brokers, and then the
+// current leader.
 func (s *State) bestLeader(c *change, members []int32) (best int32, most []int32) {
 	best, most = c.partition.Leader, s.followers(c.partition.Leader, members)
 	for _, candidate := range c.replicas {
 		if !c.mayBeElected(candidate) || slices.Contains(c.removing, candidate) {
 			continue
 		}
-		// No broker fetches from the candidate yet. If the candidate cannot reach a broker, assume that the reverse
-		// direction fails too.
+		// No broker fetches from the candidate yet, so none can have reported it as unreachable. If the candidate
+		// cannot reach a broker, assume that the reverse direction fails too.
 		followers := slices.DeleteFunc(s.followers(candidate, members), func(b int32) bool { return s.cannotReach(candidate, b) })
 		if len(followers) > len(most) || len(followers) == len(most) && len(most) > 0 && s.complaints(candidate) < s.complaints(best) {
 			best, most = candidate, followers

@@ -73,7 +73,7 @@ func TestPartialFailuresAreBypassed(t *testing.T) {
 		t.Run(c.name, func(t *testing.T) {
 			w := impairedWorld(t, c.minISR, c.replicas...)
 			w.now = w.now.Add(time.Millisecond)
-			w.runImpaired(c.failures, 8) // less than a session, and four checks of the preferred leader
+			w.runImpaired(c.failures, 8) // 8 s is less than the session timeout, and spans four preferred-leader checks
 			if p := w.partition("t"); p.Leader != c.leader || !slices.Equal(p.ISR, c.isr) || p.LeaderEpoch != c.epoch {
 				t.Errorf("leader %d in epoch %d with the ISR %v, want %d in %d with %v", p.Leader, p.LeaderEpoch, p.ISR, c.leader, c.epoch, c.isr)
 			}
@@ -93,7 +93,7 @@ func TestAPausedLeaderGetsTimeToBeReachedAgain(t *testing.T) {
 		w.runImpaired(failures{dead: []int32{1}}, 4)
 		w.runImpaired(failures{dead: []int32{1}, unreachable: cut.unreachable}, 2)
 		w.heartbeat(1, func(*kmsg.BrokerHeartbeatRequest) {})
-		w.now = w.now.Add(500 * time.Millisecond) // the followers' next tick
+		w.now = w.now.Add(500 * time.Millisecond) // too soon for the followers to have withdrawn their reports
 		records, _ := w.state.Expire(w.now)
 		w.append(records)
 		w.want("t", "leader=1 isr=[1 2 3] elr=[] last=[] recovering=0")

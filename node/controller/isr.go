@@ -23,7 +23,7 @@ func (s *State) alterPartition(r *kmsg.AlterPartitionRequest) Decision {
 		return s.recordRemovals(r)
 	}
 	var records []meta.Record
-	next := s // each partition sees the records of the earlier ones
+	next := s // the state with the records so far applied, so that each partition sees the earlier changes
 	for _, x := range r.Topics {
 		out := kmsg.NewAlterPartitionResponseTopic()
 		out.Topic, out.TopidID = x.Topic, x.TopicID
@@ -37,7 +37,8 @@ func (s *State) alterPartition(r *kmsg.AlterPartitionRequest) Decision {
 	return Decision{Records: records, Response: resp}
 }
 
-// alterOne handles one partition of an AlterPartition request. after is s with the returned records applied.
+// alterOne handles one partition of an AlterPartition request. It returns the response entry, the records, and
+// the state that results from applying them to s.
 func (s *State) alterOne(r *kmsg.AlterPartitionRequest, topic meta.UUID, x *kmsg.AlterPartitionRequestTopicPartition) (out kmsg.AlterPartitionResponseTopicPartition, records []meta.Record, after *State) {
 	out = kmsg.NewAlterPartitionResponseTopicPartition()
 	out.Partition = x.Partition
@@ -77,7 +78,8 @@ func (s *State) alterOne(r *kmsg.AlterPartitionRequest, topic meta.UUID, x *kmsg
 	return out, records, after
 }
 
-// wantedISR is the ISR with the broker epochs that the leader knows (-1 where it does not).
+// wantedISR returns the proposed ISR, and the broker epoch that the leader sent for each member, or -1 if it
+// sent none.
 func wantedISR(x *kmsg.AlterPartitionRequestTopicPartition) (isr []int32, epochs []int64) {
 	for _, b := range x.NewISR {
 		isr, epochs = append(isr, b), append(epochs, -1)
@@ -121,8 +123,9 @@ func checkISR(p *meta.Partition, isr []int32, recovery int8) *apiError {
 	return nil
 }
 
-// checkEligible refuses an ISR with a broker that is fenced or shutting down (KIP-841), was
-// restarted since (KIP-903), or has lost the replica's directory.
+// checkEligible rejects a proposed ISR if a member is fenced or shutting down (KIP-841), has lost the
+// replica's directory, or has restarted, so that its broker epoch differs from the one in the proposal
+// (KIP-903).
 func (s *State) checkEligible(p *meta.Partition, isr []int32, epochs []int64) *apiError {
 	for i, id := range isr {
 		b := s.image.Broker(id)

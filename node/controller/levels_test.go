@@ -10,7 +10,7 @@ import (
 	"seedlog/node/meta"
 )
 
-// serving is a registration of a broker that serves metadata.version between two levels.
+// serving returns the registration request of a broker that supports metadata.version levels min to max.
 func serving(id int32, incarnation byte, min, max int16) *kmsg.BrokerRegistrationRequest {
 	req := registration(id, incarnation, -1, "")
 	for i := range req.Features {

@@ -27,17 +27,17 @@ func (s *State) outdatedDisk(r *kmsg.BrokerRegistrationRequest) bool {
 	}
 	end, known := logreport.MetadataEnd(r)
 	if old.Epoch == r.PreviousBrokerEpoch {
-		// A current clean shutdown marker is not enough: it is a hidden file, and may survive when a backup is
-		// restored over the directory. So check the metadata log too, unless it is empty. In that case it was replaced
-		// on its own, which proves nothing about the other logs.
+		// A current clean shutdown marker does not prove that the disk is current: the marker is a hidden file, and
+		// may survive when a backup is restored over the directory. So check the metadata log too. An empty metadata
+		// log is ignored: it was replaced separately, which proves nothing about the other logs.
 		return known && end > 0 && end <= read
 	}
 	return r.PreviousBrokerEpoch >= 0 || known && end <= read
 }
 
-// awaitAllReplicas returns the records that make elections wait for every replica, in the leaderless
-// partitions that relied on broker, whose disk is outdated. before is the image in which broker was still in
-// their ISR or ELR.
+// awaitAllReplicas handles a broker whose disk is outdated (see outdatedDisk). For each leaderless partition
+// that had the broker in its ISR or ELR, it returns a record that makes the election wait for every replica.
+// The image argument is the metadata from before the broker left those sets.
 func (s *State) awaitAllReplicas(broker int32, before *meta.Image) (records []meta.Record) {
 	for t := range s.image.Topics() {
 		for id, p := range t.Partitions {

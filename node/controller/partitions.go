@@ -43,8 +43,9 @@ func (s *State) createPartitions(r *kmsg.CreatePartitionsRequest, in Input) Deci
 	return Decision{Records: records, Response: resp}
 }
 
-// addPartitions returns the records that add partitions to one topic. It rejects more than room partitions
-// before placing them, because heartbeats wait while placement runs.
+// addPartitions returns the records that add partitions to one topic. The argument room is how many more
+// partitions the request may create. That limit is checked before replicas are placed, because the controller
+// handles no heartbeats during placement. The argument twice is true if the request repeats the topic.
 func (s *State) addPartitions(req kmsg.CreatePartitionsRequestTopic, twice bool, room int, in Input) ([]meta.Record, *apiError) {
 	if twice {
 		return nil, failf(kerr.InvalidRequest, "Duplicate topic name.")
@@ -62,7 +63,7 @@ func (s *State) addPartitions(req kmsg.CreatePartitionsRequestTopic, twice bool,
 		return nil, failf(kerr.InvalidPartitions, "Topic already has %d partition(s).", have)
 	case int(req.Count) < have:
 		return nil, failf(kerr.InvalidPartitions, "The topic %s currently has %d partition(s); %d would not be an increase.", t.Name, have, req.Count)
-	case t.Name == meta.ShareStateTopic: // Kafka allows it
+	case t.Name == meta.ShareStateTopic: // Kafka would allow this topic to grow
 		return nil, failf(kerr.InvalidPartitions, "The topic %s cannot grow: share groups find their state by its partition count, and would lose it.", t.Name)
 	case int(req.Count)-have > room:
 		return nil, failf(kerr.PolicyViolation, "Unable to perform excessively large batch operation.")

@@ -9,8 +9,9 @@ import (
 	"seedlog/node/meta"
 )
 
-// place draws the replicas of count partitions over the brokers of the cluster. Fenced
-// brokers may follow and never lead; those in controlled shutdown or cordoned get none.
+// place chooses the replicas of new partitions among the cluster's brokers; see [Place] for the arguments. A
+// fenced broker can be chosen as a follower but not as a leader. Brokers that are cordoned or in controlled
+// shutdown get no replicas.
 func (s *State) place(first, count, factor int, rnd *rand.Rand) ([][]int32, *apiError) {
 	var active, fenced []*meta.Broker
 	var cordoned string
@@ -33,9 +34,9 @@ func (s *State) place(first, count, factor int, rnd *rand.Rand) ([][]int32, *api
 	return Place(active, fenced, first, count, factor, rnd), nil
 }
 
-// Place assigns replicas to count partitions, whose IDs begin at first. Each partition's replicas are on
-// distinct brokers and spread evenly over racks. Leaders rotate over the active brokers. There must be at
-// least one active broker, and at least factor brokers in total.
+// Place assigns replicas to the partitions first through first+count-1. factor is the replication factor. Each
+// partition's replicas are on distinct brokers and spread evenly over racks. Leaders rotate over the active
+// brokers. There must be at least one active broker, and len(active)+len(fenced) must be at least factor.
 func Place(active, fenced []*meta.Broker, first, count, factor int, rnd *rand.Rand) [][]int32 {
 	leaders := interleave(active)
 	start, shift := rnd.IntN(len(leaders)), rnd.IntN(len(leaders))

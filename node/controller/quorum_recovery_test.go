@@ -6,7 +6,8 @@ import (
 	"seedlog/node/meta"
 )
 
-// newRecovered returns an outage after a quorum recovery that declared some brokers lost.
+// newRecovered returns a test cluster (see newOutage) whose metadata quorum was just rebuilt by a recovery
+// that declared the given brokers permanently lost.
 func newRecovered(t *testing.T, unclean string, lost ...int32) outage {
 	o := newOutage(t, map[string]string{"unclean.leader.election.enable": unclean}, nil)
 	image := o.state.image

@@ -8,7 +8,8 @@ import (
 	"seedlog/node/meta"
 )
 
-// alterClientQuotas changes each entity completely or not at all. A repeated entity gets one error.
+// alterClientQuotas applies the changes to each quota entity atomically. An entity that the request lists more
+// than once gets a single error.
 func (s *State) alterClientQuotas(r *kmsg.AlterClientQuotasRequest) Decision {
 	resp := r.ResponseKind().(*kmsg.AlterClientQuotasResponse)
 	keys, count := make([]string, len(r.Entries)), map[string]int{}
@@ -50,7 +51,8 @@ func (in *Input) charge(partitions int) *apiError {
 	return failf(kerr.ThrottlingQuotaExceeded, "")
 }
 
-// checkConnectionLimits refuses broker settings under which nobody could connect to undo them.
+// checkConnectionLimits rejects broker settings that would block all connections, since nobody could then
+// connect to undo them.
 func (s *State) checkConnectionLimits(r meta.ConfigResource, next map[string]string) *apiError {
 	if r.Type != meta.BrokerResource {
 		return nil

@@ -9,8 +9,8 @@ import (
 	"seedlog/node/meta"
 )
 
-// alterReassignments begins reassignments, replaces them, or, for null replicas, cancels
-// them. Version 1 can forbid that a replication factor changes (KIP-860).
+// alterReassignments starts or replaces reassignments. A null replica list cancels one. From version 1, the
+// request can forbid changes of the replication factor (KIP-860).
 func (s *State) alterReassignments(r *kmsg.AlterPartitionAssignmentsRequest) Decision {
 	resp := r.ResponseKind().(*kmsg.AlterPartitionAssignmentsResponse)
 	resp.AllowReplicationFactorChange = r.AllowReplicationFactorChange
@@ -113,8 +113,8 @@ func (s *State) checkTarget(p *meta.Partition, replicas []int32, fixedFactor boo
 	return nil
 }
 
-// listReassignments lists the reassignments in progress, for all topics if the list is null. It omits unknown
-// partitions.
+// listReassignments lists the reassignments in progress for r.Topics, or for all topics if that is nil. It
+// omits unknown partitions.
 func (s *State) listReassignments(r *kmsg.ListPartitionReassignmentsRequest) Decision {
 	resp := r.ResponseKind().(*kmsg.ListPartitionReassignmentsResponse)
 	r.UnknownTags.Each(func(tag uint32, _ []byte) {

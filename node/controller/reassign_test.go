@@ -184,9 +184,9 @@ func TestACancelIsRefusedWhileNoReplicaIsKnownToBeComplete(t *testing.T) {
 	o.report(2)
 	w.fence(1)
 	o.restart(1, 0, 9)
-	w.finalize(safeDowngrade, false, meta.ELRVersionFeature, 0) // refused during the election
+	w.finalize(safeDowngrade, false, meta.ELRVersionFeature, 0) // the controller rejects this while the election is pending
 	w.want("t", "leader=-1 isr=[] elr=[] last=[1] recovering=0")
-	cleared := meta.NewPartitionChange(w.state.image.Topic("t").ID, 0) // as Seedlog 0.3.0 does in that case
+	cleared := meta.NewPartitionChange(w.state.image.Topic("t").ID, 0) // imitate Seedlog 0.3.0, which accepts the downgrade
 	cleared.LastKnownELR = []int32{}
 	w.append([]meta.Record{w.state.partitionRecord(cleared)})
 	w.want("t", "leader=-1 isr=[] elr=[] last=[] recovering=0")

@@ -24,8 +24,8 @@ func origin(p *meta.Partition) []int32 { return without(p.Replicas, p.AddingRepl
 // target returns the replicas that remain after the reassignment.
 func target(p *meta.Partition) []int32 { return without(p.Replicas, p.RemovingReplicas...) }
 
-// reassign makes replicas the target, whatever the target was before. Replicas that an
-// earlier reassignment added and this one does not want are dropped at once.
+// reassign sets the reassignment's target to the given replicas, replacing any earlier target. Replicas that
+// an earlier reassignment was adding, and that are not in the new target, are dropped at once.
 func (c *change) reassign(replicas []int32) {
 	was := origin(c.partition)
 	c.removing = without(was, replicas...)

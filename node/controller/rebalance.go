@@ -12,7 +12,7 @@ import (
 // rebalancer is the state of auto.replica.rebalance.enable. At each interval it queues one of two plans:
 //
 //	repair    replaces the replicas of dead brokers
-//	balance   fills brokers that lack their share, if nothing needs repair
+//	balance   moves replicas to brokers that have too few, if nothing needs repair
 //
 // It starts queued moves as earlier ones finish. None of this is replicated: a new controller treats the moves
 // in progress as if an operator had started them, and plans again.
@@ -23,14 +23,15 @@ type rebalancer struct {
 	balancing bool               // the queue holds a balance plan rather than a repair plan
 	brokers   []placement.Broker // the brokers for which the queue was planned
 	started   []placement.Move   // this controller's moves that were in progress at the last check
-	// yielded is set if an operator's reassignment was seen since the last check. Balancing waits, because more
-	// may follow.
+	// yielded is set if a reassignment started by an operator was seen since the last check. Balancing then
+	// pauses, because the operator may start more.
 	yielded bool
 	// balancedAt is the offset of the last metadata image that was found to need no balancing.
 	balancedAt int64
 }
 
-// rebalance starts the moves that are due. next is when to call it again.
+// rebalance starts the replica moves that are due. It returns the records, and the time at which to call it
+// again.
 func (s *State) rebalance(now clock.Instant) (records []meta.Record, next clock.Instant) {
 	x, settings := &s.rebalancer, &s.brokerConfig().Rebalance
 	interval := time.Duration(settings.IntervalMs) * time.Millisecond
@@ -70,7 +71,8 @@ func (s *State) planMoves(now clock.Instant) {
 	}
 }
 
-// mayBalance is false while a broker is restarting.
+// mayBalance reports whether every broker is either active or dead (see State.dead). Any other broker is
+// probably restarting, so balancing waits for it.
 func (s *State) mayBalance(now clock.Instant) bool {
 	for b := range s.image.Brokers() {
 		if !b.Active() && !s.dead(b, now) {
@@ -138,7 +140,8 @@ func (s *State) startMoves(now clock.Instant) (records []meta.Record) {
 	return records
 }
 
-// beginMove returns nil if the partition has changed since the plan, or cannot be moved safely now.
+// beginMove returns the change that starts the move m. It returns nil if the partition has changed since m was
+// planned, or cannot be moved safely now.
 func (s *State) beginMove(t *meta.Topic, p *meta.Partition, m placement.Move) *change {
 	if p == nil || p.Leader < 0 || s.excluded(m.Topic) || !slices.Equal(target(p), m.Replicas) {
 		return nil

@@ -32,10 +32,12 @@ func (s *State) placementBrokers(now clock.Instant) (brokers []placement.Broker)
 	return brokers
 }
 
-// placementPartitions returns all partitions for the planner, each with the replicas that it has once any
-// running reassignment completes. A partition that is being reassigned, or whose writes a move would pause, is
-// marked Fixed unless it has a replica on a dead broker. damaged is true if a partition that is not Fixed has
-// such a replica.
+// placementPartitions returns all partitions for the planner, each with the replicas that it will have once
+// any running reassignment completes.
+//
+// It marks a partition as Fixed (not to be moved) if it is being reassigned, or if moving it would pause its
+// writes. Neither applies if the partition has a replica on a dead broker. The bool result reports whether
+// some movable partition has a replica on a dead broker.
 func (s *State) placementPartitions(brokers []placement.Broker) (partitions []placement.Partition, damaged bool) {
 	alive := make(map[int32]bool, len(brokers))
 	for _, b := range brokers {

@@ -32,7 +32,7 @@ func (w *world) join(id int32) {
 	w.heartbeat(id, nil)
 }
 
-// runFor lets seconds pass, in which only the given brokers send heartbeats.
+// runFor advances time by the given number of seconds. Only the listed brokers send heartbeats meanwhile.
 func (w *world) runFor(seconds int, alive ...int32) {
 	for range seconds {
 		w.now = w.now.Add(time.Second)
@@ -49,7 +49,8 @@ func (w *world) expireAll() {
 	}
 }
 
-// finishMoves has the leaders of topic t add all replicas to the ISR, and returns how many were moving.
+// finishMoves makes the leaders of topic "t" add all replicas to the ISR. It returns how many partitions were
+// being reassigned.
 func (w *world) finishMoves() (moving int) {
 	for id, p := range w.state.image.Topic("t").Partitions {
 		if !reassigning(p) {
@@ -149,7 +150,7 @@ func TestADeadBrokersReplicasAreReplacedAfterTheTimeout(t *testing.T) {
 	w := rebalancing(t, "imbalance.percentage", "100")
 	w.do(createRequest("t", 3, 3))
 	w.join(4)
-	w.runFor(68, 1, 2, 4) // its session lasts 9 seconds
+	w.runFor(68, 1, 2, 4) // broker 3 counts as dead only after 69 s: a 9 s session plus the 60 s timeout
 	w.wantReplicas("[3 3 3 0 0]")
 	w.runFor(1, 1, 2, 4)
 	w.wantReplicas("[3 3 3 2 0]")

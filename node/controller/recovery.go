@@ -32,7 +32,7 @@ type reportedLog struct {
 	at clock.Instant
 }
 
-// candidate is a replica in a recovery.
+// candidate is a replica that is considered for leadership in an unclean recovery.
 type candidate struct {
 	reportedLog
 	broker int32
@@ -43,7 +43,7 @@ type candidate struct {
 	waitUntil clock.Instant
 }
 
-// recovery holds the replicas of one partition without a leader.
+// recovery holds the candidates of one leaderless partition, split by whether they have reported their logs.
 type recovery struct {
 	now                  clock.Instant
 	reported, unreported []candidate
@@ -120,7 +120,8 @@ func (c *change) recoveredLeader() (leader candidate, ok bool) {
 		leader, ok = c.longest(r.reported)
 	}
 	if c.election == electForced {
-		// Prefer a replica that has not reported yet to the empty replacement of a lost log.
+		// A replica that has not reported yet is a better choice than one whose log was lost and replaced by an empty
+		// one.
 		if i := slices.IndexFunc(r.unreported, func(x candidate) bool { return c.acceptable(x.broker) }); i >= 0 && (!ok || leader.Replaced) {
 			return r.unreported[i], true
 		}
@@ -183,7 +184,7 @@ func (c *change) compareLogs(logs []candidate) (best candidate, ok bool) {
 	}), true
 }
 
-// prefer orders true after false.
+// prefer compares two bools like cmp.Compare, with false < true.
 func prefer(a, b bool) int {
 	switch {
 	case a == b:

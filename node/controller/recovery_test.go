@@ -16,7 +16,7 @@ type outage struct {
 	logs map[int32]logreport.Report
 }
 
-// newOutage creates "t" on brokers 3, 1 and 2, and then loses brokers 1, 2 and 3 in this order.
+// newOutage creates topic "t" with the replicas [3 1 2]. Brokers 1, 2 and 3 then fail, in that order.
 func newOutage(t *testing.T, props map[string]string, prepare func(*world)) outage {
 	o := outage{newWorld(t, props), map[int32]logreport.Report{}}
 	for id := int32(1); id <= 3; id++ {
@@ -57,7 +57,7 @@ func (o outage) restartWithNewDisk(id int32) {
 	o.report(id)
 }
 
-// wait lets a minute pass in which the brokers that returned keep reporting.
+// wait advances time by a minute, during which the restarted brokers keep reporting their logs.
 func (o outage) wait() {
 	for range 30 {
 		o.now = o.now.Add(2 * time.Second)
@@ -143,7 +143,7 @@ func TestAReplacedDiskIsNotElectedWhileAnotherReplicaMayHaveRecords(t *testing.T
 	for name, c := range map[string]struct {
 		props   map[string]string
 		prepare func(*world)
-		atOnce  bool // one other replica is enough
+		atOnce  bool // broker 2 is elected without waiting for broker 1 to return
 	}{
 		"min.insync.replicas=1": {props: minISR("1")},
 		"min.insync.replicas=2": {props: minISR("2")},

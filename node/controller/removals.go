@@ -66,7 +66,8 @@ func withRemoval(r meta.Removals, e removal.Entry) meta.Removals {
 	case e.Kind == removal.Expiry:
 		r.ExpiredBelow = max(r.ExpiredBelow, e.Below)
 	case e.LeaderEpoch > r.DeletedEpoch || e.Below > r.DeletedBelow:
-		// The offset may be lower in a later epoch if Kafka or an earlier release has reused offsets.
+		// In a later leader epoch the offset can be lower than before, if Kafka or an earlier Seedlog release has
+		// reused offsets.
 		r.DeletedBelow, r.DeletedEpoch = e.Below, e.LeaderEpoch
 	}
 	return r

@@ -27,8 +27,8 @@ import (
 
 // State is the controller's view. It is not safe for concurrent use.
 type State struct {
-	// FirstEpoch is the leader epoch and partition epoch of a new partition. It is 0 except in
-	// simulations of an old cluster.
+	// FirstEpoch is the leader epoch and partition epoch of a new partition. It is 0, except in simulations that
+	// imitate a long-lived cluster with high epochs.
 	FirstEpoch int32
 
 	clusterID string
@@ -40,7 +40,7 @@ type State struct {
 	// from.
 	dynamic   *config.Config
 	dynamicOf meta.Config
-	// defaults holds the topic defaults that follow from static.
+	// defaults holds the default topic settings according to s.static.
 	defaults   config.Topic
 	timers     timers
 	rebalancer rebalancer
@@ -76,8 +76,8 @@ type Input struct {
 
 // Decision is the result of a command.
 type Decision struct {
-	// Records are to be appended as one batch, or not at all. Without records the response
-	// still depends on everything appended before.
+	// Records must be appended as one batch, or not at all. Even if there are none, the response must wait until
+	// all earlier records are committed, because it may depend on them.
 	Records  []meta.Record
 	Response kmsg.Response
 	// KRaftVersion, if above Input.KRaftVersion, is a level that the quorum must adopt first (or only validate,
@@ -143,8 +143,8 @@ func (s *State) Decide(req kmsg.Request, in Input) Decision {
 	panic(fmt.Sprintf("controller: no command for request key %d", req.Key()))
 }
 
-// Replay applies records that were appended, the last at offset, and returns what changed.
-// It is the only way the image of a State changes.
+// Replay applies records that were appended to the metadata log, and returns what changed. The offset argument
+// is that of the last record. Replay is the only way the image of a State changes.
 func (s *State) Replay(records []meta.Record, offset int64, epoch int32) (*meta.Delta, error) {
 	next, delta, err := s.image.Apply(records, offset, epoch)
 	if err != nil {
@@ -174,7 +174,7 @@ func failf(code *kerr.Error, format string, args ...any) *apiError {
 	return &apiError{code.Code, fmt.Sprintf(format, args...)}
 }
 
-// message is the text for the response; nil is no error.
+// message returns the error message for a response, or nil if e is nil.
 func (e *apiError) message() *string {
 	if e == nil {
 		return nil
@@ -200,7 +200,7 @@ func (e *apiError) errorCode() int16 {
 	return e.code
 }
 
-// brokerConfig is the settings under the image's cluster-wide overrides.
+// brokerConfig returns the static settings with the cluster-wide dynamic overrides applied.
 func (s *State) brokerConfig() *config.Config {
 	set := s.image.Config(meta.BrokerResource, "")
 	if s.dynamic == nil || !sameConfig(set, s.dynamicOf) {
@@ -209,7 +209,8 @@ func (s *State) brokerConfig() *config.Config {
 	return s.dynamic
 }
 
-// sameConfig compares by identity: configurations in images never change.
+// sameConfig reports whether a and b are the same slice. Comparing their contents is unnecessary, because the
+// configurations in a meta.Image are immutable.
 func sameConfig(a, b meta.Config) bool {
 	return len(a) == len(b) && (len(a) == 0 || &a[0] == &b[0])
 }

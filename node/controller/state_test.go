@@ -55,7 +55,7 @@ func (w *world) append(records []meta.Record) {
 	if len(records) == 0 {
 		return
 	}
-	for i, r := range records { // through the codec, as the log does
+	for i, r := range records { // encode and decode each record, as a real log would
 		parsed, err := meta.ParseRecord(meta.AppendRecord(nil, r))
 		if err != nil {
 			w.t.Fatal(err)
@@ -343,7 +343,7 @@ func TestEligibleLeaderReplicas(t *testing.T) {
 	w := newWorld(t, map[string]string{"min.insync.replicas": "2"})
 	w.start(3)
 	w.create("t", 1, 2, 3)
-	timeout := func(id int32) { // expires the session of broker id only
+	timeout := func(id int32) { // expires the session of the given broker and of no other
 		w.now += clock.Instant(10 * time.Second)
 		for b := int32(1); b <= 3; b++ {
 			if x := w.state.image.Broker(b); b != id && !x.Fenced {
@@ -359,7 +359,7 @@ func TestEligibleLeaderReplicas(t *testing.T) {
 	w.want("t", "leader=3 isr=[3] elr=[2] last=[] recovering=0")
 	timeout(3)
 	w.want("t", "leader=-1 isr=[] elr=[2 3] last=[3] recovering=0")
-	// A replica out of ISR and ELR may not lead; one in the ELR may.
+	// A replica that is in neither the ISR nor the ELR must not be elected. One in the ELR can be.
 	w.heartbeat(1, nil)
 	w.want("t", "leader=-1 isr=[] elr=[2 3] last=[3] recovering=0")
 	w.heartbeat(2, nil)
@@ -423,7 +423,7 @@ func TestAlterPartitionIsFenced(t *testing.T) {
 	if resp.ErrorCode != 0 || resp.LeaderID != 1 || fmt.Sprint(resp.ISR) != "[1]" {
 		t.Errorf("%+v", resp)
 	}
-	// A fenced broker may not rejoin the ISR.
+	// A fenced broker must not rejoin the ISR.
 	w.heartbeat(2, func(r *kmsg.BrokerHeartbeatRequest) { r.WantFence = true })
 	if resp := w.alterPartition(1, func(x *kmsg.AlterPartitionRequestTopicPartition) { x.NewEpochISR = isrOf(1, -1, 2, -1) }); resp.ErrorCode != kerr.IneligibleReplica.Code {
 		t.Errorf("a fenced broker joined the ISR: %+v", resp)

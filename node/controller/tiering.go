@@ -25,8 +25,9 @@ func (s *State) checkTiering(topic string, overrides map[string]string) *apiErro
 	return nil
 }
 
-// keepTieringGeneration sets a topic's tiering generation in an alteration, overriding any value from the
-// client. next holds the topic's resulting overrides.
+// keepTieringGeneration makes a topic's alteration set config.TieringGeneration to the value that the
+// controller computes, whatever the client sent. The map holds the topic's overrides as they will be after the
+// alteration.
 func (s *State) keepTieringGeneration(a *alteration, next map[string]string) *apiError {
 	if a.resource.Type != meta.TopicResource {
 		return nil
@@ -44,7 +45,8 @@ func (s *State) keepTieringGeneration(a *alteration, next map[string]string) *ap
 	return nil
 }
 
-// lacksTiering reports whether a node with these features would misread the logs of some topic.
+// lacksTiering reports whether the cluster has tiered topics although a node with these features does not
+// support tiering. That node would misread their logs.
 func (s *State) lacksTiering(features meta.Levels) bool {
 	return s.static.Tiering.Enabled && !features.ServesTiering() && len(s.image.TieredTopics()) > 0
 }

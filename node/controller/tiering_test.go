@@ -100,7 +100,8 @@ func TestWithoutELRTheLastMemberOfATieredPartitionRecoversAfterACrash(t *testing
 	}
 }
 
-// movingSoleReplica has t-0 on its way from broker 1 to a target, with unclean elections allowed.
+// movingSoleReplica returns a cluster in which partition t-0 is being reassigned from its only replica, broker
+// 1, to the target brokers. Unclean elections are enabled.
 func movingSoleReplica(t *testing.T, tiered bool, target ...int32) *world {
 	w := newWorld(t, map[string]string{"remote.log.storage.system.enable": "true"})
 	w.start(3)

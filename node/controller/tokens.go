@@ -16,11 +16,11 @@ import (
 	"seedlog/node/sasl"
 )
 
-// tokenRemovalsMax bounds the records of one sweep.
+// tokenRemovalsMax bounds the number of tokens that one call of SweepTokens removes.
 const tokenRemovalsMax = 1000
 
-// requesterBytesMax bounds the memory of the tokens that one principal has requested. Every node holds
-// them, and a user needs no ACL to create its own.
+// requesterBytesMax bounds the memory of the tokens that one principal has requested. The bound is needed
+// because every node holds all tokens in memory, and users need no ACL to create tokens for themselves.
 const requesterBytesMax = 32 << 20
 
 // tokenBytes estimates the memory of a token.
@@ -37,7 +37,7 @@ type tokens struct {
 	// ids maps the SHA-256 of a token's HMAC to its id. Hashing keeps the lookup's timing from leaking the HMAC.
 	// The map is nil until needed, and may have ids that the image lacks.
 	ids map[[sha256.Size]byte]string
-	// bytes is the memory of the tokens by requester. It is nil until needed.
+	// bytes maps each requester to the estimated memory of its tokens. It is nil until needed.
 	bytes   map[string]int
 	sweepAt clock.Instant
 }
@@ -117,7 +117,7 @@ func atMost(askedMs, limitMs int64) int64 {
 
 func addMs(unixMs, periodMs int64) int64 { return unixMs + min(periodMs, math.MaxInt64-max(unixMs, 0)) }
 
-// tokenByHMAC returns a token, or the error code.
+// tokenByHMAC returns the token with the given HMAC, or a Kafka error code.
 func (s *State) tokenByHMAC(hmac []byte) (*meta.DelegationTokenRecord, int16) {
 	secret := s.static.DelegationTokens().Secret
 	if secret == "" {
@@ -183,8 +183,8 @@ func tokenRemoval(t *meta.DelegationTokenRecord) meta.Record {
 	return meta.Record{Body: &meta.RemoveDelegationTokenRecord{TokenID: t.TokenID}}
 }
 
-// SweepTokens removes expired delegation tokens at the start of a term and then at an interval. next is
-// when to call it again.
+// SweepTokens removes expired delegation tokens, first when this controller becomes active and then
+// periodically. It returns the records, and the time at which to call it again.
 func (s *State) SweepTokens(now clock.Instant, unixMs int64) (records []meta.Record, next clock.Instant) {
 	if s.image.NumDelegationTokens() == 0 {
 		s.tokens.ids, s.tokens.bytes = nil, nil

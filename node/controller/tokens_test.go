@@ -21,7 +21,7 @@ func newTokenWorld(t *testing.T) *world {
 	})
 }
 
-// doAs decides a request of a user without ACLs at a time.
+// doAs handles req at the time unixMs, on behalf of a user who has no ACLs.
 func (w *world) doAs(user string, unixMs int64, req kmsg.Request) kmsg.Response {
 	d := w.state.Decide(req, Input{Rand: w.rnd, UnixMs: unixMs, Caller: acl.NewSubject(config.Authorizer{Enabled: true}, "User:"+user, "host")})
 	w.append(d.Records)
@@ -127,7 +127,7 @@ func TestOneUsersTokensAreLimited(t *testing.T) {
 	create("bob", nil)
 	w.doAs("alice", 1000, &kmsg.ExpireDelegationTokenRequest{HMAC: hmac, ExpiryPeriodMillis: -1})
 	create("alice", nil)
-	w.state.SweepTokens(0, 1000) // nothing has expired, and the tokens are counted anew
+	w.state.SweepTokens(0, 1000) // no token has expired, so the sweep's recount frees no memory
 	create("alice", kerr.PolicyViolation)
 	removals, _ := w.state.SweepTokens(clock.Instant(time.Hour), 9999)
 	w.append(removals)

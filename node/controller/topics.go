@@ -14,12 +14,11 @@ import (
 	"seedlog/node/meta"
 )
 
-// maxTopicName is the longest topic name: a directory name has to hold it with its
-// partition and a suffix.
+// maxTopicName is the maximum length of a topic name. The name, a partition number and a suffix must together
+// fit in a directory name.
 const maxTopicName = 249
 
-// maxRecordsPerRequest bounds what one request of a client may append, as Kafka's
-// controller does.
+// maxRecordsPerRequest bounds the number of metadata records that one client request may append, as in Kafka.
 const maxRecordsPerRequest = 10000
 
 // CheckTopicName returns what is wrong with a topic name, or "".
@@ -42,8 +41,8 @@ func CheckTopicName(name string) string {
 }
 
 // collisionIndex finds topics whose metric names would collide, because metrics treat '.' and '_' alike. It
-// holds only names with those characters. It is built on first use and shared by all topics of a request,
-// which may have 100,000.
+// holds only names with those characters. It is built on first use and then reused for the whole request,
+// because a request may list 100,000 topics.
 type collisionIndex struct {
 	img   *meta.Image
 	names map[string]string
@@ -283,8 +282,8 @@ func (s *State) checkManual(partition int32, replicas []int32, factor int) *apiE
 	return nil
 }
 
-// newPartition returns the record of a partition that its first active replica leads. At least one replica
-// must be active.
+// newPartition returns the record that creates a partition. The leader is the first replica on an active
+// broker, and there must be one.
 func (s *State) newPartition(topic meta.UUID, id int32, replicas []int32) meta.Record {
 	var isr []int32
 	dirs := make([]meta.UUID, len(replicas))

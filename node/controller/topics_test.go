@@ -330,7 +330,7 @@ func TestReplicasFollowTheirDirectories(t *testing.T) {
 	if d := w.partition("t").Directories; !slices.Equal(d, []meta.UUID{other}) {
 		t.Errorf("directories %v", d)
 	}
-	// The directory fails: its partition has no leader, the broker stays.
+	// When the directory fails, its partition loses its leader, but the broker stays unfenced.
 	w.heartbeat(1, func(r *kmsg.BrokerHeartbeatRequest) { r.OfflineLogDirs = [][16]byte{other} })
 	w.want("t", "leader=-1 isr=[] elr=[1] last=[1] recovering=0")
 	if dirs := w.state.image.Broker(1).LogDirs; !slices.Equal(dirs, []meta.UUID{dirOf(1)}) || w.state.image.Broker(1).Fenced {

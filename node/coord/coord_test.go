@@ -300,7 +300,8 @@ func TestStoppingFailsParkedRequests(t *testing.T) {
 	})
 }
 
-// A request that waits in a rebalance may release its memory, but only after the group has read it.
+// The caller may reuse the memory of a request that is waiting in a rebalance, but only after the coordinator
+// has read the request.
 func TestARequestIsReadBeforeItsMemoryIsUsedAgain(t *testing.T) {
 	inBoth(t, func(w *world) {
 		w.lead(1)
@@ -428,7 +429,7 @@ func TestTheNextEpochEndsACoordinator(t *testing.T) {
 	})
 }
 
-// A client's task that is told to stop does not wait for the group.
+// Coordinator.Do returns when the caller's task is told to stop, without waiting for the rebalance to finish.
 func TestAStoppingClientDoesNotWait(t *testing.T) {
 	inBoth(t, func(w *world) {
 		w.lead(1)
@@ -443,7 +444,8 @@ func TestAStoppingClientDoesNotWait(t *testing.T) {
 	})
 }
 
-// Transactions that Kafka left in the log count once they are committed.
+// Transactional offset commits that Kafka wrote to the log take effect only if their transaction was
+// committed.
 func TestLoadingUnderstandsTransactionsAndForeignRecords(t *testing.T) {
 	inBoth(t, func(w *world) {
 		key := (&kmsg.OffsetCommitKey{Version: 1, Group: "g", Topic: "t"}).AppendTo(nil)

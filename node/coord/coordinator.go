@@ -29,17 +29,17 @@ const commitTimeoutMs = 5000
 // Env holds the dependencies of a Coordinator.
 type Env struct {
 	RT task.Runtime
-	// Tasks is the group that the shards run in; stopping it stops them.
+	// Tasks is the task group that the shards run in; stopping it stops them.
 	Tasks  *task.Group
 	Events event.Sink
 	// Rand returns the random stream with the given name.
 	Rand func(name string) *rand.Rand
 	// Config returns the newest settings.
 	Config func() group.Config
-	// CommitTimeout is offsets.commit.timeout.ms; 0 is its default.
+	// CommitTimeout is offsets.commit.timeout.ms. Zero selects the default, commitTimeoutMs.
 	CommitTimeout time.Duration
-	// Act runs the action a, such as a request to another broker, for a shard whose leader epoch is epoch. If ok
-	// is true, the shard then handles the command done, which carries the result.
+	// Act runs an action, such as a request to another broker, for a shard in the given leader epoch. It returns a
+	// command that carries the result. The shard handles that command only if ok is true.
 	Act func(t *task.T, epoch int32, a group.Action) (done group.Command, ok bool)
 }
 
@@ -49,14 +49,15 @@ type Coordinator struct {
 	legacy bool // see SetLegacyHash; guarded by mu
 }
 
-// New returns a coordinator without shards; partitions is how many __consumer_offsets has,
-// or will have.
+// New returns a coordinator without shards. The second argument is the number of partitions that
+// __consumer_offsets has, or will have once it is created.
 func New(env Env, partitions int32) *Coordinator {
 	c := &Coordinator{}
 	c.init(env.RT, "group", env.Tasks, env.Events, partitions)
 	c.commitTimeout = cmp.Or(env.CommitTimeout, c.commitTimeout)
 	c.newCore = func(name string, epoch int32) core[group.Command, group.TimerKey] {
-		// Each epoch has its own random stream, or it would repeat the member ids of the last.
+		// Each leader epoch has its own random stream. Otherwise it would generate the same member ids as the previous
+		// epoch.
 		cfg, random := env.Config(), env.Rand(fmt.Sprintf("%s epoch %d", name, epoch))
 		return &groupCore{Shard: group.NewShard(cfg, random), cfg: cfg, config: env.Config, epoch: epoch, act: env.Act}
 	}
@@ -85,8 +86,9 @@ func (c *Coordinator) Do(t *task.T, groupID string, build func(group.Ticket) gro
 	return c.DoRead(t, groupID, build, nil)
 }
 
-// DoRead is like Do, for a command whose reply may take minutes. It calls read as soon as the shard no longer
-// needs the request's memory, unless the reply is ready by then.
+// DoRead is like Do, but for a command whose reply may take minutes. It calls read() as soon as the shard no
+// longer needs the request's memory, so that the caller can free it early. If the reply is already available
+// by then, read() is not called.
 func (c *Coordinator) DoRead(t *task.T, groupID string, build func(group.Ticket) group.Command, read func()) (msg any, code int16) {
 	o := &op[group.Command]{t: t, build: groupBuilder(build), read: read}
 	if !task.Checked(c.rt) {

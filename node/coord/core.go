@@ -10,12 +10,13 @@ import (
 // core is the state machine of one shard. C is the type of its commands and K of its timer keys.
 // No method waits.
 type core[C any, K comparable] interface {
-	// Replay and ReplayMarker apply the log. producer is -1 outside a transaction.
+	// Replay and ReplayMarker apply one record and one transaction marker from the log. The producer ID is -1 for
+	// a record outside a transaction.
 	Replay(offset, producer int64, key, value []byte) error
 	ReplayMarker(producer int64, commit bool)
 	// unserved counts the replayed records of unknown kinds.
 	unserved() int64
-	// unloaded releases what the core shares with other shards.
+	// unloaded is called when the shard ends. It releases the resources that the core shares with other shards.
 	unloaded()
 	// refresh applies the newest settings.
 	refresh()
@@ -23,7 +24,8 @@ type core[C any, K comparable] interface {
 	loaded(now moment) effects[C, K]
 	handle(now moment, k ticket, c C) effects[C, K]
 	expired(now moment, key K) effects[C, K]
-	// After each call whose effects have records, the host calls appended, or refused if the log rejected them.
+	// If a call returns effects with records, the host tries to append them. It then calls appended() on success,
+	// or refused() if the log rejected them.
 	appended(now moment, base int64) effects[C, K]
 	refused(now moment, code int16) effects[C, K]
 }
@@ -37,13 +39,13 @@ type moment struct {
 // ticket matches a reply to its request.
 type ticket uint64
 
-// effects is what the host does after a step of the core.
+// effects lists what the host must do after a call to the core.
 type effects[C any, K comparable] struct {
 	records []record.Record // appended as one batch
 	inTxn   bool            // the batch belongs to the transaction of the request being handled
 	timers  []timer[K]
 	events  []event.Event
-	// Replies and actions start when everything appended so far is committed.
+	// The host sends the replies and starts the actions only when everything appended so far is committed.
 	replies []reply
 	actions []action[C]
 	// pruneBelow, if positive, becomes the log start offset once everything appended so far is committed.

@@ -6,8 +6,8 @@ import (
 	"seedlog/node/internal/share/sharestate"
 )
 
-// Export returns the sorted offsets of one partition of __consumer_offsets, once they are committed.
-// A code other than 0 is as for [Coordinator.Do].
+// Export returns the consumer offsets stored in one partition of __consumer_offsets, sorted. It waits until
+// the high watermark has passed their records. The error codes are those of [Coordinator.Do].
 func (c *Coordinator) Export(t *task.T, partition int32) (offsets []group.CommittedOffset, code int16) {
 	msg, code := c.do(partition, &op[group.Command]{t: t, build: func(k ticket) group.Command { return group.Export{Ticket: group.Ticket(k)} }})
 	offsets, _ = msg.([]group.CommittedOffset)
@@ -16,7 +16,7 @@ func (c *Coordinator) Export(t *task.T, partition int32) (offsets []group.Commit
 }
 
 // SharePartitions returns the initialized share-partitions of the groups in one partition of
-// __consumer_offsets. A code other than 0 is as for [Coordinator.Do].
+// __consumer_offsets. The error codes are those of [Coordinator.Do].
 func (c *Coordinator) SharePartitions(t *task.T, partition int32) (keys []sharestate.Key, code int16) {
 	build := func(k group.Ticket) group.Command { return group.SharePartitions{Ticket: k, All: true} }
 	msg, code := c.do(partition, &op[group.Command]{t: t, build: groupBuilder(build)})

@@ -7,8 +7,8 @@ import (
 	"seedlog/node/meta"
 )
 
-// Partition maps a group id or a transactional id to one of n partitions as Kafka does: by the
-// absolute value of Java's String.hashCode, where that of the smallest int32 is 0.
+// Partition maps a group id or a transactional id to one of n partitions as Kafka does: abs(Java's
+// String.hashCode) % n, where abs(math.MinInt32) is taken to be 0.
 func Partition(id string, n int32) int32 {
 	h := hashCode(id)
 	if h == math.MinInt32 {
@@ -27,7 +27,8 @@ func GroupPartition(image *meta.Image, groupID string) int32 {
 	return partitionBy(image.LegacyGroupHash(), groupID, int32(len(topic.Partitions)))
 }
 
-// partitionBy applies Kafka's hash or the legacy one, which clears the sign bit instead.
+// partitionBy maps id to one of n partitions with Kafka's hash (see [Partition]) or with Seedlog's legacy one.
+// The legacy hash clears the sign bit instead of taking the absolute value.
 func partitionBy(legacy bool, id string, n int32) int32 {
 	if legacy {
 		return hashCode(id) & math.MaxInt32 % n

@@ -2,7 +2,7 @@ package coord
 
 import "testing"
 
-// The expected partitions were computed in Java, Kafka's with its Utils.abs.
+// The expected partitions were computed in Java. Those in the field "kafka" use Kafka's Utils.abs.
 func TestPartitionOfGroup(t *testing.T) {
 	for _, c := range []struct {
 		group         string

@@ -54,7 +54,8 @@ func (c *host[C, K]) Lead(partition, epoch int32, log Log) {
 	c.tasks.Go(s.name(), s.run)
 }
 
-// Resign ends the shard of a partition that is led by another broker in the epoch.
+// Resign stops the shard of a partition that this broker does not lead in the given leader epoch. It leaves a
+// shard of a later epoch running.
 func (c *host[C, K]) Resign(partition, epoch int32) {
 	c.mu.Lock()
 	s := c.shards[partition]
@@ -79,7 +80,7 @@ func (c *host[C, K]) shard(partition int32) *shard[C, K] {
 	return c.shards[partition]
 }
 
-// all lists the shards by partition.
+// all returns the shards in partition order.
 func (c *host[C, K]) all() []*shard[C, K] {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -114,7 +115,8 @@ func (c *host[C, K]) labeled(e event.Event) event.Event {
 	return e
 }
 
-// Failures yields an event for each shard that an error has ended while this broker leads its partition.
+// Failures yields an event for each shard that has ended with an error although this broker still leads its
+// partition.
 func (c *host[C, K]) Failures(yield func(event.Event) bool) {
 	for _, s := range c.all() {
 		s.mu.Lock()

@@ -18,8 +18,9 @@ const (
 	loadBackoffMax = 10 * time.Second
 )
 
-// load replays the partition up to its log end. Later replies wait until that offset is committed. A record
-// that does not decode is reported and skipped, so that it does not make the whole partition unavailable.
+// load replays the partition up to its log end offset. The shard's replies then wait until the high watermark
+// reaches that offset. A record that does not decode is reported and skipped, so that it does not make the
+// whole partition unavailable.
 func (s *shard[C, K]) load(t *task.T) error {
 	for s.awaitRepair(t, nil) {
 		if s.ending(t) {
@@ -91,8 +92,7 @@ type loader[C any, K comparable] struct {
 	malformed int64
 }
 
-// replay applies the batches' records from offset from up to end, and returns the next
-// offset to read.
+// replay applies the records in b whose offsets are in [from, end), and returns the next offset to read.
 func (l *loader[C, K]) replay(b []byte, from, end int64) (next int64, err error) {
 	next = from
 	if _, _, magic, err := record.Peek(b); err == nil && magic < record.MagicV2 {

@@ -7,8 +7,8 @@ import (
 	"seedlog/storage/producer"
 )
 
-// Errors of a [Log]. Any other error means that the partition is lost to this broker, and
-// ends the shard.
+// Errors of a [Log]. Any other error means that this broker can no longer lead the partition, and ends the
+// shard.
 var (
 	// ErrTooLarge means that the batch is larger than the topic allows.
 	ErrTooLarge = errors.New("the coordinator's batch exceeds max.message.bytes of its topic")
@@ -24,11 +24,11 @@ type Log interface {
 	Append(t *task.T, batch []byte) (base int64, err error)
 	// Bounds returns the log start offset and the log end offset.
 	Bounds() (start, end int64)
-	// Read returns about max bytes of whole batches, and at least one, starting with the batch that contains
-	// offset. The result is valid until the next call.
+	// Read returns whole batches, starting with the one that contains offset. It returns at least one batch, and
+	// otherwise about max bytes. The result is valid until the next call.
 	Read(t *task.T, offset int64, max int32) ([]byte, error)
-	// Committed reports whether all offsets below next are committed. An error means that this leader will not
-	// commit them.
+	// Committed reports whether all offsets < next are committed. An error means that this leader will not commit
+	// them.
 	Committed(next int64) (done bool, err error)
 	// Watch calls wake once, possibly immediately, when Committed(next) would return true or an error. wake must
 	// not wait.

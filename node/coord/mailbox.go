@@ -80,8 +80,8 @@ func (s *shard[C, K]) refusal() int16 {
 	return 0
 }
 
-// abandon removes an operation from the mailbox. If it is already parked, its reply is discarded later. mu must
-// be held.
+// abandon removes an operation from the mailbox. If the shard has already read it (opParked), its reply is
+// discarded later. mu must be held.
 func (s *shard[C, K]) abandon(o *op[C]) {
 	for i, q := range s.mailbox {
 		if q == o {

@@ -11,19 +11,22 @@ import (
 // TxnWrite describes a write to __consumer_offsets on behalf of a transaction.
 type TxnWrite struct {
 	Partition int32
-	// LeaderEpoch is the epoch that Check was prepared in. A shard of another epoch refuses the write.
+	// LeaderEpoch is the partition's leader epoch at the time when the field Check was computed. A shard of
+	// another epoch rejects the write.
 	LeaderEpoch int32
 	Producer    txn.Producer
 	Check       producer.TxnCheck
 }
 
-// DoInTxn is Do for a group.TxnCommit.
+// DoInTxn is like [Coordinator.Do], but for a group.TxnCommit, whose records belong to the transaction that w
+// describes.
 func (c *Coordinator) DoInTxn(t *task.T, w TxnWrite, build func(group.Ticket) group.Command) (msg any, code int16) {
 	return c.do(w.Partition, &op[group.Command]{t: t, build: groupBuilder(build), txn: &w})
 }
 
-// WriteMarker appends a marker, applies it to the producer's pending offsets, and waits until it is
-// committed. Besides the codes of Do it returns those for a stale producer or coordinator epoch.
+// WriteMarker appends a transaction marker, applies it to the producer's pending offsets, and waits until the
+// high watermark has passed it. It can return the error codes of [Coordinator.Do], and those for a stale
+// producer epoch or coordinator epoch.
 func (c *Coordinator) WriteMarker(t *task.T, w TxnWrite, marker record.EndTxnMarker) (code int16) {
 	_, code = c.do(w.Partition, &op[group.Command]{t: t, txn: &w, marker: &marker})
 	return code

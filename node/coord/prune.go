@@ -5,9 +5,10 @@ import (
 	"seedlog/node/event"
 )
 
-// PrunableLog is a Log whose start offset can advance. Other Logs keep all records.
+// PrunableLog is a Log whose start offset can advance. A Log that does not implement it keeps all records.
 type PrunableLog interface {
-	// Prune deletes the records below a committed offset. Any task may call it.
+	// Prune deletes the records below the given offset, which must not exceed the high watermark. Any task may
+	// call it.
 	Prune(t *task.T, below int64) error
 }
 

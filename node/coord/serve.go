@@ -5,7 +5,7 @@ import (
 	"seedlog/clock/task"
 )
 
-// serve handles requests, timers and commits until the shard is to end.
+// serve handles requests, timers and advances of the high watermark until the shard must end.
 func (s *shard[C, K]) serve(t *task.T) error {
 	s.clock.Progress(t.Now())
 	if err := s.effects(t, s.core.loaded(s.now(t))); err != nil {
@@ -28,7 +28,7 @@ func (s *shard[C, K]) serve(t *task.T) error {
 
 func (s *shard[C, K]) now(t *task.T) moment { return moment{s.clock.At(t.Now()), t.UnixMilli()} }
 
-// wakeAt is when the next timer or reply is due.
+// wakeAt returns when the next timer fires or the oldest deferred reply times out, whichever is earlier.
 func (s *shard[C, K]) wakeAt(t *task.T) clock.Instant {
 	next := s.timers.next()
 	if len(s.deferred) == 0 {
@@ -88,7 +88,8 @@ func (s *shard[C, K]) handleNext(t *task.T) (handled bool, err error) {
 	}
 }
 
-// deliver sends the replies and starts the actions whose records are committed, and watches for the rest.
+// deliver sends the replies and starts the actions whose records are committed. If others remain, it arranges
+// to be woken when their records are committed.
 func (s *shard[C, K]) deliver(t *task.T) error {
 	if err := s.sendCommitted(t); err != nil {
 		return err

@@ -39,7 +39,7 @@ type shard[C any, K comparable] struct {
 	stopped       bool
 	mailbox       []*op[C]
 	notifications []C  // commands that have no reply
-	watching      bool // the log will wake the task
+	watching      bool // a call of Log.Watch is pending, and will wake the task
 	inflight      int  // requests taken from the mailbox and not yet completed
 
 	// Only the shard's task uses the following fields.
@@ -48,15 +48,15 @@ type shard[C any, K comparable] struct {
 	timers   timers[K]
 	tickets  ticket
 	waiting  map[ticket]*op[C]
-	deferred []deferred[C]      // sorted by next
-	actions  []pendingAction[C] // sorted by next
+	deferred []deferred[C]      // sorted by deferred.next
+	actions  []pendingAction[C] // sorted by pendingAction.next
 	running  *task.Group        // actions that have started
 	txn      *TxnWrite          // the transaction of the request being handled
-	written  int64              // the offset that all later replies wait for
+	written  int64              // new replies wait until the high watermark reaches this offset
 	builder  []byte
 }
 
-// deferred is a reply that waits until all offsets below next are committed.
+// deferred is a reply that waits until the high watermark reaches deferred.next.
 type deferred[C any] struct {
 	op    *op[C]
 	msg   any
@@ -64,7 +64,7 @@ type deferred[C any] struct {
 	until clock.Instant
 }
 
-// pendingAction is an action that waits until all offsets below next are committed.
+// pendingAction is an action that waits until the high watermark reaches pendingAction.next.
 type pendingAction[C any] struct {
 	run  action[C]
 	next int64
@@ -128,8 +128,8 @@ func (s *shard[C, K]) step(t *task.T, k ticket, o *op[C]) error {
 	return s.effects(t, s.core.handle(s.now(t), k, o.build(k)))
 }
 
-// effects carries out a step's effects. Its records are appended and replayed before its replies are queued.
-// An error means that the partition is lost.
+// effects carries out fx. If fx has records, it appends them, reports the outcome to the core, and carries out
+// the effects that the core returns in turn. An error means that this broker can no longer lead the partition.
 func (s *shard[C, K]) effects(t *task.T, fx effects[C, K]) error {
 	for s.apply(t, fx); len(fx.records) > 0; s.apply(t, fx) {
 		base, err := s.append(t, fx.records, fx.inTxn)
@@ -148,7 +148,8 @@ func (s *shard[C, K]) effects(t *task.T, fx effects[C, K]) error {
 	return nil
 }
 
-// refusedCode returns the client's error code for a failed append, and whether the partition is lost.
+// refusedCode returns the client's error code for a failed append. It also reports whether err means that this
+// broker can no longer lead the partition.
 func refusedCode(err error) (code int16, lost bool) {
 	switch {
 	case errors.Is(err, ErrTooLarge):

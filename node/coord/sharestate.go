@@ -21,12 +21,12 @@ func SharePartition(image *meta.Image, key sharestate.Key) int32 {
 // ShareEnv holds the dependencies of a ShareCoordinator.
 type ShareEnv struct {
 	RT task.Runtime
-	// Tasks is the group that the shards run in; stopping it stops them.
+	// Tasks is the task group that the shards run in; stopping it stops them.
 	Tasks  *task.Group
 	Events event.Sink
 	// Config returns the newest settings and metadata.
 	Config func() sharestate.Config
-	// WriteTimeout is share.coordinator.write.timeout.ms; 0 is its default.
+	// WriteTimeout is share.coordinator.write.timeout.ms. Zero selects the default, commitTimeoutMs.
 	WriteTimeout time.Duration
 }
 

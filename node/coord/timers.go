@@ -5,7 +5,7 @@ import (
 	"seedlog/wheel"
 )
 
-// timers are the deadlines of one shard, on a timing wheel, each under its key.
+// timers holds the deadlines of one shard on a timing wheel. Each timer is identified by a key.
 type timers[K comparable] struct {
 	wheel *wheel.Wheel[K]
 	byKey map[K]*wheel.Entry[K]
@@ -62,7 +62,7 @@ func (ts *timers[K]) due(now clock.Instant) (keys []K) {
 	return keys
 }
 
-// next returns when due should be called next, or clock.Never.
+// next returns when to call timers.due again, or clock.Never if no timer is set.
 func (ts *timers[K]) next() clock.Instant {
 	at, ok := ts.wheel.NextExpiry()
 	if !ok {

@@ -28,15 +28,16 @@ func partitionIn(topic *meta.Topic, id string) int32 {
 // TxnEnv holds the dependencies of a TxnCoordinator.
 type TxnEnv struct {
 	RT task.Runtime
-	// Tasks is the group that the shards run in; stopping it stops them.
+	// Tasks is the task group that the shards run in; stopping it stops them.
 	Tasks  *task.Group
 	Events event.Sink
 	// Config returns the newest settings.
 	Config func() txn.Config
-	// SendMarkers returns true once every partition has committed the marker, or false if t is
-	// stopped first.
+	// SendMarkers writes a transaction's commit or abort marker to each of its partitions. It returns true once
+	// the marker is below the high watermark in all of them, or false if t is stopped first.
 	SendMarkers func(t *task.T, m txn.Markers, coordinatorEpoch int32) bool
-	// Replicated reports whether another broker could coordinate a transactional id. It may be nil.
+	// Replicated reports whether another broker could take over as the coordinator of a transactional id; see
+	// [TxnCoordinator.Decide]. Nil means that none could.
 	Replicated func(id string) bool
 }
 
@@ -46,8 +47,8 @@ type TxnCoordinator struct {
 	replicated func(id string) bool
 }
 
-// NewTxn returns a coordinator without shards; partitions is how many __transaction_state has, or
-// will have.
+// NewTxn returns a coordinator without shards. The second argument is the number of partitions that
+// __transaction_state has, or will have once it is created.
 func NewTxn(env TxnEnv, partitions int32) *TxnCoordinator {
 	c := &TxnCoordinator{replicated: env.Replicated}
 	c.init(env.RT, "transaction", env.Tasks, env.Events, partitions)
@@ -58,7 +59,8 @@ func NewTxn(env TxnEnv, partitions int32) *TxnCoordinator {
 	return c
 }
 
-// Do has the shard of a transactional id handle a command. The codes are those of Coordinator.Do.
+// Do passes cmd to the shard of a transactional id, and waits for the reply. The error codes are those of
+// [Coordinator.Do].
 func (c *TxnCoordinator) Do(t *task.T, id string, cmd txn.Command) (msg any, code int16) {
 	c.mu.Lock()
 	n := c.count
@@ -88,7 +90,7 @@ func (c *TxnCoordinator) decide(t *task.T, id string, cmd txn.Command) txn.Resul
 	return msg.(txn.Result)
 }
 
-// All has every shard of this broker handle a command, like Coordinator.All.
+// All passes cmd to every shard of this broker, like [Coordinator.All].
 func (c *TxnCoordinator) All(t *task.T, cmd txn.Command) (msgs []any, code int16) {
 	return c.doAll(t, func(ticket) txn.Command { return cmd })
 }

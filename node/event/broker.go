@@ -41,7 +41,7 @@ func (e CheckpointFailed) Fields(f *Fields) {
 	f.Err(e.Err)
 }
 
-// PartitionFailed reports that a replica could not be created, become leader or be deleted.
+// PartitionFailed reports a failure to create a replica, to make it the leader, or to delete it.
 type PartitionFailed struct {
 	Topic     string
 	Partition int32

@@ -26,7 +26,7 @@ const (
 	Error
 )
 
-// Leveled is implemented by events that are not Info.
+// Leveled is implemented by events that choose their own level. All other events have the level Info.
 type Leveled interface{ Level() Level }
 
 // Field is one key with its value, a number or a text.

@@ -1,6 +1,6 @@
 package event
 
-// RootLogger is the logger whose level applies where no other is set.
+// RootLogger names the logger whose level is inherited by every logger that has none of its own.
 const RootLogger = "root"
 
 // Loggers are the log levels of a running node, which clients read and change through the
@@ -9,6 +9,6 @@ const RootLogger = "root"
 type Loggers interface {
 	// Levels returns the level in effect for each logger.
 	Levels() map[string]string
-	// SetLevel sets the level of an existing logger. With "", the logger follows the root again.
+	// SetLevel sets the level of an existing logger. An empty level makes it inherit that of [RootLogger] again.
 	SetLevel(logger, level string)
 }

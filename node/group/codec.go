@@ -25,7 +25,7 @@ const (
 	valueGroupMetadata       = 3
 )
 
-// ErrRecord is a record of __consumer_offsets that does not decode.
+// ErrRecord means that a record of __consumer_offsets cannot be decoded.
 var ErrRecord = errors.New("malformed record of __consumer_offsets")
 
 // Record is one record: a key, and a value or nil for a tombstone.
@@ -47,12 +47,12 @@ type Offset struct {
 	LeaderEpoch       int32 // -1: unknown
 	Metadata          string
 	CommitTimestampMs int64
-	ExpireTimestampMs int64 // -1: by retention
+	ExpireTimestampMs int64 // -1: expires according to offsets.retention.minutes
 	TopicID           [16]byte
 }
 
-// ParseKey decodes a record key. It sets offset for an offset commit, group for classic group metadata, and
-// neither for other kinds of record.
+// ParseKey decodes a record key. The first result is set for an offset commit. The second, a group id, is set
+// for classic group metadata. Both are nil for other kinds of record.
 func ParseKey(key []byte) (offset *OffsetKey, group *string, err error) {
 	if len(key) < 2 {
 		return nil, nil, fmt.Errorf("%w: key of %d bytes", ErrRecord, len(key))

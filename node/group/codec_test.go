@@ -11,7 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// golden decodes expected bytes from hex, written field by field after Kafka's schemas. It ignores spaces.
+// golden decodes expected bytes from hex, ignoring spaces. Each argument is one field of Kafka's schema.
 func golden(t *testing.T, fields ...string) []byte {
 	t.Helper()
 	b, err := hex.DecodeString(strings.ReplaceAll(strings.Join(fields, ""), " ", ""))
@@ -169,7 +169,7 @@ func TestTransactionalOffsets(t *testing.T) {
 	if p := fetch(false); p.Offset != 1 {
 		t.Errorf("before the marker: %+v", p)
 	}
-	// The offset written later wins, even if the transaction commits after it.
+	// A plain commit that is written after a transactional one wins, even if the transaction's marker comes last.
 	put(2, -1, 3)
 	s.ReplayMarker(77, true)
 	if p := fetch(true); p.Offset != 3 {

@@ -27,9 +27,9 @@ type Config struct {
 	Streams  config.StreamsGroups
 	// Metadata provides the topics to assign and per-group settings. Nil is an empty image.
 	Metadata *meta.Image
-	// MemoryMaxBytes bounds the estimated memory of groups, members and offsets; 0 is no limit.
-	// It covers all shards that share Memory, or this shard alone if Memory is nil. Memory must
-	// not change during the life of a shard.
+	// MemoryMaxBytes bounds the estimated memory of groups, members and offsets; 0 is no limit. It covers all
+	// shards that share the counter Memory, or this shard alone if Memory is nil. A shard must be given the same
+	// counter for its whole life.
 	MemoryMaxBytes int64
 	Memory         Counter
 }
@@ -99,14 +99,14 @@ type Commit struct {
 	Req    *kmsg.OffsetCommitRequest
 }
 
-// Fetch requests offsets of one group; Topics nil asks for all. Topics have names, and ids if
-// the request came with ids. The reply is a [FetchReply].
+// Fetch requests committed offsets of one group, or all of them if Topics is nil. Each topic must have its
+// name filled in, and its id too if the client sent ids. The reply is a [FetchReply].
 type Fetch struct {
 	Ticket        Ticket
 	Group         string
 	Topics        []kmsg.OffsetFetchRequestGroupTopic
 	RequireStable bool
-	// MemberID, if not nil, and MemberEpoch are checked by a consumer group.
+	// If MemberID is not nil, a consumer group (KIP-848) validates it and MemberEpoch.
 	MemberID    *string
 	MemberEpoch int32
 }
@@ -143,8 +143,8 @@ func (TopicsDeleted) isCommand() {}
 // FetchReply is the reply to [Fetch].
 type FetchReply struct{ Group kmsg.OffsetFetchResponseGroup }
 
-// DescribeReply is the reply to [Describe]. Found is false for a group that does not exist or is not a
-// classic group, which is described as Dead.
+// DescribeReply is the reply to [Describe]. If the group does not exist or is not a classic group, Found is
+// false and Group has the state Dead.
 type DescribeReply struct {
 	Found bool
 	Group kmsg.DescribeGroupsResponseGroup
@@ -177,7 +177,7 @@ type TimerKey struct {
 // Timer sets or cancels a timer of the host.
 type Timer struct {
 	Key TimerKey
-	// At is when to send [Expired]; Never cancels.
+	// At is when the host must pass [Expired] to the shard. clock.Never cancels the timer.
 	At clock.Instant
 }
 
@@ -196,7 +196,7 @@ type Effects struct {
 	Replies []Reply
 	Timers  []Timer
 	Events  []event.Event
-	// Producer, if not nil, makes the batch of Records part of its transaction.
+	// Producer, if not nil, is the producer in whose transaction Records must be written.
 	Producer *Producer
 	// Actions start when everything appended so far is committed.
 	Actions []Action

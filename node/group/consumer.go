@@ -88,8 +88,8 @@ func (s *Shard) consumerHeartbeat(c ConsumerHeartbeat) {
 	})
 }
 
-// changeConsumerGroup proposes the records of a decision. It creates the group, upgrades it from a
-// classic group and downgrades it to one as needed, all in the same batch.
+// changeConsumerGroup calls decide() for the group, and proposes the resulting records for the log. If needed,
+// the same batch also creates the group, upgrades it from a classic group, or downgrades it to one.
 func (s *Shard) changeConsumerGroup(id string, decide func(*consumer.Change) *membership.Error, step step) {
 	old, cg := s.groups[id], s.consumerGroup(id)
 	created := cg == nil

@@ -40,7 +40,7 @@ func (h *host) publish(body meta.Body) {
 	h.shard.SetConfig(h.cfg)
 }
 
-// call handles a command that has the newest ticket, and returns its reply, or nil if the reply is delayed.
+// call handles c, whose ticket must be h.next, and returns its reply, or nil if the reply is delayed.
 func (h *host) call(c Command) (reply any) {
 	h.onReply = func(k Ticket, msg any) {
 		if k == h.next {
@@ -67,8 +67,8 @@ func (h *host) beat(req *kmsg.ConsumerGroupHeartbeatRequest) *kmsg.ConsumerGroup
 	return h.call(ConsumerHeartbeat{Ticket: h.ticket("heartbeat"), Req: req}).(*kmsg.ConsumerGroupHeartbeatResponse)
 }
 
-// expectBeat sends a heartbeat. want is the expected error name, or the epoch and the partitions of each
-// topic.
+// expectBeat sends a heartbeat and checks the response. The expected string is an error name, or the member
+// epoch followed by the assigned partitions of each topic, as in "2 [0 1]".
 func (h *host) expectBeat(req *kmsg.ConsumerGroupHeartbeatRequest, want string) {
 	r := h.beat(req)
 	got := errName(r.ErrorCode)
@@ -92,7 +92,8 @@ func (h *host) joinClassic(member string, instance *string, owned ...int32) *kms
 	return r
 }
 
-// commitTo commits offsets for the first partitions of topic t, without a member id.
+// commitTo commits offsets for the given number of partitions of topic "t", starting at 0, without a member
+// id.
 func (h *host) commitTo(group string, partitions int32) string {
 	topic := kmsg.OffsetCommitRequestTopic{Topic: "t"}
 	for i := range partitions {
@@ -154,7 +155,7 @@ func TestAGroupWithoutTopicsReplacesItsLostEpochRecords(t *testing.T) {
 	h.expectBeat(beatOf("a", 2), "3")
 }
 
-// forget drops all records of a key of the consumer group "g", and loads the rest.
+// forget removes from the log all records with key k of the consumer group "g", and reloads the shard.
 func (h *host) forget(k membership.Key) {
 	key := consumer.Schema().EncodeKey("g", k)
 	for i := len(h.log) - 1; i >= 0; i-- {

@@ -5,7 +5,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// Delete deletes a group without members, and its offsets. The reply is a [DeleteReply].
+// Delete deletes an empty group along with its offsets. The reply is a [DeleteReply].
 type Delete struct {
 	Ticket Ticket
 	Group  string
@@ -36,7 +36,8 @@ func (g *group) empty() bool {
 	return g.state == Empty && (g.hosted() == nil || g.hosted().Size() == 0)
 }
 
-// commitsOffsets reports whether the group keeps its progress in committed offsets, and expires with them.
+// commitsOffsets reports whether groups of this type track their progress with committed offsets. Such a group
+// expires when its offsets do.
 func (g *group) commitsOffsets() bool { return g.hosted() == nil || g.hosted().Schema().Offsets }
 
 // tombstones returns tombstones for the group's own records, but not for its offsets.
@@ -103,7 +104,7 @@ func (s *Shard) deleteOffsets(c DeleteOffsets) {
 	}
 }
 
-// fill adds tombstones until the batch is full, and reports whether keys are left.
+// fill adds a tombstone for each key until the batch is full, and reports whether some keys did not fit.
 func (w *sweep) fill(keys []OffsetKey) (more bool) {
 	for _, k := range keys {
 		if w.full() {
@@ -123,7 +124,8 @@ func (s *Shard) proposeDeletion(t Ticket, w *sweep, reply DeleteReply) {
 	s.staged.reply(s, t, reply, func(code int16) any { return DeleteReply{Code: code} })
 }
 
-// offsetKeys lists the group's committed and pending offsets of some topics, in order.
+// offsetKeys returns the sorted keys of the group's offsets for the topics that the predicate accepts. It
+// includes offsets that are pending in open transactions.
 func (s *Shard) offsetKeys(g *group, of func(topic string) bool) []OffsetKey {
 	keys := map[OffsetKey]stored{}
 	for tp, o := range g.offsets { //order: sorted below

@@ -56,8 +56,9 @@ func (h *host) boot() {
 	h.finish(h.shard.Loaded(h.now))
 }
 
-// loseAfterCompaction simulates losing the records that write appends, after compaction has removed the older
-// records of their keys. It then reloads the shard.
+// loseAfterCompaction calls write(), and then removes from the log both the records that it appended and all
+// older records with the same keys. That simulates losing the log's tail after compaction. It then reloads the
+// shard.
 func (h *host) loseAfterCompaction(write func()) {
 	cut := len(h.log)
 	write()
@@ -240,7 +241,7 @@ func (h *host) printf(format string, args ...any) {
 
 var memberID = regexp.MustCompile(`([A-Za-z0-9_]*)-[0-9a-f]{8}-[0-9a-f]{4}-4[0-9a-f]{3}-[89ab][0-9a-f]{3}-[0-9a-f]{12}`)
 
-// readable replaces member ids by name#number.
+// readable replaces each member id in s with a short alias of the form name#number.
 func (h *host) readable(s string) string {
 	for _, m := range memberID.FindAllStringSubmatch(s, -1) {
 		if !slices.Contains(h.aliases, m[0]) {

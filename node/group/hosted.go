@@ -93,7 +93,7 @@ func hostedAs[H hosted](s *Shard, id string) (h H, ok bool) {
 	return h, ok
 }
 
-// notOfType refuses a request for a group that does not exist or has another type.
+// notOfType returns the error for a request to a group that does not exist or is not of the type typ.
 func (s *Shard) notOfType(id, typ string) *membership.Error {
 	if s.groups[id] != nil {
 		return membership.Errorf(kerr.GroupIDNotFound, "Group %s is not a %s group.", id, typ)
@@ -108,7 +108,7 @@ func (s *Shard) image() *meta.Image {
 	return s.cfg.Metadata
 }
 
-// overrides are the settings of one group.
+// overrides returns the dynamic settings of the group with this id.
 func (s *Shard) overrides(id string) meta.Config { return s.image().Config(meta.GroupResource, id) }
 
 func (s *Shard) replayHosted(t *groupType, key, value []byte) error {
@@ -147,7 +147,8 @@ type step struct {
 	failed func(*membership.Error)
 }
 
-// proposeChange proposes the records of a decision, unless err or the memory limit refuses it.
+// proposeChange proposes the records of a decision for the log. If err is not nil, or the change would exceed
+// the memory limit, it calls step.failed instead.
 func (s *Shard) proposeChange(id string, out membership.Outcome, err *membership.Error, step step) {
 	if st, ok := s.stageChange(id, out, err, step); ok {
 		s.propose(st)
@@ -155,7 +156,7 @@ func (s *Shard) proposeChange(id string, out membership.Outcome, err *membership
 }
 
 // stageChange is like proposeChange, but returns the staged records so that the caller can add more before
-// proposing them. If ok is false, the step has ended without records.
+// proposing them. If ok is false, there is nothing to propose, and step.done or step.failed has been called.
 func (s *Shard) stageChange(id string, out membership.Outcome, err *membership.Error, step step) (st stage, ok bool) {
 	if err == nil && step.member != "" && !s.hasRoom(id, out.Growth, s.hostedMember(id, step.member) == nil) {
 		err = s.memoryFull()
@@ -193,7 +194,8 @@ func (s *Shard) memoryFull() *membership.Error {
 	return membership.Errorf(kerr.GroupMaxSizeReached, "The groups of this coordinator have reached %s (%d).", memorySetting, s.cfg.MemoryMaxBytes)
 }
 
-// hostedMember returns the group if it is hosted and has the member, and otherwise nil.
+// hostedMember returns the named consumer, share or streams group if it has a member with this id, and
+// otherwise nil.
 func (s *Shard) hostedMember(group, id string) hosted {
 	if h := s.groups[group].hosted(); h != nil && h.Has(id) {
 		return h
@@ -262,7 +264,7 @@ func (s *Shard) wakeGroup(k TimerKey) {
 	}
 }
 
-// removalRetryMs is the pause before a removal that the log refused is tried again.
+// removalRetryMs is the pause before retrying a member's removal if the log rejected its records.
 const removalRetryMs = 500
 
 // expireMember removes a member that missed a deadline.

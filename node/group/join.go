@@ -31,7 +31,8 @@ func joinError(version int16, memberID string, code int16) *kmsg.JoinGroupRespon
 	return r
 }
 
-// joinResponse returns a member's response for the current generation. Only the leader's lists the members.
+// joinResponse returns a member's JoinGroup response for the current generation. Only the leader's response
+// includes the member list.
 func (g *group) joinResponse(m *member, version int16) *kmsg.JoinGroupResponse {
 	r := kmsg.NewPtrJoinGroupResponse()
 	protocolType := g.protocolType
@@ -103,7 +104,8 @@ func (s *Shard) join(c Join) {
 	}
 }
 
-// accepts reports whether the group has room for the member, or already counts it.
+// accepts reports whether the member can join within Config.MaxSize: either the group has room, or the member
+// is already counted in its size.
 func (s *Shard) accepts(g *group, memberID string) bool {
 	m := g.byID[memberID]
 	switch g.state {
@@ -163,8 +165,9 @@ func (s *Shard) addMember(g *group, c Join, ps []protocol, id string) {
 	s.rebalance(g)
 }
 
-// park updates a member's protocols and timeouts, and holds its request until the next generation is formed.
-// It first fails the member's earlier request, which would otherwise never get a response.
+// park updates a member's protocols and timeouts, and holds its JoinGroup until the next generation is formed.
+// If an earlier JoinGroup of the member is still held, park fails that one, which would otherwise never get a
+// response.
 func (s *Shard) park(g *group, m *member, c Join, ps []protocol) {
 	s.respondToJoin(m, joinError(m.join.version, m.id, codeRebalanceInProgress))
 	g.count(m, -1)
@@ -199,7 +202,8 @@ func (s *Shard) joinKnown(g *group, c Join, ps []protocol) {
 	s.rebalance(g)
 }
 
-// check returns an error code unless the member exists and owns the instance id, if one is given.
+// check returns an error code if the member does not exist, or if an instance id is given that does not belong
+// to the member.
 func (g *group) check(id string, instance *string) int16 {
 	if instance != nil {
 		switch owner, ok := g.static[*instance]; {
@@ -253,7 +257,7 @@ func (s *Shard) replaced(g *group, m *member, oldLeader string) {
 	s.respondToJoin(m, r)
 }
 
-// rename gives a static member's place to a new id and fences the old one.
+// rename changes a static member's id from oldID to newID, and fences the client that uses oldID.
 func (s *Shard) rename(g *group, instance, oldID, newID string) *member {
 	old := g.byID[oldID]
 	s.respondToJoin(old, joinError(old.join.version, oldID, codeFencedInstance))

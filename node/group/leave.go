@@ -54,7 +54,8 @@ func (s *Shard) leave(c Leave) {
 	})
 }
 
-// reply arranges to reply with msg if the records are appended, and with failed(code) if they are rejected.
+// reply arranges for the ticket t to get the reply msg if the records are appended, or failed(code) if the log
+// rejects them.
 func (st *stage) reply(s *Shard, t Ticket, msg any, failed func(code int16) any) {
 	applied := st.applied
 	st.applied = func() {

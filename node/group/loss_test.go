@@ -36,7 +36,7 @@ func sendStreamsHeartbeat(h *shareHost, m *heartbeater) {
 	}
 }
 
-// lossyGroup is a group that reads four partitions.
+// lossyGroup is a test group, subscribed to four partitions, whose coordinator loses records from its log.
 type lossyGroup struct {
 	*shareHost
 	send    sendHeartbeat
@@ -96,8 +96,9 @@ func (g *lossyGroup) converge(t rapid.TB, shared bool) {
 	}
 }
 
-// Replacing a static member does not raise the group epoch. If the replacement's records are lost, the target
-// assignment is incomplete but still has the current epoch.
+// Replacing a static member does not raise the group epoch. If the records of that replacement are lost, the
+// target assignment is incomplete but still has the current epoch. The coordinator must compute a new one
+// anyway.
 func TestALostTargetIsAssignedAgain(t *testing.T) {
 	for name, send := range map[string]sendHeartbeat{"consumer": sendConsumerHeartbeat, "streams": sendStreamsHeartbeat} {
 		t.Run(name, func(t *testing.T) {

@@ -7,7 +7,7 @@ type Counter interface{ Add(delta int64) int64 }
 
 const memorySetting = "group.coordinator.memory.max.bytes"
 
-// Estimates of memory in bytes, without strings and payloads.
+// The estimated fixed memory of each kind of object, in bytes. Strings and payloads are counted separately.
 const (
 	groupBytes    = 1536
 	memberBytes   = 640
@@ -28,9 +28,9 @@ func (s *Shard) charge(bytes int64) int64 {
 	return s.cfg.Memory.Add(bytes)
 }
 
-// hasRoom reports whether growth more bytes fit within Config.MemoryMaxBytes. Existing groups and members
-// (newcomer is false) may exceed that limit by a quarter, so that they can still rebalance and commit.
-// Replaying the log is not subject to the limit.
+// hasRoom reports whether memory use can grow by the given number of bytes within Config.MemoryMaxBytes.
+// Existing groups and members (newcomer is false) may exceed that limit by a quarter, so that they can still
+// rebalance and commit. Replaying the log is not subject to the limit.
 func (s *Shard) hasRoom(group string, growth int64, newcomer bool) bool {
 	limit := s.cfg.MemoryMaxBytes
 	if !newcomer {
@@ -107,7 +107,7 @@ func (s *Shard) commitHasRoom(req *kmsg.OffsetCommitRequest, pending bool) bool 
 
 func offsetSize(topic, metadata string) int64 { return int64(offsetBytes + len(topic) + len(metadata)) }
 
-// offsetSize is the charge for a committed offset, or 0 if there is none.
+// offsetSize returns the estimated memory of the group's committed offset for tp, or 0 if there is none.
 func (g *group) offsetSize(tp topicPartition) int64 {
 	if o, ok := g.offsets[tp]; ok {
 		return offsetSize(tp.topic, o.Metadata)

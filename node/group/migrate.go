@@ -13,7 +13,8 @@ import (
 	"seedlog/node/internal/groups/membership"
 )
 
-// createConsumerGroup begins a consumer group, with the members of the classic group g if there is one.
+// createConsumerGroup makes ch create a consumer group. If g is not nil, it is a classic group whose members
+// the new group takes over.
 func (s *Shard) createConsumerGroup(ch *consumer.Change, g *group) *membership.Error {
 	switch {
 	case g == nil:
@@ -48,7 +49,7 @@ func (m *member) subscription() consumer.Subscription {
 
 // proposeUpgrade proposes the first records of the group that replaces the classic group g.
 func (s *Shard) proposeUpgrade(g *group, st stage) {
-	classic, applied := *g, st.applied // the tombstone clears g
+	classic, applied := *g, st.applied // copy g, because replaying the tombstone clears it
 	st.records = slices.Insert(st.records, 0, groupTombstone(g.id))
 	st.applied = func() {
 		s.failParked(&classic, codeRebalanceInProgress)
@@ -69,7 +70,8 @@ func (s *Shard) downgraded(ch *consumer.Change) *kmsg.GroupMetadataValue {
 	return ch.AsClassic()
 }
 
-// proposeDowngrade replaces the hosted group g by the classic group v, in place of st's records.
+// proposeDowngrade proposes records that replace the consumer group g with the classic group v. It discards
+// st.records, but keeps st's callbacks.
 func (s *Shard) proposeDowngrade(g *group, v *kmsg.GroupMetadataValue, st stage) {
 	members, applied := append(g.hosted().MemberIDs(), g.hosted().Orphans()...), st.applied
 	v.Version = valueGroupMetadata

@@ -1,6 +1,7 @@
 package group
 
-// Requests of the classic protocol to a group of another type. Only a consumer group has classic members.
+// This file handles classic-protocol requests that are sent to a consumer, share or streams group. Of these
+// types, only a consumer group can have classic members.
 
 import (
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -47,7 +48,7 @@ func (s *Shard) joinConsumerGroup(g *group, c Join) {
 	})
 }
 
-// joinHosted handles a JoinGroup to a group of another type.
+// joinHosted handles a JoinGroup that is sent to a consumer, share or streams group.
 func (s *Shard) joinHosted(g *group, c Join) {
 	switch h := g.hosted(); {
 	case h.Size() == 0 && h.Schema().Offsets:

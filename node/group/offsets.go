@@ -9,8 +9,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// commit stores offsets of a member of the current generation, or of a group without
-// members (KAFKA-1841: "simple" consumers and administrators).
+// commit handles an OffsetCommit. It accepts one from a member of the current generation. If the group is
+// empty, it also accepts one from outside the group (KAFKA-1841: "simple" consumers and administrators).
 func (s *Shard) commit(c Commit) {
 	s.storeOffsets(c.Ticket, c.Req, s.checkCommit(c.Req), nil, func(r *kmsg.OffsetCommitResponse) any { return r })
 }
@@ -44,8 +44,9 @@ func (s *Shard) storeOffsets(t Ticket, req *kmsg.OffsetCommitRequest, code int16
 	s.staged.reply(s, t, resp, failed)
 }
 
-// commitBytesMax limits the total size of one commit's records, which is far more than a log accepts. The
-// limit is needed because each record repeats the group id, which may be long.
+// commitBytesMax limits the total size of one commit's records. The limit is far above what a log accepts, and
+// only bounds the memory for encoding them. A small request could otherwise need a lot, because each record
+// repeats the group id, which may be long.
 const commitBytesMax = 16 << 20
 
 // offsetRecords encodes the records of a commit. ok is false if they exceed commitBytesMax.
@@ -160,7 +161,8 @@ func saturatingAdd(a, b int64) int64 {
 	return a + b
 }
 
-// fetch reads committed offsets. It returns -1 if the partition has none or the group does not exist.
+// fetch replies with a group's committed offsets. A partition gets the offset -1 if it has no commit or the
+// group does not exist.
 func (s *Shard) fetch(c Fetch) {
 	r := kmsg.NewOffsetFetchResponseGroup()
 	r.Group = c.Group

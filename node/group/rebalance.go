@@ -2,7 +2,8 @@ package group
 
 import "github.com/twmb/franz-go/pkg/kmsg"
 
-// canRebalance reports whether a rebalance can start, because none is waiting for members to join.
+// canRebalance reports whether a new rebalance can start, which it can unless one is already in its join
+// phase.
 func (g *group) canRebalance() bool { return g.state != PreparingRebalance }
 
 // rebalance starts a rebalance, or tries to complete the join phase of the current one.

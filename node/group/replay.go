@@ -66,7 +66,7 @@ func (s *Shard) dropOffset(g *group, tp topicPartition) {
 	}
 }
 
-// dropPending forgets the pending offset of a producer, if it has one for the key.
+// dropPending removes the offset for k, if any, from the producer's open transaction.
 func (s *Shard) dropPending(g *group, producer int64, k OffsetKey) {
 	o, ok := s.txns[producer][k]
 	if !ok {
@@ -168,8 +168,9 @@ func (s *Shard) reset(g *group) {
 	s.resume(g)
 }
 
-// apply sets the group's persistent state from the record v, whose encoding is value. It drops the members
-// that v does not list. The others keep their in-memory state, such as waiting requests.
+// apply sets the group's persistent state from a metadata record, which is passed both decoded and as bytes.
+// It drops the members that the record does not list. The others keep their in-memory state, such as waiting
+// requests.
 func (g *group) apply(v *kmsg.GroupMetadataValue, value []byte) {
 	g.durable = value
 	g.generation, g.protocolType, g.protocol, g.leader = v.Generation, v.ProtocolType, v.Protocol, str(v.Leader)

@@ -40,7 +40,7 @@ func TestLongGroupIDsAreSweptInSmallBatches(t *testing.T) {
 	}
 }
 
-// commitOf is a commit of one offset from outside the group.
+// commitOf returns an OffsetCommit for one partition, from a client that is not a member of the group.
 func commitOf(id, topic string, partition int32) *kmsg.OffsetCommitRequest {
 	req := kmsg.NewPtrOffsetCommitRequest()
 	req.Version, req.Group, req.Generation = 7, id, -1

@@ -26,7 +26,7 @@ type Shard struct {
 	// obsolete holds the offsets of deleted topics whose tombstones are not written yet.
 	obsolete []obsoleteOffset
 	readers  readers
-	// withShareState holds the share groups that have topics.
+	// withShareState holds the share groups that have state for at least one topic on the share coordinator.
 	withShareState map[string]*hostedShare
 	expiry         expiryPass
 	fx             Effects
@@ -34,14 +34,14 @@ type Shard struct {
 	deadlines map[TimerKey]clock.Instant
 	bytes     int64         // estimated memory
 	warnAt    clock.Instant // the earliest time for the next MemoryExhausted
-	// Unserved counts the records of kinds that this version does not serve.
+	// Unserved counts the replayed records that were skipped because this release does not support their kind.
 	Unserved int64
 }
 
 // stage holds proposed records between Handle and Appended or Refused.
 type stage struct {
 	records []Record
-	// producer owns the records if they are part of a transaction.
+	// producer is the producer whose transaction the records belong to, or nil outside a transaction.
 	producer *Producer
 	// group, if not empty, is the group to reset if the records are rejected.
 	group string
@@ -109,7 +109,8 @@ func (s *Shard) Handle(c Command, now Now) Effects {
 	return s.end()
 }
 
-// Appended replays the staged records, the first of which is at offset base, and finishes the step.
+// Appended tells the shard that its proposed records were appended, starting at the given offset. It replays
+// them and finishes the command.
 func (s *Shard) Appended(base int64, now Now) Effects {
 	st := s.staged
 	s.staged = nil
@@ -129,8 +130,8 @@ func (s *Shard) Appended(base int64, now Now) Effects {
 	return s.end()
 }
 
-// Refused discards the staged records, which the log has rejected. The group reverts to its last record, and
-// its waiting requests fail with code.
+// Refused tells the shard that the log rejected its proposed records. The group reverts to its last record,
+// and its waiting requests fail with the given error code.
 func (s *Shard) Refused(code int16, now Now) Effects {
 	st := s.staged
 	s.staged = nil
@@ -158,7 +159,7 @@ func (s *Shard) Loaded(now Now) Effects {
 	return s.end()
 }
 
-// Unloaded fails all waiting requests with code. The shard must not be used afterwards.
+// Unloaded fails all waiting requests with the given error code. The shard must not be used afterwards.
 func (s *Shard) Unloaded(code int16, now Now) Effects {
 	s.staged = nil
 	s.begin(now)
@@ -169,7 +170,7 @@ func (s *Shard) Unloaded(code int16, now Now) Effects {
 	return s.end()
 }
 
-// failParked fails the group's parked JoinGroup and SyncGroup requests with code.
+// failParked fails the group's waiting JoinGroup and SyncGroup requests with the given error code.
 func (s *Shard) failParked(g *group, code int16) {
 	for _, m := range g.members {
 		s.respondToJoin(m, joinError(m.join.version, m.id, code))
@@ -301,7 +302,7 @@ func (s *Shard) expired(k TimerKey) {
 		s.expireMember(h, k)
 		return
 	}
-	delete(s.deadlines, k) // left by an orphaned assignment whose group has been deleted or become classic
+	delete(s.deadlines, k) // a deadline for an assignment without a member can remain after its group is deleted or becomes classic
 	if g == nil {
 		return
 	}
@@ -330,8 +331,8 @@ func (s *Shard) group(id string) *group {
 	return g
 }
 
-// dropUnused must follow each change of g. It removes the group if it has no state left, and updates the
-// memory estimate.
+// dropUnused removes g if it has no state left, and updates the memory estimate. It must be called after each
+// change of g.
 func (s *Shard) dropUnused(g *group) {
 	if g.unused() {
 		delete(s.groups, g.id)

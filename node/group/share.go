@@ -57,7 +57,7 @@ func (s *Shard) shareEnv(id string) sharegroup.Env {
 	return sharegroup.Env{Image: s.image(), Settings: s.cfg.Share.With(s.overrides(id)), NowMs: s.now.UnixMs}
 }
 
-// beginShare starts a decision about a share group, which may be a new one.
+// beginShare starts a change of the share group with this id, or of a new one if none exists.
 func (s *Shard) beginShare(id string) *sharegroup.Change {
 	if g := s.shareGroup(id); g != nil {
 		return g.Begin(s.shareEnv(id))
@@ -65,7 +65,7 @@ func (s *Shard) beginShare(id string) *sharegroup.Change {
 	return sharegroup.New(id).Begin(s.shareEnv(id))
 }
 
-// changeShareGroup proposes a decision that cannot fail.
+// changeShareGroup calls decide(), which cannot fail, and proposes the resulting records for the log.
 func (s *Shard) changeShareGroup(id string, decide func(*sharegroup.Change), st step) {
 	ch := s.beginShare(id)
 	decide(ch)

@@ -41,7 +41,8 @@ func newShareHost(t failer) *shareHost {
 	return h
 }
 
-// store carries the running job out, except for the failing partitions.
+// store applies the running job to the fake share coordinator, and returns the result. The listed partitions
+// get an error instead.
 func (h *shareHost) store(failing ...int32) ShareJobDone {
 	done := ShareJobDone{Job: h.jobs[0]}
 	result := func(k sharestate.Key) *sharestate.Result {
@@ -76,7 +77,8 @@ func (h *shareHost) restart() {
 	h.advance(0)
 }
 
-// heartbeat subscribes to the topic t, and remembers the epoch of the response.
+// heartbeat sends a ShareGroupHeartbeat that subscribes to topic "t", and remembers the member epoch of the
+// response.
 func (h *shareHost) heartbeat(member string, epoch int32) *kmsg.ShareGroupHeartbeatResponse {
 	k := h.ticket("heartbeat")
 	h.do(ShareHeartbeat{Ticket: k, Req: &kmsg.ShareGroupHeartbeatRequest{Version: 1, GroupID: "g", MemberID: member, MemberEpoch: epoch, SubscribedTopicNames: []string{"t"}}})
@@ -200,8 +202,8 @@ func TestShareGroupRefusesOffsetCommits(t *testing.T) {
 	h.expect("transactional", errName(h.shard.checkTxnCommit(req)), "GROUP_ID_NOT_FOUND")
 }
 
-// The record lists a partition as both initializing and initialized. Kafka leaves such a record if it fails
-// while altering an offset.
+// The record lists a partition as both initializing and initialized. Kafka leaves such a record if a failure
+// interrupts its change of a start offset.
 func TestInitializedPartitionIsNotInitializedAgain(t *testing.T) {
 	const topic = "02" + "01000000000000000000000000000000" + "0274" + "0200000000" + "00"
 	key, _ := hex.DecodeString("000f000167")

@@ -53,7 +53,7 @@ type shareJobs struct {
 	lastPause time.Duration // the last pause after a failure, or 0 after a success
 }
 
-// shareWaiter is a request that waits for the running job. One of its functions is called.
+// shareWaiter is a request that waits for the running job. Exactly one of its two callbacks is called.
 type shareWaiter struct {
 	done   func([]sharestate.Result)
 	failed func(*membership.Error)
@@ -86,8 +86,8 @@ func (g *hostedShare) wake(s *Shard, k TimerKey) {
 	}
 }
 
-// afterHeartbeat starts the group's timerCheck unless it is running. recorded means that the heartbeat wrote
-// records. Those may call for a job, so it then also calls proceed.
+// afterHeartbeat starts the group's timerCheck, unless that timer is already running. If the heartbeat wrote
+// records (recorded is true), it also calls g.proceed, because they may require a new job.
 func (g *hostedShare) afterHeartbeat(s *Shard, recorded bool) {
 	if _, scheduled := s.deadlines[g.timer(timerCheck)]; !scheduled {
 		s.setDeadline(g.timer(timerCheck), s.cfg.Share.InitializeRetryMs)
@@ -112,7 +112,7 @@ func (g *hostedShare) start(s *Shard, job sharegroup.Job) {
 	s.act(ShareJob{g.ID, job})
 }
 
-// run starts job, and has w wait for its results. No other job of the group may be running.
+// run starts the job, and registers w to receive its results. The group must have no other job running.
 func (g *hostedShare) run(s *Shard, job sharegroup.Job, w shareWaiter) {
 	if job.Empty() {
 		w.done(nil)

@@ -13,8 +13,8 @@ import (
 	"seedlog/node/meta"
 )
 
-// SharePartitions requests the initialized share-partitions of a group, or with All for those of every
-// group of the shard. The reply is a sorted []sharestate.Key.
+// SharePartitions requests the initialized share-partitions of Group or, if All is set, of every group in the
+// shard. The reply is a sorted []sharestate.Key.
 type SharePartitions struct {
 	Ticket Ticket
 	Group  string
@@ -29,7 +29,8 @@ type ShareAlter struct {
 	Starts []sharegroup.Start
 }
 
-// ShareForget deletes an empty share group's state of some topics. The reply is a [ShareReply].
+// ShareForget deletes the state that an empty share group has for the given topics. The reply is a
+// [ShareReply].
 type ShareForget struct {
 	Ticket Ticket
 	Group  string
@@ -147,7 +148,7 @@ func (c ShareForget) handleShare(s *Shard) {
 	}))
 }
 
-// forget deletes the state of topics. No job may be running.
+// forget deletes the group's state for the given topics. The group must have no job running.
 func (g *hostedShare) forget(s *Shard, topics []meta.UUID, w shareWaiter) {
 	s.changeShareGroup(g.ID, func(ch *sharegroup.Change) { ch.Forget(topics) }, step{
 		done:   func() { g.run(s, sharegroup.Job{Deletes: g.NextJob(s.image()).Deletes}, w) },
@@ -158,7 +159,8 @@ func (g *hostedShare) forget(s *Shard, topics []meta.UUID, w shareWaiter) {
 // hasState reports whether the share coordinator may have state of the group. g may be nil.
 func (g *hostedShare) hasState() bool { return g != nil && (g.jobs.running || len(g.Topics()) > 0) }
 
-// deleteState is the first step of deleting an empty group with state.
+// deleteState deletes the group's state from the share coordinator. That must happen before the group itself
+// is deleted.
 func (g *hostedShare) deleteState(s *Shard, t Ticket) {
 	w := shareWaiter{
 		done:   func([]sharestate.Result) { s.reply(t, DeleteReply{More: true}) },

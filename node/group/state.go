@@ -48,14 +48,15 @@ type protocol struct {
 
 type member struct {
 	id          string
-	instance    *string // static membership
+	instance    *string // the group.instance.id of a static member, or nil
 	clientID    string
 	clientHost  string
 	sessionMs   int32
 	rebalanceMs int32
 	protocols   []protocol // in the member's order of preference
 	assignment  []byte
-	// isNew means that the member has not completed a rebalance, so a parked request does not keep it alive.
+	// isNew means that the member has not completed a rebalance. Its session can then expire even while its
+	// JoinGroup is waiting.
 	isNew bool
 	join  waiter
 	sync  waiter
@@ -78,8 +79,8 @@ func (m *member) offers(ps []protocol) bool {
 	})
 }
 
-// alive reports whether the member is exempt from session expiry: it is not new, and waits for the
-// coordinator.
+// alive reports whether the member is exempt from session expiry: m.isNew is false, and its JoinGroup or
+// SyncGroup is waiting for a response.
 func (m *member) alive() bool { return !m.isNew && (m.join.parked || m.sync.parked) }
 
 type topicPartition struct {
@@ -107,7 +108,7 @@ type group struct {
 	leader       string  // "" if there is no leader
 	stateAtMs    int64   // -1: unknown
 	subscribed   []string
-	subscribedOK bool // the subscriptions could be parsed, and subscribed holds their sorted topics
+	subscribedOK bool // the subscriptions could be parsed, and g.subscribed holds their sorted topics
 
 	offsets map[topicPartition]stored
 	// open counts the pending offsets of each producer with an open transaction.
@@ -115,8 +116,8 @@ type group struct {
 	// deleting holds the sorted offsets that remain while the group is deleted in several batches.
 	deleting []OffsetKey
 	// cores holds the state machine of a consumer, share or streams group, whose classic fields stay empty. It
-	// normally has at most one element. There can be more if the group has changed its type and the log is
-	// compacted while it loads.
+	// normally has at most one element. There can be more if the group has changed its type and compaction runs
+	// while the shard is loading. The last element is the current one.
 	cores []hosted
 	// bytes is the memory charged for the group, without its offsets.
 	bytes int64
@@ -147,7 +148,7 @@ func newGroup(id string) *group {
 	return g
 }
 
-// clear forgets the classic group; offsets stay.
+// clear resets all classic-group state, and keeps the offsets.
 func (g *group) clear() {
 	g.durable, g.generation, g.protocolType, g.protocol, g.leader, g.stateAtMs = nil, 0, "", nil, "", -1
 	g.subscribed, g.subscribedOK = nil, false

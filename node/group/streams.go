@@ -51,7 +51,8 @@ func (g hostedStreams) remove(s *Shard, member string, st step) {
 
 func (hostedStreams) loaded(*Shard) {}
 
-// wake ends the initial delay. If the log refuses the assignment, the next heartbeat computes it.
+// wake ends the initial rebalance delay and proposes the first assignment. If the log rejects its records, the
+// next heartbeat computes the assignment again.
 func (g hostedStreams) wake(s *Shard, _ TimerKey) {
 	ch := g.Begin(s.streamsEnv(g.ID))
 	ch.EndDelay()
@@ -66,8 +67,8 @@ func (s *Shard) streamsEnv(id string) streams.Env {
 	return streams.Env{Image: s.image(), Settings: settings, NowMs: s.now.UnixMs, Delayed: running && settings.InitialRebalanceDelayMs > 0}
 }
 
-// streamsGroupFor finds the group of a heartbeat. A joining member creates it, also in place of a classic
-// group without members.
+// streamsGroupFor returns the streams group that a heartbeat is for. If there is none and the member is
+// joining, it returns a new one, which may replace an empty classic group with the same id.
 func (s *Shard) streamsGroupFor(req *kmsg.StreamsGroupHeartbeatRequest) (*streams.Group, *membership.Error) {
 	if err := streams.CheckHeartbeat(req); err != nil {
 		return nil, err

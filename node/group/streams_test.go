@@ -13,7 +13,8 @@ import (
 
 type subtopology = kmsg.StreamsGroupHeartbeatRequestTopologySubtopology
 
-// streamsHost has the topics t and log with four partitions each, and assigns without delay.
+// streamsHost returns a test host with the topics "t" and "log", of four partitions each. Its streams groups
+// are assigned without delay.
 func streamsHost(t failer, standbys int32) *host {
 	h := consumerHost(t)
 	h.cfg.Streams.InitialRebalanceDelayMs, h.cfg.Streams.AssignmentIntervalMs, h.cfg.Streams.StandbyReplicas = 0, 0, standbys
@@ -46,7 +47,8 @@ func (m *streamThread) request() *kmsg.StreamsGroupHeartbeatRequest {
 	return req
 }
 
-// send returns the error's name, or the epoch, the active and standby tasks, and the status codes.
+// send sends a heartbeat and summarizes the response. The summary is the error's name on failure. Otherwise it
+// has the epoch, the active and standby tasks, and the status codes.
 func (m *streamThread) send(req *kmsg.StreamsGroupHeartbeatRequest) string {
 	m.last = m.h.call(StreamsHeartbeat{Ticket: m.h.ticket("heartbeat"), Req: req}).(StreamsReply)
 	r := m.last.Response
@@ -108,7 +110,7 @@ func TestThreadWaitsForItsOwnProcess(t *testing.T) {
 	for _, m := range []*streamThread{a, b1, a, a, b1} {
 		m.send(m.request())
 	}
-	b2.expect("4 [] []") // b1 holds every task in some role
+	b2.expect("4 [] []") // b2 gets nothing yet: b1, in the same process, has every task as active or standby
 	b1.expect("3 [2] [0 1]")
 	b1.expect("4 [2] [0 1]")
 	b2.expect("4 [3] []")

@@ -18,7 +18,8 @@ func (g *group) syncResponse(m *member, version int16) *kmsg.SyncGroupResponse {
 	return r
 }
 
-// sync stores the leader's assignment and returns each member's part of it.
+// sync handles a SyncGroup. It stores the assignment that the leader sends, and responds to each member with
+// its part.
 func (s *Shard) sync(c Sync) {
 	req := c.Req
 	fail := func(code int16) { s.reply(c.Ticket, syncError(req.Version, code)) }
@@ -74,7 +75,7 @@ func (g *group) checkSync(req *kmsg.SyncGroupRequest) int16 {
 	case req.Generation != g.generation:
 		return codeIllegalGeneration
 	case g.state == PreparingRebalance && g.stateAtMs < 0:
-		return codeRebalanceInProgress // a downgrade may have changed the protocol since the member joined
+		return codeRebalanceInProgress // checked first, since a downgrade from a consumer group may have changed the protocol after the member joined
 	case differ(req.ProtocolType, g.protocolType) || differ(req.Protocol, str(g.protocol)):
 		return codeInconsistent
 	}

@@ -12,7 +12,7 @@ import (
 // still joins.
 func TestMembersOfLongNamesFitIntoARecord(t *testing.T) {
 	long := strings.Repeat("c", textMax)
-	// The second name would be cut within a multi-byte character.
+	// For the second name, the length limit falls inside a multi-byte character.
 	for _, name := range []string{long, long[:textMax-uuidLen-3] + strings.Repeat("ü", 19)} {
 		for _, instance := range []*string{nil, &name} {
 			h := newHost(t, DefaultConfig(), 1)

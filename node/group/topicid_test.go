@@ -6,8 +6,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// An offset committed with one topic id is not returned for another. This happens when a topic is recreated
-// before the offset's tombstone is written.
+// An offset committed with one topic id is not returned for another. The ids can differ when a topic is
+// deleted and recreated before the old offset's tombstone is written.
 func TestOffsetsOfAnotherTopicIDAreNotReturned(t *testing.T) {
 	old, next, none := [16]byte{1}, [16]byte{2}, [16]byte{}
 	for _, c := range []struct {

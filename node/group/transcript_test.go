@@ -12,7 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// go test ./node/group -run Transcripts -update rewrites what testdata/*.txt expects.
+// To regenerate the expected output in testdata/*.txt, run "go test ./node/group -run Transcripts -update".
 var update = flag.Bool("update", false, "rewrite the transcripts in testdata")
 
 // TestTranscripts runs the scripts in testdata. Each unindented line is a step, and the indented lines below

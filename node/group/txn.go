@@ -21,8 +21,8 @@ type Producer struct {
 	Epoch int16
 }
 
-// versionTxnCommitErrors is the first TxnOffsetCommit that knows GROUP_ID_NOT_FOUND and
-// STALE_MEMBER_EPOCH.
+// versionTxnCommitErrors is the first version of TxnOffsetCommit whose response may carry GROUP_ID_NOT_FOUND
+// or STALE_MEMBER_EPOCH.
 const versionTxnCommitErrors = 6
 
 func (s *Shard) txnCommit(c TxnCommit) {
@@ -60,7 +60,7 @@ func (s *Shard) checkTxnCommit(req *kmsg.OffsetCommitRequest) int16 {
 	return codeNone
 }
 
-// plainCommit is the OffsetCommit of the same member and offsets.
+// plainCommit converts a TxnOffsetCommit to an OffsetCommit with the same member and offsets.
 func plainCommit(txn *kmsg.TxnOffsetCommitRequest) *kmsg.OffsetCommitRequest {
 	req := &kmsg.OffsetCommitRequest{Version: 10, Group: txn.Group, Generation: txn.Generation, MemberID: txn.MemberID, InstanceID: txn.InstanceID}
 	for _, t := range txn.Topics {

@@ -13,9 +13,10 @@ import (
 type Field[V any] uint32
 
 const (
-	// OwnReport is in a Fetch request for the metadata log, and in a DescribeLogDirs response.
+	// OwnReport carries the sender's own report. It appears in Fetch requests for the metadata log, and in
+	// DescribeLogDirs responses.
 	OwnReport Field[Report] = 10040
-	// AllReports is in a DescribeQuorum response.
+	// AllReports carries the reports of all nodes, in a DescribeQuorum response.
 	AllReports Field[[]Report] = 10041
 )
 
@@ -23,7 +24,7 @@ const (
 const (
 	// RequestMaxBytes is the largest value that a node decodes.
 	RequestMaxBytes = 64 << 10
-	// ResponseMaxBytes is the largest value that a command decodes.
+	// ResponseMaxBytes is the largest value that the command-line tool decodes.
 	ResponseMaxBytes = 64 << 20
 )
 
@@ -58,7 +59,7 @@ type Condition struct {
 	DurationMs int64  `json:"durationMs"`
 }
 
-// MaxConditions is how many conditions a report lists.
+// MaxConditions is the maximum number of conditions in a Report.
 const MaxConditions = 20
 
 // Report is the state of one node.

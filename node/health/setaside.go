@@ -1,12 +1,13 @@
 package health
 
-// These fields are in DescribeCluster, which brokers and controllers both answer without forwarding.
+// These tagged fields travel in the request and response of DescribeCluster. Brokers and controllers both
+// serve that API themselves, without forwarding it.
 const (
 	SetAsideCommand Field[SetAsideRequest]  = 10042
 	SetAsideResult  Field[SetAsideResponse] = 10042
 )
 
-// SetAsideRequest lists what a node has set aside, or removes one item.
+// SetAsideRequest asks a node to list its set-aside data (see [SetAsideItem]), or to remove one item.
 type SetAsideRequest struct {
 	// Thorough requests a new scan of all log folders.
 	Thorough bool     `json:"thorough,omitempty"`
@@ -28,7 +29,8 @@ type SetAsideResponse struct {
 	Error        string `json:"error,omitempty"`
 }
 
-// SetAsideItem is a file or folder that a node keeps only for an operator.
+// SetAsideItem is a file or folder that a node no longer uses but keeps in case an operator needs it, such as
+// a stray log or a backup.
 type SetAsideItem struct {
 	Node       int32  `json:"node"`
 	LogDir     string `json:"logDir"`
@@ -38,13 +40,13 @@ type SetAsideItem struct {
 	ModifiedMs int64  `json:"modifiedTimestamp"`
 }
 
-// SetAsideTotal sums up items.
+// SetAsideTotal is the number and total size of a list of [SetAsideItem] values.
 type SetAsideTotal struct {
 	Items int   `json:"items"`
 	Bytes int64 `json:"size"`
 }
 
-// Total sums up items.
+// Total returns the number and total size of the items.
 func Total(items []SetAsideItem) SetAsideTotal {
 	total := SetAsideTotal{Items: len(items)}
 	for _, item := range items {

@@ -26,7 +26,7 @@ type Listener struct {
 	self     int32
 
 	order *task.Gate  // serializes MetadataChanged and LogCreated; nil without WithLateLogs
-	image *meta.Image // the latest image; guarded by order
+	image *meta.Image // the latest image; guarded by the gate above
 }
 
 // New returns a listener for the changes of the metadata; self is this broker's id.
@@ -34,15 +34,15 @@ func New(c *coord.Coordinator, replicas *replica.Manager, self int32) *Listener 
 	return &Listener{c: c, replicas: replicas, self: self}
 }
 
-// WithLateLogs enables LogCreated, and returns the listener.
+// WithLateLogs prepares the listener for calls of [Listener.LogCreated], and returns it.
 func (h *Listener) WithLateLogs(rt task.Runtime) *Listener {
 	h.order, h.image = new(task.Gate), meta.Empty()
 	h.order.Init(rt, "hosted.Listener")
 	return h
 }
 
-// LogCreated starts the shard of a partition whose log was created after its metadata came, for
-// example because the disk was full.
+// LogCreated starts the shard of a partition whose log has just been created. It is for logs that could not be
+// created when the partition's metadata arrived, for example because the disk was full.
 func (h *Listener) LogCreated(t *task.T, k replica.Key) {
 	h.order.Enter(t)
 	defer h.order.Leave(t)
@@ -63,7 +63,7 @@ func (h *Listener) WithShareState(c *coord.ShareCoordinator) *Listener {
 	return h
 }
 
-// owner returns the coordinator whose state is in a topic, or nil.
+// owner returns the coordinator that stores its state in the given topic, or nil.
 func (h *Listener) owner(topic string) shards {
 	switch {
 	case topic == coord.Topic:
@@ -107,7 +107,7 @@ func (h *Listener) MetadataChanged(t *task.T, d *meta.Delta) {
 	}
 }
 
-// follow applies a change of a coordinator's topic.
+// follow starts and stops c's shards according to td, a metadata change of c's internal topic.
 func (h *Listener) follow(c shards, td *meta.TopicDelta) {
 	if td.New == nil {
 		for i, p := range td.Old.Partitions {
@@ -196,7 +196,7 @@ func (l *partitionLog) Prune(t *task.T, below int64) error {
 		return err
 	}
 	_, err := l.p.Log().DeleteRecords(t, below)
-	l.m.Purgatory().Check(&l.p.Appended) // fetch sessions report the new log start offset
+	l.m.Purgatory().Check(&l.p.Appended) // wake fetches, so that they report the new log start offset
 	return err
 }
 
@@ -245,7 +245,8 @@ func (w *watcher) Ready() bool {
 // Complete implements replica.Operation.
 func (w *watcher) Complete(bool) { w.wake() }
 
-// AwaitsRepair reports whether loading can succeed once the replica has been repaired.
+// AwaitsRepair reports whether the shard should wait for this replica to be repaired and then retry loading.
+// readErr is the error of the shard's last read, or nil.
 func (l *partitionLog) AwaitsRepair(readErr error) bool {
 	return l.p.Repairing() || errors.Is(readErr, storage.ErrCorrupt)
 }

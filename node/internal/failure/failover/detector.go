@@ -23,13 +23,13 @@ import (
 )
 
 const (
-	// The pause between connections doubles from redialMin to redialMax while they fail or end early.
+	// While connections fail or end early, the pause before the next dial doubles from redialMin up to redialMax.
 	redialMin = 5 * time.Millisecond
 	redialMax = 5 * time.Second
 	// reportEvery is how often a refused connection is retried and reported again, in case this controller has
 	// become active.
 	reportEvery = 50 * time.Millisecond
-	// dialTimeout is short because a stopping node waits for a dial.
+	// dialTimeout is short because a node that is stopping must wait for any dial in progress.
 	dialTimeout = time.Second
 )
 
@@ -37,11 +37,12 @@ const (
 type Env struct {
 	Net  net.Network
 	Self int32
-	// Listener names the endpoint to connect to. A broker without it is watched on its first one.
+	// Listener names the broker listener to connect to. If a broker has no listener of that name, its first
+	// listener is used.
 	Listener string
 	// SessionTimeout is how long refused connections keep being reported.
 	SessionTimeout time.Duration
-	// Report must not wait.
+	// Report is called when a broker appears to be dead. It must not block.
 	Report func(controller.Refusal)
 }
 
@@ -68,7 +69,7 @@ func (d *Detector) MetadataChanged(_ *task.T, delta *meta.Delta) {
 	}
 }
 
-// Run starts and ends watches until t's group stops.
+// Run keeps one watch running for each unfenced broker, until t's task group stops.
 func (d *Detector) Run(t *task.T) {
 	watches := map[int32]*watch{}
 	for {
@@ -130,7 +131,8 @@ func (w *watch) run(t *task.T) {
 	}
 }
 
-// awaitClose waits until the connection or the watch ends. A broker sends nothing without a request.
+// awaitClose waits until the connection closes or the watch ends. The read blocks until then, because a broker
+// sends nothing without a request.
 func (w *watch) awaitClose(t *task.T, conn net.Conn) {
 	if w.setConn(conn) {
 		var b [1]byte
@@ -139,7 +141,7 @@ func (w *watch) awaitClose(t *task.T, conn net.Conn) {
 	conn.Close()
 }
 
-// setConn records the connection that end must close, and reports whether the watch goes on.
+// setConn stores conn so that watch.end can close it. It returns false if the watch has already ended.
 func (w *watch) setConn(conn net.Conn) bool {
 	w.mu.Lock()
 	defer w.mu.Unlock()

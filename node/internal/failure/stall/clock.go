@@ -25,16 +25,18 @@ type Clock struct {
 	stopsAt clock.Instant // in real time
 }
 
-// NewClock returns a clock that starts at the real time, for timers of about the given timeout.
+// NewClock returns a clock whose initial reading equals the given real time. timeout is the typical length of
+// the timers that will run on it.
 func NewClock(real clock.Instant, timeout time.Duration) Clock {
 	limit := min(max(timeout/4, time.Millisecond), limitMax)
 	return Clock{limit: limit, stopsAt: real.Add(limit)}
 }
 
-// At converts a real time to this clock. For a time before the last stall, the result is too early.
+// At converts a real time to this clock's time. It subtracts all stalls so far, so the result is too early for
+// a time before the last stall.
 func (c *Clock) At(real clock.Instant) clock.Instant { return min(real, c.stopsAt).Add(-c.lost) }
 
-// Progress notes that the task is able to serve, and returns the time.
+// Progress records that the task is not stalled at the given real time, and returns the clock's reading.
 func (c *Clock) Progress(real clock.Instant) clock.Instant {
 	c.lost += max(real.Sub(c.stopsAt), 0)
 	c.stopsAt = real.Add(c.limit)
@@ -62,8 +64,8 @@ func (c *Clock) Idle(real, deadline clock.Instant) (wake clock.Instant) {
 	return wake
 }
 
-// Reaches returns the real time at which the clock reaches a deadline without further progress, or
-// Never if it stops first.
+// Reaches returns the real time at which the clock will reach the deadline if Progress is not called again. It
+// returns clock.Never if the clock would stop before then.
 func (c *Clock) Reaches(deadline clock.Instant) (real clock.Instant) {
 	if real = deadline.Add(c.lost); real > c.stopsAt {
 		return clock.Never

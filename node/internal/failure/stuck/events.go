@@ -11,10 +11,11 @@ import (
 	"seedlog/node/health"
 )
 
-// textMaxBytes bounds each text of a condition.
+// textMaxBytes bounds the length of each string in a health.Condition.
 const textMaxBytes = 1024
 
-// describe reads a failure from an event's fields. byClient says that it is about a client's connection.
+// describe builds a Condition from an event's fields. byClient is true if the event concerns a client's
+// connection.
 func describe(e event.Event) (c health.Condition, byClient bool) {
 	var fields event.Fields
 	e.Fields(&fields)

@@ -36,15 +36,15 @@ type received struct {
 	at        clock.Instant
 }
 
-// NewExchange returns an Exchange. own returns the node's own report.
+// NewExchange returns an Exchange. The function argument returns this node's current report.
 func NewExchange(rt task.Runtime, own func() health.Report) *Exchange {
 	x := &Exchange{rt: rt, own: own}
 	x.mu.Init(rt, "stuck.Exchange")
 	return x
 }
 
-// Send adds the node's report to a Fetch request if it is due. An empty report is sent only once, to withdraw
-// the previous one.
+// Send adds the node's report to the tags of a Fetch request, if it is time for another report. An empty
+// report is sent only once, to withdraw the previous one.
 func (x *Exchange) Send(tags *kmsg.Tags) {
 	now := x.rt.Now()
 	x.mu.Lock()
@@ -79,7 +79,7 @@ func (x *Exchange) Receive(req *kmsg.FetchRequest) {
 	}
 }
 
-// AttachOwn adds the node's report to a response, unless it is empty.
+// AttachOwn adds the node's report to the tags of a response. It omits an empty report.
 func (x *Exchange) AttachOwn(tags *kmsg.Tags) {
 	if x == nil {
 		return
@@ -89,7 +89,8 @@ func (x *Exchange) AttachOwn(tags *kmsg.Tags) {
 	}
 }
 
-// AttachAll adds the reports of this node and of those that fetch from it to a response.
+// AttachAll adds to the tags of a response this node's report, and those of the nodes that fetch the metadata
+// log from it.
 func (x *Exchange) AttachAll(tags *kmsg.Tags) {
 	if x == nil {
 		return

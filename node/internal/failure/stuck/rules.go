@@ -7,7 +7,7 @@ import (
 	"seedlog/node/partition"
 )
 
-// counting says which events of a kind are failed attempts.
+// counting selects which events of a given name count as failed attempts.
 type counting uint8
 
 const (
@@ -16,7 +16,8 @@ const (
 	never // no event counts, but Repeat, Hold and probes may still report the failure
 )
 
-// rule adjusts how a kind of event is judged. Zero fields take the defaults in table.go.
+// rule sets when events of one name are reported as a stuck condition, and when that ends. Zero fields take
+// the defaults in table.go.
 type rule struct {
 	counting counting
 	attempts int
@@ -55,7 +56,7 @@ func ruleFor(kind string) rule {
 	case "dir-full", "ballast-released", "hand-over-requested", "log-damaged", "broker-isolated", "disk-stalled", "peer-unreachable":
 		return rule{counting: never}
 
-	// These are normal steps, unless they run in a loop.
+	// These events are normal, and indicate a problem only if they keep repeating.
 	case "log-diverged", "empty-epoch-diverged", "log-out-of-range", "copy-diverged":
 		return rule{counting: always, attempts: 10, silence: minSilence, remedy: checkReplica}
 	case "quorum-diverged", "quorum-voter-updated", "quorum-quorum-lost":
@@ -112,8 +113,8 @@ func ruleFor(kind string) rule {
 	return rule{}
 }
 
-// endedBy returns the kinds of failure that are over once an event called name occurs for the same subject,
-// such as the same partition.
+// endedBy returns the kinds of failure that an event with the given name ends. It ends only those with the
+// same subject, such as the same partition.
 func endedBy(name string) []string {
 	switch name {
 	case "leader-began", "follower-began":

@@ -18,7 +18,7 @@ import (
 	"seedlog/sim/trace"
 )
 
-// failure is a warning of any name about a partition.
+// failure is a test event at level Warn about one partition. The test chooses its name.
 type failure struct {
 	name  string
 	index int

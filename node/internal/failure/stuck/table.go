@@ -10,15 +10,15 @@ import (
 )
 
 const (
-	// stuckAfter is how long a failure must last to be reported. A failover with the default session timeout takes
-	// less.
+	// stuckAfter is how long a failure must last to be reported. It is longer than a failover with the default
+	// session timeout, so an ordinary failover is not reported.
 	stuckAfter = 15 * time.Second
-	// minAttempts is how many attempts must fail before a failure is reported. Failures within the duration burst
-	// count as one.
+	// minAttempts is how many attempts must fail before a failure is reported. Attempts that fail within one
+	// second (the constant burst) count as one.
 	minAttempts = 3
 	burst       = time.Second
-	// A failure is over when no attempt has failed for three times the longest gap between its failed attempts.
-	// That time is clamped to [minSilence, maxSilence].
+	// A failure is over after a quiet period in which no attempt fails. That period is three times the longest gap
+	// between its failed attempts so far, clamped to [minSilence, maxSilence].
 	minSilence = 10 * time.Second
 	maxSilence = 75 * time.Second
 	// maxSubjects bounds the entries of one kind. The kinds are the names of events, so they are few.

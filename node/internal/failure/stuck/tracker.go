@@ -37,7 +37,7 @@ type Tracker struct {
 	table table
 }
 
-// NewTracker returns a Tracker in front of next.
+// NewTracker returns a Tracker that forwards all events to the given sink.
 func NewTracker(rt task.Runtime, next event.Sink) *Tracker {
 	k := &Tracker{rt: rt, next: next, table: newTable(task.Knob(rt, "stuck-after", time.Second, stuckAfter))}
 	k.mu.Init(rt, "stuck.Tracker")
@@ -62,7 +62,8 @@ func Repeat(sink event.Sink, e event.Event) {
 	}
 }
 
-// Pass logs a failure without counting it. It is for first attempts that routinely fail by the thousand.
+// Pass logs a failure without counting it toward a stuck condition. It is for operations whose first attempts
+// routinely fail in large numbers.
 func Pass(sink event.Sink, e event.Event) {
 	if k, ok := sink.(*Tracker); ok {
 		sink = k.next

@@ -21,7 +21,7 @@ type DiskCalls struct {
 // DiskCall is a call in progress.
 type DiskCall struct{ running *task.Int64 }
 
-// Begin counts a call until its End.
+// Begin records the start of a disk call. The caller must call End on the result when the disk call returns.
 func (c *DiskCalls) Begin(t *task.T) DiskCall {
 	if c == nil {
 		return DiskCall{}

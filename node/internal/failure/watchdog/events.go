@@ -6,7 +6,7 @@ import (
 	"seedlog/node/event"
 )
 
-// change is the beginning or the end of a partial failure.
+// change is the event for the beginning or the end of a partial failure.
 type change struct {
 	begins, ends string // the names of the events
 	impaired     bool

@@ -9,7 +9,8 @@ import (
 	"seedlog/node/peer"
 )
 
-// probeWhileNeeded probes a broker at every other tick.
+// probeWhileNeeded probes a broker repeatedly, with pauses of two ticks, for as long as view.needsProbe is
+// true.
 func (w *Watchdog) probeWhileNeeded(t *task.T, client *peer.Client, broker int32) {
 	defer client.Close()
 	for needed := true; needed; {

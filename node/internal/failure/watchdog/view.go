@@ -6,7 +6,8 @@ import (
 	"seedlog/node/partition"
 )
 
-// Times are counted in ticks, so that a pause of this process does not make a peer look silent.
+// Times are counted in ticks of the watchdog's loop. No ticks occur while this process is paused, so a pause
+// does not make a peer look silent.
 const (
 	// timeoutTicks is the number of ticks in partial.failure.timeout.ms.
 	timeoutTicks = 10
@@ -48,12 +49,12 @@ type link struct {
 // view turns observations into a Status. It does no I/O.
 type view struct {
 	sessionTicks     int // broker.session.timeout.ms
-	heartbeatTicks   int // the most ticks between two punctual heartbeats
+	heartbeatTicks   int // the longest expected gap between two heartbeat responses
 	controllerSilent int
 	fenced           bool // a peer has reported this broker as fenced since the controller's last response
 
-	diskBusy int // ticks for which one call has run
-	diskHold int // ticks for which a stall is still reported
+	diskBusy int // ticks for which a disk call has been running without returning
+	diskHold int // remaining ticks for which a disk stall is reported, even if it has ended
 
 	links map[int32]*link
 	peers []partition.Member // the other unfenced brokers
@@ -77,7 +78,9 @@ func (v *view) ended(broker int32, o outcome) {
 	v.fenced = v.fenced || o == answeredFenced
 }
 
-// controllerAnswered records an accepted heartbeat. After an outage, it gives all links time to recover too.
+// controllerAnswered records that the controller accepted a heartbeat. If the controller had been unreachable,
+// the links to other brokers may be recovering too. So it caps their link.silent, which gives them time to
+// respond before they are reported.
 func (v *view) controllerAnswered() {
 	if v.missesController() {
 		for _, p := range v.peers {
@@ -139,7 +142,7 @@ func (v *view) status() (s Status) {
 	s.Isolated = v.controllerSilent > v.sessionTicks && (alone || v.fenced)
 	s.DiskStalled = v.diskHold > 0
 	s.Withdrawn = s.Isolated || v.diskBusy >= timeoutTicks && len(v.peers) > 0
-	if v.missesController() { // Unreachable would reach the controller only once the network has healed, and be stale
+	if v.missesController() { // report no peers: the list would reach the controller only after the network heals, and be stale by then
 		s.Unreachable = nil
 	}
 	return s

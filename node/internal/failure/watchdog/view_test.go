@@ -12,7 +12,8 @@ var others = []partition.Member{{ID: 2, BrokerEpoch: 20}, {ID: 3, BrokerEpoch: 3
 
 func newView() *view { return &view{sessionTicks: 18, links: map[int32]*link{}} }
 
-// pass advances the view by ticks. outcomes are the results of probing brokers 2 and 3.
+// pass advances the view by the given number of ticks. If controller is true, the controller accepts a
+// heartbeat at each tick. The outcomes are the results of probing brokers 2 and 3.
 func (v *view) pass(ticks int, controller bool, outcomes ...outcome) Status {
 	for range ticks {
 		if controller {

@@ -38,7 +38,7 @@ type Env struct {
 	Changed func(before, after Status)
 }
 
-// Watchdog watches one broker. A nil Watchdog notices nothing.
+// Watchdog detects the partial failures of the local broker. A nil Watchdog is valid, and detects nothing.
 type Watchdog struct {
 	env    Env
 	tick   time.Duration
@@ -119,7 +119,7 @@ func (w *Watchdog) ControllerAnswered() {
 	w.view.controllerAnswered()
 }
 
-// Run watches until t's group stops.
+// Run updates the Status at each tick, until t's task group stops.
 func (w *Watchdog) Run(t *task.T) {
 	for t.Sleep(t.Now().Add(w.tick)) {
 		peers, diskProgress := w.peers(), w.env.DiskCalls.advance()

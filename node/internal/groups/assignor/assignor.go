@@ -21,8 +21,8 @@ type Member struct {
 	Previous []Partition
 }
 
-// Range gives the subscribers of each topic consecutive ranges, in the order of the members. Topics
-// with equal partition counts and subscribers are therefore co-partitioned.
+// Range divides each topic's partitions into consecutive ranges, one for each subscriber. Earlier members get
+// earlier ranges. Topics with the same partition count and the same subscribers are therefore co-partitioned.
 func Range(partitions []int32, members []Member) [][]Partition {
 	out := make([][]Partition, len(members))
 	left := subscriberCounts(len(partitions), members)

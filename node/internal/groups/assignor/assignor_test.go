@@ -8,7 +8,8 @@ import (
 	"pgregory.net/rapid"
 )
 
-// The example of Kafka's range assignor: earlier members get the remainders.
+// This is the example from Kafka's range assignor. If partitions do not divide evenly, earlier members get the
+// extra ones.
 func TestRange(t *testing.T) {
 	both := Member{Topics: []int{0, 1}}
 	got := fmt.Sprint(Range([]int32{3, 3}, []Member{both, both}))
@@ -74,7 +75,8 @@ func TestAssignmentsAreCompleteBalancedAndSticky(t *testing.T) {
 	})
 }
 
-// BenchmarkUniform spreads 100,000 partitions of 100 topics from one member over 1,000.
+// BenchmarkUniform rebalances a group that grows from 1 member to 1,000. It has 100 topics of 1,000 partitions
+// each.
 func BenchmarkUniform(b *testing.B) {
 	sizes := slices.Repeat([]int32{1000}, 100)
 	var m Member

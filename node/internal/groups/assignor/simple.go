@@ -6,15 +6,16 @@ import (
 	"slices"
 )
 
-// Simple is the assignor of share groups (KIP-932), where a partition may have several members.
+// Simple is the assignor of share groups (KIP-932), where a partition may be assigned to several members.
 //
-// Topics with the same subscribers form a pool. Each partition of a pool goes to as few members as it
-// takes to give every member a partition, and the members' counts differ by at most one. As much of the
-// previous assignment is kept as that allows.
+// Topics with the same subscribers form a pool. Within a pool, each partition is shared by just enough members
+// for every member to get a partition. The members' partition counts differ by at most one. Subject to these
+// rules, as much as possible of the previous assignment is kept.
 func Simple(partitions []int32, members []Member) [][]Partition {
 	out := make([][]Partition, len(members))
 	for _, p := range pools(partitions, members) {
-		// Members with few partitions from other pools come first, so they get the remainder.
+		// Put the members with the fewest partitions from other pools first. They then get the extra partitions if
+		// this pool does not divide evenly.
 		slices.SortStableFunc(p.members, func(a, b int) int { return cmp.Compare(len(out[a]), len(out[b])) })
 		for i, held := range p.assign(members) {
 			out[p.members[i]] = append(out[p.members[i]], held...)
@@ -29,7 +30,7 @@ type pool struct {
 	partitions []Partition
 
 	open map[Partition]int // how many more members each partition needs
-	held [][]Partition     // in the order of members
+	held [][]Partition     // held[i] is the assignment of members[i] so far
 }
 
 func pools(partitions []int32, members []Member) (list []*pool) {
@@ -80,7 +81,8 @@ func (p *pool) assign(members []Member) [][]Partition {
 	return p.held
 }
 
-// keep gives a member its previous partitions up to limit, and reports whether it has reached the limit.
+// keep gives member i its previous partitions back, until it holds as many as the limit allows. It reports
+// whether the member has reached the limit.
 func (p *pool) keep(i int, previous []Partition, limit int) bool {
 	has := make(map[Partition]bool, len(p.held[i]))
 	for _, part := range p.held[i] {
@@ -94,7 +96,8 @@ func (p *pool) keep(i int, previous []Partition, limit int) bool {
 	return len(p.held[i]) == limit
 }
 
-// fill assigns the open partitions round-robin to the members that have fewer than limit.
+// fill assigns the partitions that still need members, round-robin, to the members whose partition count is
+// below the limit.
 func (p *pool) fill(limit int) {
 	next := 0
 	for _, part := range p.partitions {

@@ -36,11 +36,12 @@ type Thread struct {
 	State []State
 }
 
-// Sticky assigns the tasks of a streams group (KIP-1071), in the order of the threads.
+// Sticky assigns the tasks of a streams group (KIP-1071). Element i of the result is the assignment of
+// threads[i].
 //
-// The numbers of active tasks differ by at most one. Within that limit a task stays where it is, or else
-// goes to a thread that has its state. Each stateful task gets up to the given number of standby tasks, all
-// in different processes.
+// The threads' numbers of active tasks differ by at most one. Subject to that, a task stays on its previous
+// thread, or else moves to a thread that has its state. Each stateful task gets up to the given number of
+// standby tasks, all in different processes.
 func Sticky(subtopologies []Subtopology, threads []Thread, standbys int) []Tasks {
 	if len(threads) == 0 {
 		return nil
@@ -61,7 +62,7 @@ func Sticky(subtopologies []Subtopology, threads []Thread, standbys int) []Tasks
 	return s.out
 }
 
-// sticky is one run of the assignor. Threads are known by their indexes.
+// sticky is the state of one call of [Sticky]. It identifies threads by their index in the input.
 type sticky struct {
 	threads []Thread
 	out     []Tasks
@@ -129,7 +130,7 @@ func (s *sticky) fits(t Task, thread int) bool {
 }
 
 func (s *sticky) assignActive(all []Task) {
-	// A thread that must give tasks up keeps some of every subtopology.
+	// Interleave the subtopologies, so that a thread that must give up tasks keeps some of each.
 	mixed := slices.Clone(all)
 	slices.SortStableFunc(mixed, func(a, b Task) int { return cmp.Compare(a.Partition, b.Partition) })
 	q := newQuota(len(all), len(s.threads))
@@ -162,13 +163,13 @@ func (s *sticky) assignStandby(stateful []Task, standbys, active int) {
 	s.spread(stateful, 1+standbys)
 }
 
-// quota divides tasks evenly. each is the count per thread, and extra is how many threads get one more.
+// quota divides tasks evenly. Every thread gets quota.each tasks, and quota.extra threads get one more.
 type quota struct{ each, extra int }
 
 func newQuota(tasks, threads int) *quota { return &quota{tasks / threads, tasks % threads} }
 
-// take reports whether a thread that already has load tasks may get another. If that one exceeds q.each, it
-// uses up one of q.extra.
+// take reports whether a thread may get another task, given the number that it already has. A task beyond
+// q.each uses up one of q.extra.
 func (q *quota) take(load int) bool {
 	if load == q.each && q.extra > 0 {
 		q.extra--

@@ -58,7 +58,8 @@ func TestStickyIsCompleteBalancedAndMovesLittle(t *testing.T) {
 		for i := range threads {
 			threads[i].Tasks = out[i]
 		}
-		// When a thread joins, the others only give active tasks up. When one leaves, they keep theirs.
+		// When a thread joins, the other threads can lose active tasks but must not gain any. When a thread leaves,
+		// the others must keep all of theirs.
 		grown := append(slices.Clone(threads), Thread{Process: "new"})
 		for _, next := range [][]Thread{threads, grown, threads[min(1, len(threads)-1):]} {
 			out := Sticky(subtopologies, next, standbys)

@@ -6,9 +6,9 @@ import (
 	"sort"
 )
 
-// Uniform balances the number of partitions per member and keeps as much of the previous assignment
-// as that allows. In the result, no member has two partitions more than another member that could
-// take one of them.
+// Uniform balances the number of partitions per member, and keeps as much of the previous assignment as that
+// allows. In the result, member A has at most one partition more than member B whenever B subscribes to the
+// topic of one of A's partitions.
 func Uniform(partitions []int32, members []Member) [][]Partition {
 	kept := map[Partition]bool{}
 	shares := make([]*share, len(members))
@@ -59,8 +59,8 @@ func scarcestFirst(subscribers []int32) (topics []int) {
 type share struct {
 	topics []int
 	held   map[int][]int32
-	// queue lists the topics of held. They give up partitions in turn, so that a new member gets
-	// a part of each topic and not all of one.
+	// queue lists the topics in share.held. Partitions are taken from these topics in rotation, so that a new
+	// member gets a part of each topic rather than all of one.
 	queue []int
 	load  int
 }

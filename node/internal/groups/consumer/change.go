@@ -9,11 +9,12 @@ import (
 // Env is what a decision depends on besides the group.
 type Env struct {
 	Image    *meta.Image
-	Settings config.ConsumerGroups // with the group's own overrides
+	Settings config.ConsumerGroups // the broker's settings, with the group's overrides applied
 	NowMs    int64
 }
 
-// Change is one decision about a group.
+// Change collects the records that result from handling one request or timeout for a group. See
+// [membership.Change].
 type Change struct {
 	*Group
 	*membership.Change[*Subscription, partition]

@@ -1,7 +1,8 @@
 package consumer
 
-// Members of the classic protocol in a consumer group. The member epoch serves as their generation,
-// and each JoinGroup is one step of reconciliation. None of them is the leader.
+// This file handles the members of a consumer group that use the classic protocol. The member epoch serves as
+// their generation, and each JoinGroup is one step of reconciliation. No such member is made the group leader,
+// because the broker computes the assignment.
 
 import (
 	"slices"
@@ -44,7 +45,8 @@ func (m *Subscription) readEmbedded(image *meta.Image) (owned partitions, ok boo
 	return owned, true
 }
 
-// encodeAssignment encodes partitions in the version of the member's subscription.
+// encodeAssignment encodes ps as a classic assignment, using the same format version as the member's
+// subscription.
 func (m *Subscription) encodeAssignment(image *meta.Image, ps partitions) []byte {
 	sub, _ := m.embedded()
 	a := kmsg.ConsumerMemberAssignment{Version: min(sub.Version, embeddedVersionMax)}
@@ -121,8 +123,8 @@ func (g *Group) SyncClassic(image *meta.Image, req *kmsg.SyncGroupRequest) (assi
 	return sub.encodeAssignment(image, m.Assigned), 0
 }
 
-// HeartbeatClassic reports whether a classic member must join again. It also keeps the target up to
-// date, because the group may have no member of the new protocol whose heartbeats would.
+// HeartbeatClassic reports whether a classic member must join again. It also keeps the target assignment up to
+// date. The heartbeats of KIP-848 members normally do that, but the group may have none.
 func (c *Change) HeartbeatClassic(id string) (rejoin bool) {
 	c.refresh(false)
 	if c.AssignmentDue(c.env.Settings.AssignmentIntervalMs) {
@@ -133,7 +135,8 @@ func (c *Change) HeartbeatClassic(id string) (rejoin bool) {
 	return m.Epoch < c.TargetEpoch.AssignmentEpoch || m.State == membership.Unrevoked || m.State == membership.Unreleased && !c.Targets[id].Any(blocked)
 }
 
-// Leaver finds the member, of either protocol, that an entry of a LeaveGroup names.
+// Leaver returns the ID of the member that one entry of a LeaveGroup request refers to. The member may use
+// either protocol.
 func (g *Group) Leaver(who kmsg.LeaveGroupRequestMember) (id string, code int16) {
 	if id = who.MemberID; id == "" {
 		id = g.HolderOf(who.InstanceID)

@@ -9,7 +9,7 @@ import (
 	"seedlog/node/internal/groups/membership"
 )
 
-// current is a member's progress towards its target.
+// current is a member's current assignment and epoch, which move step by step towards its target assignment.
 type current = membership.Progress[partition]
 
 // Group is one consumer group.
@@ -26,7 +26,8 @@ type Group struct {
 	protocols membership.Counts[string] // how many classic members support each protocol
 	classic   int
 
-	// checked is one past the metadata offset at which the group was last found up to date, or 0.
+	// checked is 1 + the offset of the metadata image against which Change.refresh last found nothing to update,
+	// or 0 if a check is needed.
 	checked int64
 	// viewers is keyed by regular expression. It is not persisted.
 	viewers map[string]viewer

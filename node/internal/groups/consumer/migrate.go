@@ -17,8 +17,8 @@ type ClassicMember struct {
 	Assignment   []byte
 }
 
-// Create writes the first records of a group. generation and members are those of the classic
-// group that it replaces, if any.
+// Create writes the first records of a consumer group. If it replaces a classic group, the arguments are that
+// group's generation and members.
 func (c *Change) Create(generation int32, members []ClassicMember) *membership.Error {
 	epoch := max(generation, 1)
 	c.Put(typeEpoch, "", &epochValue{Epoch: epoch})
@@ -64,8 +64,9 @@ func (c *Change) Create(generation int32, members []ClassicMember) *membership.E
 	return nil
 }
 
-// AsClassic returns the record of the classic group that can replace this one, or nil if a member
-// uses the new protocol or there is no member. The record has no state timestamp.
+// AsClassic returns the metadata record of an equivalent classic group, for a downgrade. It returns nil if the
+// group is empty or has a KIP-848 member. The record has no state timestamp, which marks it as the result of a
+// downgrade.
 func (c *Change) AsClassic() *kmsg.GroupMetadataValue {
 	if c.classic == 0 || c.classic < c.Size() {
 		return nil

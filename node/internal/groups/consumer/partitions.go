@@ -20,7 +20,7 @@ func byTopicWithEpochs(ps partitions) []membership.TopicPartitions {
 	return topics
 }
 
-// addNamed adds those partitions of a topic that exist.
+// addNamed adds the given partitions of the named topic to ps, skipping those that do not exist.
 func addNamed(ps partitions, image *meta.Image, name string, indexes []int32) {
 	topic := image.Topic(name)
 	for _, index := range indexes {

@@ -6,8 +6,8 @@ import (
 	"seedlog/node/internal/groups/membership"
 )
 
-// update stores a member's subscription and moves the member one step towards its target. owned is the
-// partitions that the member reports, or nil if it omits them.
+// update stores a member's subscription and moves the member one step towards its target assignment. The last
+// argument is the set of partitions that the member says it owns, or nil if its request omits them.
 func (c *Change) update(id string, sub *Subscription, owned partitions) {
 	old, assignor := c.subscriptionOf(id), c.preferredAssignor(c.env.Settings)
 	c.Put(typeMember, id, sub)

@@ -6,7 +6,7 @@ import "seedlog/node/internal/groups/membership"
 // has version 0 and is flexible.
 const (
 	typeEpoch             = 3  // ConsumerGroupMetadata
-	typePartitionMetadata = 4  // written by Kafka 4.0; only ever deleted here
+	typePartitionMetadata = 4  // written by Kafka 4.0; Seedlog writes only tombstones for it
 	typeMember            = 5  // ConsumerGroupMemberMetadata
 	typeTargetEpoch       = 6  // ConsumerGroupTargetAssignmentMetadata
 	typeTarget            = 7  // ConsumerGroupTargetAssignmentMember

@@ -53,7 +53,7 @@ func (c *Change) resolveRegexes() bool {
 		}
 		re, err := compile(expr)
 		if err != nil {
-			continue // Kafka accepted this expression; keep its last result
+			continue // Kafka stored this expression, but it does not compile here; keep its recorded matches
 		}
 		var topics []string
 		for t := range c.env.Image.Topics() {
@@ -68,8 +68,9 @@ func (c *Change) resolveRegexes() bool {
 	return len(c.Outcome.Records) > before
 }
 
-// viewer is the member whose ACLs decide which topics an expression matches. It keeps that role
-// while it subscribes, or members with different ACLs would cause a rebalance with each heartbeat.
+// viewer is the member whose ACLs decide which topics a regular expression matches. The member keeps that role
+// for as long as it subscribes to the expression. Otherwise members with different ACLs would cause a
+// rebalance with each heartbeat.
 type viewer struct {
 	member  string
 	subject acl.Subject

@@ -10,7 +10,8 @@ import (
 	"seedlog/node/meta"
 )
 
-// refresh raises the group epoch if the subscriptions have changed or the subscribed topics have.
+// refresh raises the group epoch if the metadata of the subscribed topics has changed, or if the argument is
+// true, which means that the members or their subscriptions have changed.
 func (c *Change) refresh(changed bool) {
 	if !changed && c.checked == c.env.Image.Offset+1 {
 		return
@@ -47,7 +48,8 @@ func (c *Change) subscribedTopics() []*meta.Topic {
 	return membership.ExistingTopics(c.env.Image, membership.SortedKeys(c.topics))
 }
 
-// preferredAssignor is the configured assignor that most members ask for; the first wins a tie.
+// preferredAssignor returns the configured assignor that the most members ask for. A tie goes to the one
+// listed first in settings.Assignors.
 func (g *Group) preferredAssignor(settings config.ConsumerGroups) (best string) {
 	for _, name := range config.SplitList(settings.Assignors) {
 		if best == "" || g.assignors[name] > g.assignors[best] {
@@ -93,7 +95,8 @@ func (c *Change) assign() {
 	c.Assigned()
 }
 
-// assignmentOrder puts static members first, by instance id, so that a restart keeps their ranges.
+// assignmentOrder returns the member IDs in the order in which the assignor sees them. Static members come
+// first, sorted by instance id, so that the range assignor gives them the same partitions after they restart.
 func (g *Group) assignmentOrder() []string {
 	ids := g.MemberIDs()
 	slices.SortStableFunc(ids, func(a, b string) int {

@@ -12,7 +12,7 @@ import (
 const (
 	EpochJoin        = 0
 	EpochLeave       = -1
-	EpochStaticLeave = -2 // the instance will come back within its session
+	EpochStaticLeave = -2 // a static member leaves, intending to return before its session expires
 )
 
 // Blank reports whether a nullable string is present, but empty or all white space.
@@ -21,8 +21,8 @@ func Blank(s *string) bool { return s != nil && strings.TrimSpace(*s) == "" }
 // TooLong reports whether a string is too long for a record.
 func TooLong(s string) bool { return len(s) > math.MaxInt16 }
 
-// Admit checks that a joining member may join, or validates the epoch of a known member. owned is the
-// assignment that the member reports, or nil if it omits it.
+// Admit checks that a new member may join, or validates the epoch of a known member. The argument owned is the
+// assignment that the member reports, or nil if its request omits it.
 func (c *Change[M, K]) Admit(id string, instance *string, epoch int32, owned Set[K], maxSize int32) *Error {
 	if epoch != EpochJoin {
 		return cmp.Or(c.g.Identify(id, instance), c.g.checkEpoch(id, epoch, owned))
@@ -46,7 +46,7 @@ func (g *Group[M, K]) CheckSize(id string, maxSize int32) *Error {
 	return nil
 }
 
-// Identify checks that a member exists and holds the instance id that it names.
+// Identify checks that the member exists and, if an instance id is given, that it belongs to this member.
 func (g *Group[M, K]) Identify(id string, instance *string) *Error {
 	switch holder := g.HolderOf(instance); {
 	case instance != nil && holder == "":
@@ -59,8 +59,9 @@ func (g *Group[M, K]) Identify(id string, instance *string) *Error {
 	return nil
 }
 
-// checkEpoch fences a member unless epoch is its current epoch. The member may have missed one response, so
-// its previous epoch is accepted too, if owned is not nil and is a subset of its current assignment.
+// checkEpoch returns an error unless the given epoch is the member's current one. The member may have missed
+// one response, so its previous epoch is accepted too, provided that it reports what it owns (owned != nil)
+// and that is a subset of its current assignment.
 func (g *Group[M, K]) checkEpoch(id string, epoch int32, owned Set[K]) *Error {
 	m := g.Currents[id]
 	foreign := func(k K) bool { return !m.Assigned.Has(k) }

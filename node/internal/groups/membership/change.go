@@ -39,7 +39,8 @@ type Outcome struct {
 	Removed []string
 	// Assignor names the assignor if the decision computed a target assignment.
 	Assignor string
-	// Revoked says that the member finished a revocation. It may have to begin the next one.
+	// Revoked is true if the member whose request was handled has finished giving up partitions or tasks. The same
+	// change may have asked it to give up more.
 	Revoked bool
 }
 
@@ -71,8 +72,8 @@ func (c *Change[M, K]) End() Outcome {
 	return c.Outcome
 }
 
-// Put writes a record unless the key has that value already, and reports whether it did. A nil value
-// deletes.
+// Put writes a record, unless the key already has that value. It reports whether it wrote one. A nil value
+// writes a tombstone.
 func (c *Change[M, K]) Put(typ int16, name string, v Value) (changed bool) {
 	r := Record{Key: Key{typ, name}}
 	if v != nil {
@@ -102,7 +103,8 @@ func (c *Change[M, K]) PutCurrent(id string, m Progress[K]) {
 	c.Put(c.g.schema.Current, id, c.g.protocol.CurrentValue(m))
 }
 
-// AssignmentDue reports whether the target is out of date and old enough to be replaced (KIP-1263).
+// AssignmentDue reports whether a new target assignment should be computed: the current one is behind the
+// group epoch, and is empty or at least intervalMs old (KIP-1263).
 func (c *Change[M, K]) AssignmentDue(intervalMs int32) bool {
 	age := c.nowMs - c.g.AssignedAtMs() // negative after the clock was set back
 	return c.g.TargetEpoch.AssignmentEpoch < c.g.epoch && (len(c.g.Targets) == 0 || age < 0 || age >= int64(intervalMs))
@@ -113,7 +115,7 @@ func (c *Change[M, K]) Assigned() {
 	c.Put(c.g.schema.TargetEpoch, "", &TargetEpochValue{c.g.epoch, c.nowMs})
 }
 
-// Remove takes members out of the group and frees what they hold.
+// Remove takes members out of the group, which frees their partitions or tasks for reassignment.
 func (c *Change[M, K]) Remove(ids ...string) {
 	for _, id := range ids {
 		c.drop(id)

@@ -10,7 +10,7 @@ import (
 // is flexible.
 type Value interface{ Walk(*Codec) }
 
-// Codec reads fields from in or, if that is nil, appends them to out.
+// Codec decodes fields from Codec.in. If that is nil, it encodes them instead, appending to Codec.out.
 type Codec struct {
 	in  *kbin.Reader
 	out []byte
@@ -41,7 +41,7 @@ func field[V any](c *Codec, p *V, read func() V, write func([]byte, V) []byte) {
 	}
 }
 
-// Each of these methods walks one field of the type that it is named for.
+// Each of these methods encodes or decodes one field of the type that it is named for.
 
 func (c *Codec) Int8(p *int8)     { field(c, p, c.in.Int8, kbin.AppendInt8) }
 func (c *Codec) Int16(p *int16)   { field(c, p, c.in.Int16, kbin.AppendInt16) }
@@ -55,11 +55,11 @@ func (c *Codec) Nullable(p **string) {
 	field(c, p, c.in.CompactNullableString, kbin.AppendCompactNullableString)
 }
 
-// Array walks an array. An empty or null array decodes as nil.
+// Array encodes or decodes an array. An empty or null array decodes as nil.
 func Array[E any](c *Codec, p *[]E, element func(*E)) {
 	if c.in == nil {
 		c.out = kbin.AppendCompactArrayLen(c.out, len(*p))
-	} else if n := c.in.CompactArrayLen(); n > 0 { // kbin bounds n by the input
+	} else if n := c.in.CompactArrayLen(); n > 0 { // safe to allocate: kbin limits n to the length of the input
 		*p = make([]E, n)
 	}
 	for i := range *p {
@@ -67,7 +67,7 @@ func Array[E any](c *Codec, p *[]E, element func(*E)) {
 	}
 }
 
-// Optional walks a structure that may be null.
+// Optional encodes or decodes a structure that may be null.
 func Optional[E any](c *Codec, p **E, walk func(*E)) {
 	present := int8(-1)
 	if *p != nil {
@@ -82,7 +82,7 @@ func Optional[E any](c *Codec, p **E, walk func(*E)) {
 	walk(*p)
 }
 
-// Tag is a tagged field. It is written if Set.
+// Tag is a tagged field. It is encoded only if Set is true.
 type Tag struct {
 	Set  bool
 	Walk func(*Codec)

@@ -28,7 +28,7 @@ import (
 // Member is a member's metadata record.
 type Member interface {
 	Value
-	// Instance is the id of a static member, or nil.
+	// Instance returns the group.instance.id of a static member, or nil.
 	Instance() *string
 	// RevocationTimeoutMs is how long the member may take to revoke partitions or tasks.
 	RevocationTimeoutMs() int32
@@ -38,7 +38,7 @@ type Member interface {
 type Protocol[K comparable] interface {
 	// Stored is called after each replayed record. For a tombstone, v is the default value.
 	Stored(k Key, v Value, exists bool)
-	// Index adds an existing record to the group type's own indexes if by is 1, or removes it if by is -1. It
+	// Index adds an existing record to the group type's own indexes (by == 1), or removes it (by == -1). It
 	// returns the number of index entries, for the memory estimate.
 	Index(k Key, by int) (entries int)
 	// CurrentValue returns the record of a member's current assignment.
@@ -102,7 +102,7 @@ const (
 	entryBytes  = 48
 )
 
-// index adds the record of a key to the indexes if by is 1, or removes it from them if by is -1.
+// index adds the record of k to the indexes (by == 1), or removes it from them (by == -1).
 func (g *Group[M, K]) index(k Key, by int) {
 	value, ok := g.records[k]
 	if !ok {
@@ -144,9 +144,9 @@ func (g *Group[M, K]) Bytes() int64 { return g.bytes }
 // Size is the number of members.
 func (g *Group[M, K]) Size() int { return len(g.Members) }
 
-// Epoch is the group epoch. If its record is lost (see Orphans), Epoch is the highest epoch in the other
-// records. Starting over could reuse an epoch, and a member would ignore a new target assignment that has the
-// epoch of its old one.
+// Epoch returns the group epoch. If its record is lost (see Orphans), it returns the highest epoch in the
+// other records. Restarting from 0 instead could reuse an epoch, and a member would ignore a new target
+// assignment that has the epoch of its old one.
 func (g *Group[M, K]) Epoch() int32 {
 	if g.HasEpoch() {
 		return max(g.epoch, g.TargetEpoch.AssignmentEpoch)
@@ -154,8 +154,9 @@ func (g *Group[M, K]) Epoch() int32 {
 	return g.NewestMemberEpoch()
 }
 
-// NewestMemberEpoch is the newest epoch that a member can have: the assignment epoch, unless its record is lost.
-// A static member that has left does not count, because its successor starts at epoch 0.
+// NewestMemberEpoch returns the highest epoch that a member can have. That is the assignment epoch or, if its
+// record is lost, the highest stored member epoch. The former epoch of a static member that has left does not
+// matter, because its successor starts at epoch 0.
 func (g *Group[M, K]) NewestMemberEpoch() int32 {
 	epoch := g.TargetEpoch.AssignmentEpoch
 	if epoch == 0 {
@@ -169,7 +170,7 @@ func (g *Group[M, K]) NewestMemberEpoch() int32 {
 // HasEpoch reports whether a record holds the group epoch.
 func (g *Group[M, K]) HasEpoch() bool { return g.epoch > 0 }
 
-// MemberIDs lists the members in order.
+// MemberIDs returns the sorted member IDs.
 func (g *Group[M, K]) MemberIDs() []string { return SortedKeys(g.Members) }
 
 // Orphans returns the sorted IDs that have an assignment but no member record. They can occur if a replica
@@ -198,7 +199,7 @@ func (g *Group[M, K]) RevocationTimeoutMs(id string) int32 {
 // last member left.
 func (g *Group[M, K]) AssignedAtMs() int64 { return g.TargetEpoch.AssignmentTimestamp }
 
-// HolderOf is the id of the member with an instance id, or "".
+// HolderOf returns the member ID of the static member with the given instance id, or "" if there is none.
 func (g *Group[M, K]) HolderOf(instance *string) string {
 	if instance == nil || len(g.instances[*instance]) == 0 {
 		return ""
@@ -233,7 +234,7 @@ func (g *Group[M, K]) CheckFetch(id string, epoch int32) int16 {
 	return 0
 }
 
-// Tombstones deletes all records of the group, in the order that Kafka's loader requires.
+// Tombstones returns a tombstone for each record of the group, in the order that Kafka's loader requires.
 func (g *Group[M, K]) Tombstones() (records []Record) {
 	for _, k := range g.keys() {
 		records = append(records, Record{Key: k})

@@ -30,7 +30,7 @@ type TopicPartitions struct {
 	AssignmentEpochs []int32 // only in the current assignment of a consumer group
 }
 
-// TopicPartitions walks one element of an array of topics.
+// TopicPartitions encodes or decodes v.
 func (c *Codec) TopicPartitions(v *TopicPartitions) {
 	c.UUID(&v.TopicID)
 	Array(c, &v.Partitions, c.Int32)
@@ -49,7 +49,7 @@ func (v *TargetValue) Walk(c *Codec) {
 // Set implements SetValue.
 func (v *TargetValue) Set() Partitions { return PartitionsOf(v.TopicPartitions, 0) }
 
-// ByTopic lists partitions in a fixed order, without their epochs.
+// ByTopic groups partitions by topic, sorted by topic ID and index. It omits their assignment epochs.
 func ByTopic(ps Partitions) (topics []TopicPartitions) {
 	for _, p := range ps.Sorted(ComparePartitions) {
 		if len(topics) == 0 || topics[len(topics)-1].TopicID != p.Topic {
@@ -75,7 +75,7 @@ func PartitionsOf(topics []TopicPartitions, epoch int32) Partitions {
 	return ps
 }
 
-// ExistingTopics looks the names up and leaves out those that are unknown.
+// ExistingTopics returns the topics with the given names, skipping names that are not in image.
 func ExistingTopics(image *meta.Image, names []string) (topics []*meta.Topic) {
 	for _, name := range names {
 		if t := image.Topic(name); t != nil {
@@ -85,8 +85,8 @@ func ExistingTopics(image *meta.Image, names []string) (topics []*meta.Topic) {
 	return topics
 }
 
-// MetadataHash hashes the topics' IDs and partition counts, which is all that the assignors use. Kafka uses
-// another function, so a group that moves between Kafka and Seedlog gets one new epoch.
+// MetadataHash hashes the topics' IDs and partition counts, which is all that the assignors use. Kafka uses a
+// different hash function, so a group's epoch rises once when it moves between Kafka and Seedlog.
 func MetadataHash(topics []*meta.Topic) int64 {
 	var b []byte
 	for _, t := range topics {

@@ -9,7 +9,8 @@ const (
 	Unreleased = 2 // the member waits for other members to release part of its target
 )
 
-// Progress is a member's progress towards its target. Its sets are never changed in place.
+// Progress is a member's current assignment and epoch, which move step by step towards its target assignment.
+// Its sets are never changed in place.
 type Progress[K comparable] struct {
 	Epoch, Previous    int32
 	State              int8
@@ -19,7 +20,7 @@ type Progress[K comparable] struct {
 // Held returns the assigned elements and those that the member is still revoking.
 func (m Progress[K]) Held() Set[K] { return m.Assigned.With(m.Revoking) }
 
-// Holds reports whether k is among Held.
+// Holds reports whether k is in m.Held().
 func (m Progress[K]) Holds(k K) bool { return m.Assigned.Has(k) || m.Revoking.Has(k) }
 
 // HeldSince reports whether the member has held k without a break since an epoch (KIP-1251).
@@ -36,11 +37,12 @@ type Rules[K comparable] struct {
 	// Owned is the assignment that the member reports, or nil if it omits it. If Owned is empty but not nil,
 	// revocations complete at once.
 	Owned Set[K]
-	// Wanted reports whether the member may have k at all. The target may be older than its subscription.
+	// Wanted reports whether the member's current subscription covers k. The target assignment may predate that
+	// subscription.
 	Wanted func(k K) bool
 	// Blocked reports whether another member must release k first.
 	Blocked func(k K) bool
-	// Resubscribed says that Wanted has changed.
+	// Resubscribed is true if the member's subscription, and thus the result of Wanted, has changed.
 	Resubscribed bool
 }
 
@@ -69,7 +71,7 @@ func (c *Change[M, K]) Move(id string, next Progress[K]) {
 func (c *Change[M, K]) Reconcile(id string, m Progress[K], r Rules[K]) Progress[K] {
 	mayOwn := func(k K) bool { return r.Owned == nil || r.Owned.Has(k) }
 	if m.Revoking.Any(mayOwn) {
-		// A revocation is finished first, even if the target has given the partition back since.
+		// The member must finish a pending revocation first, even if a newer target assigns the partition to it again.
 		keep, lose := m.Assigned.Split(r.Wanted)
 		return Progress[K]{m.Epoch, m.Epoch, Unrevoked, keep, m.Revoking.With(lose)}
 	}

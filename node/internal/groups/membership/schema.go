@@ -28,7 +28,7 @@ type Schema struct {
 	Regex int16
 	// Types lists all record types in the order of deletion that Kafka's loader requires.
 	Types []int16
-	// Offsets says that the members commit offsets. Only such a group expires.
+	// Offsets is true if groups of this type commit offsets. Only such groups expire.
 	Offsets bool
 	// NewValue returns the default value of a record type, or nil if the type is not decoded. For the record types
 	// named by the fields above, the value must be:
