@@ -13,7 +13,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// allErrorCodes lists the ErrorCode fields below v in wire order.
+// allErrorCodes returns the values of all ErrorCode fields in the struct v and its nested lists, in wire
+// order.
 func allErrorCodes(v reflect.Value) (codes []int16) {
 	for field, value := range v.Fields() {
 		if field.Name == "ErrorCode" {

@@ -14,7 +14,8 @@ import (
 
 func oldSegment(m *member) string { return filepath.Join(m.dir, "old-0", "00000000000000000000.log") }
 
-// placeOldMessages stops a broker and gives it compressed messages of magic 1, as Kafka 0.10 left them.
+// placeOldMessages stops a broker and replaces its log of partition "old-0" with compressed messages of magic
+// 1, like those that Kafka 0.10 wrote.
 func placeOldMessages(t *testing.T, m *member, end int64) {
 	requireNoError(t, m.stop())
 	files, err := filepath.Glob(filepath.Join(m.dir, "old-0", "*"))
@@ -30,7 +31,8 @@ func placeOldMessages(t *testing.T, m *member, end int64) {
 	requireNoError(t, err, os.WriteFile(oldSegment(m), data, 0o644))
 }
 
-// One replica has 8 old messages and then new records. The other has 16 old messages, and so no leader epoch.
+// One replica has 8 messages of magic 1, followed by record batches. The other has 16 messages of magic 1 and
+// nothing else, so its log has no leader epoch.
 func TestReplicasWithOldMessagesBecomeEqual(t *testing.T) {
 	for _, winner := range []string{"new records", "old messages"} {
 		t.Run(winner, func(t *testing.T) {

@@ -9,7 +9,8 @@ import (
 	"seedlog/node/meta"
 )
 
-// finalize requests a level of metadata.version through a member, and returns the error's text.
+// finalize sends node m an UpdateFeatures request that sets metadata.version to level, and returns the error
+// text of the response.
 func (m *member) finalize(level int16) string {
 	m.c.t.Helper()
 	req := kmsg.NewPtrUpdateFeaturesRequest()

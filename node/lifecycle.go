@@ -56,7 +56,8 @@ type brokerLifecycle struct {
 	due           task.Signal // a heartbeat is due now
 	dirFailed     task.Signal
 
-	// Startup waits for these two, so runState.changed is raised after each is set.
+	// Startup waits on runState.changed for the next two events, so that signal must be raised after either is
+	// set.
 	registered task.Event
 	unfenced   task.Event // stays set if the broker is fenced again
 
@@ -86,8 +87,8 @@ func newBrokerLifecycle(deps lifecycleDeps) *brokerLifecycle {
 		}
 		d.OnOffline(func(error) { b.dirFailed.Raise() })
 		// Send a heartbeat at once to report a failed data directory, unless that directory also holds the metadata
-		// log. The report causes metadata writes, and in that case the node is about to stop or is freeing space on a
-		// full disk, so the report can wait for the next regular heartbeat.
+		// log. If it does, the node is about to stop or is freeing space on a full disk. The report would cause more
+		// metadata writes, so it is left to the next regular heartbeat.
 		if d.data && !d.metadata {
 			d.OnOffline(func(error) { b.due.Raise() })
 		}

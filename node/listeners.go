@@ -58,8 +58,8 @@ func (l *listeners) kind(i int) listenerKind {
 	return brokerListener
 }
 
-// accept serves the listeners of one kind, with tasks in g. Their clients are disconnected whenever the signal
-// disconnect is raised. disconnect may be nil.
+// accept serves the listeners of one kind, with tasks in g. If the signal argument is not nil, their clients
+// are disconnected each time it is raised.
 func (l *listeners) accept(g *task.Group, kind listenerKind, svc *api.Service, disconnect *task.Signal) {
 	budget, nodeBudget := conn.NewBudget(l.env.RT, l.env.cfg.QueuedMaxRequestBytes), conn.NewBudget(l.env.RT, l.env.cfg.QueuedMaxRequestBytes)
 	l.handles.addBudgets(budget, nodeBudget)
@@ -92,7 +92,8 @@ func (l *listeners) close(kind listenerKind) {
 	}
 }
 
-// advertised completes advertised listeners. A wildcard host becomes localhost, and port 0 becomes the bound port.
+// advertised returns a copy of the advertised listeners in which a wildcard host is replaced by localhost, and
+// port 0 by the port that was actually bound.
 func (l *listeners) advertised(list []config.Listener) []config.Listener {
 	var out []config.Listener
 	for _, adv := range list {

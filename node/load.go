@@ -25,8 +25,8 @@ func (l *logDirs) load(t *task.T, image *meta.Image) error {
 	return l.checkLoaded(failures)
 }
 
-// checkLoaded takes each directory's load error. It fails if the metadata directory or all data directories
-// have failed, and only logs other failures.
+// checkLoaded examines the result of loading each directory; failures[i] belongs to l.all[i]. It returns an
+// error if the metadata directory or all data directories have failed. Other failures are only logged.
 func (l *logDirs) checkLoaded(failures []error) error {
 	online := 0
 	for i, d := range l.all {
@@ -69,7 +69,8 @@ type catalog struct {
 	partitions map[string]int // the highest partition count of any topic with the name
 }
 
-// newCatalog lists the topics of the image and those that the node knew before its start.
+// newCatalog returns a catalog of the topics in image and of the stored topics, which the node knew before it
+// restarted.
 func newCatalog(stored []*meta.Topic, image *meta.Image) catalog {
 	c := catalog{map[meta.UUID]*meta.Topic{}, map[string]int{}}
 	for _, topic := range slices.AppendSeq(slices.Clip(stored), image.Topics()) {

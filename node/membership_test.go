@@ -17,8 +17,8 @@ import (
 	"seedlog/node/quorum"
 )
 
-// await polls a condition until it holds, and fails the test after patience. Tests need it because nodes see
-// metadata changes at different times.
+// await polls a condition until it holds, and fails the test if that takes longer than the timeout constant
+// "patience". Tests need it because nodes see metadata changes at different times.
 func (c *cluster) await(what string, holds func() bool) {
 	c.t.Helper()
 	for deadline := time.Now().Add(patience); !holds(); <-time.After(20 * time.Millisecond) {
@@ -195,7 +195,8 @@ func TestSeparateBrokersAndControllers(t *testing.T) {
 	}
 }
 
-// refusedToStart runs a node that must exit with a one-line error that contains the words.
+// refusedToStart runs node m, and checks that it exits with a one-line error that contains each of the given
+// strings.
 func (c *cluster) refusedToStart(m *member, words ...string) {
 	c.t.Helper()
 	m.run()

@@ -14,7 +14,7 @@ import (
 	"seedlog/disk/objstore"
 )
 
-// memStore is an object store in memory for nodes on the real clock.
+// memStore is an in-memory object store for tests that run nodes outside the simulator.
 type memStore struct {
 	down    atomic.Bool
 	latency atomic.Int64 // a time.Duration
@@ -89,7 +89,7 @@ func (s *memStore) List(t *task.T, prefix, _ string, _ clock.Instant) (page []ob
 	return page, "", err
 }
 
-// keys lists the partitions' objects that end with the suffix.
+// keys returns the keys below "topics/" that end with suffix.
 func (s *memStore) keys(suffix string) (keys []string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()

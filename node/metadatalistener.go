@@ -23,7 +23,8 @@ type registeredListener struct {
 	deleted []meta.UUID // topics deleted in the deltas that were held back
 }
 
-// MetadataChanged implements quorum.Listener. The first delta that it passes on is a full one.
+// MetadataChanged implements quorum.Listener. The first delta that it passes on describes the whole image; see
+// meta.Image.Full.
 func (r *registeredListener) MetadataChanged(t *task.T, d *meta.Delta) {
 	if !r.started {
 		r.deleted = append(r.deleted, d.Deleted...)

@@ -23,8 +23,8 @@ import (
 	"seedlog/node/event"
 )
 
-// ErrNotFormatted means that a log directory has no meta.properties and the node may not format it. A
-// node formats only if [Host.Format] is set and its settings name no other node, because a voter that
+// ErrNotFormatted means that a log directory has no meta.properties and the node is not allowed to format it.
+// A node formats only if [Host.Format] is set and its settings name no other node, because a voter that
 // restarts on an empty directory has forgotten its votes.
 var ErrNotFormatted = errors.New("log directory is not formatted")
 
@@ -41,7 +41,7 @@ type Host struct {
 	Events event.Sink
 	// Loggers are the log levels that clients may change. Nil means that there are none.
 	Loggers event.Loggers
-	// Format lets a single node format its log directories if all of them are empty.
+	// Format lets the node of a single-node cluster format its log directories if all of them are empty.
 	Format bool
 	// Security is needed for TLS and OAUTHBEARER; otherwise it may be nil.
 	Security SecurityProvider
@@ -91,7 +91,7 @@ func (n *Node) Run(t *task.T) error {
 	}
 	clean := err == nil
 	if errors.Is(err, errStopped) {
-		err = nil // not a failure, but not a clean shutdown either: some logs may not be recovered
+		err = nil // a stop during startup is not a failure, but is unclean: log recovery might be unfinished
 	}
 	n.env.reportStage("stopping", 0, "")
 	err = errors.Join(err, p.stop(t, clean))

@@ -205,7 +205,7 @@ func (r *running) createTopic(name string, partitions int32, configs map[string]
 	}
 }
 
-// produce writes n records with the values prefix-0 ... and returns when all are
+// produce writes n records with the values prefix-0, prefix-1 and so on, and returns when all are
 // acknowledged.
 func (r *running) produce(topic, prefix string, n int, opts ...kgo.Opt) {
 	r.t.Helper()

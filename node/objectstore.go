@@ -44,7 +44,7 @@ func newObjectStore(e *env, dirs *logDirs, source backupSource) *objectStore {
 	})}
 }
 
-// guarded returns the store that partitions may use.
+// guarded returns the object store wrapped by the bucket.Guard, or nil if tiered storage is off.
 func (o *objectStore) guarded() objstore.Store {
 	if o == nil {
 		return nil
@@ -62,8 +62,8 @@ func (o *objectStore) start(g *task.Group) {
 
 // ObjectStoreStats is the state of a broker's object store.
 type ObjectStoreStats struct {
-	// Unusable says why the broker may not use the store, or is nil. An outage after the first successful
-	// check does not count.
+	// Unusable is the reason that the broker must not use the store, such as a prefix that another cluster owns.
+	// It is nil if there is none. An outage after the first successful check of the store does not set it.
 	Unusable error
 	// BackupFailing is for how long storing metadata or group offsets has failed, and BackupErr says why.
 	BackupFailing time.Duration

@@ -8,8 +8,8 @@ import (
 	"strings"
 )
 
-// ACLs are the ACLs of an image, ordered by resource type, pattern type, resource name and
-// principal. They never change, so equal pointers mean equal ACLs. Nil is empty.
+// ACLs holds the ACLs of an image, ordered by resource type, pattern type, resource name and principal. It
+// never changes, so equal pointers mean equal ACLs. A nil *ACLs is a valid, empty set.
 type ACLs struct {
 	index sorted[*AccessControlEntryRecord, struct{}]
 }

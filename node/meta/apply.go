@@ -35,8 +35,8 @@ func (i *Image) Apply(records []Record, offset int64, epoch int32) (*Image, *Del
 	return &next, b.delta, nil
 }
 
-// builder is an image under construction. The entries of topics were already copied by this Apply, and may be
-// changed in place.
+// builder is an image under construction. The values in its topics map are copies made by the current call of
+// Apply, so they can be changed in place.
 type builder struct {
 	*Image
 	delta   *Delta
@@ -45,7 +45,7 @@ type builder struct {
 	order   []UUID // the keys of touched, in insertion order
 }
 
-// step applies r, or keeps it for the end of the open metadata transaction.
+// step applies r. If a metadata transaction is open, it instead buffers r until the transaction ends.
 func (b *builder) step(r Record) error {
 	switch r.Body.(type) {
 	case *BeginTransactionRecord:

@@ -226,8 +226,8 @@ type tag struct {
 	walk func()
 }
 
-// since returns f if the record's version is at least version, and otherwise a zero tag, which is skipped. It
-// lets callers pass a fixed list of tags; building the list with append would move their closures to the heap.
+// since returns f if c.version >= version. Otherwise it returns a zero tag, which is skipped. It lets callers
+// pass a fixed list of tags; building the list with append would move their closures to the heap.
 func (c *codec) since(version int16, f tag) tag {
 	if c.version < version {
 		return tag{}
@@ -235,8 +235,8 @@ func (c *codec) since(version int16, f tag) tag {
 	return f
 }
 
-// tags walks the tagged fields that end a structure. Those that are not in the list belong
-// to a later minor schema; they are skipped, as the flexible encoding intends.
+// tags encodes or decodes the tagged fields at the end of a structure. Decoding skips the tags that are not in
+// list, which come from a later revision of the schema (KIP-482).
 func (c *codec) tags(list ...tag) {
 	if !c.decoding {
 		c.appendTags(list)

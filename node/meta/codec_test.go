@@ -75,7 +75,7 @@ func TestRecordBytesAreKafkas(t *testing.T) {
 	}
 }
 
-// everyKind fills every field of every record type with something.
+// everyKind returns a record of each type, with its fields set to arbitrary values.
 func everyKind() []Body {
 	ids := []UUID{{1}, {2}}
 	return []Body{

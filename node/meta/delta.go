@@ -14,8 +14,9 @@ type Delta struct {
 	// Topics are the created, deleted and changed topics, sorted by name. If a name was reused, the deleted topic
 	// comes first.
 	Topics []TopicDelta
-	// Deleted holds the IDs of all deleted topics, even those created within the delta. In a listener's first
-	// delta it covers all replayed records, so that the broker can delete their leftover logs.
+	// Deleted holds the IDs of all deleted topics, even those created within the delta. In the first delta that a
+	// quorum.Listener receives, it includes every topic deleted in the replayed log, so that the broker can delete
+	// the leftover logs of those topics.
 	Deleted []UUID
 	// Brokers holds the IDs of the registered, changed and unregistered brokers, in ascending order.
 	Brokers []int32
@@ -29,7 +30,7 @@ type Delta struct {
 	Other bool
 }
 
-// TopicDelta is one topic that changed. Old is nil where it was created, New where it was
+// TopicDelta describes one topic that changed. Old is nil if the topic was created, and New is nil if it was
 // deleted.
 type TopicDelta struct {
 	Name     string
@@ -92,7 +93,8 @@ func deletedFirst(d TopicDelta) int {
 
 func compareStrings(a, b string) int { return cmp.Compare(a, b) }
 
-// Full returns the delta from the empty image to i, for a listener's first call.
+// Full returns the delta from the empty image to i. It is used for the first notification of a
+// quorum.Listener.
 func (i *Image) Full() *Delta {
 	from := Empty()
 	d := &Delta{From: from, To: i, Features: i.features.size > 0, ProducerIDs: i.producerIDs.NextProducerID > 0}
@@ -109,8 +111,8 @@ func (i *Image) Full() *Delta {
 	return d
 }
 
-// ReservedUUID reports whether id is one of the first hundred, which Kafka reserves. No real directory has
-// such an ID.
+// ReservedUUID reports whether id, read as a number, is below 100. Kafka reserves those IDs, so no real log
+// directory has one.
 func ReservedUUID(id UUID) bool {
 	for _, b := range id[:15] {
 		if b != 0 {

@@ -2,7 +2,7 @@ package meta
 
 import "slices"
 
-// Directory ids that name no directory (KIP-858).
+// Reserved directory IDs, which stand for a state instead of a real log directory (KIP-858).
 var (
 	// DirMigrating marks a replica that predates directory assignments.
 	DirMigrating = UUID{}
@@ -21,15 +21,15 @@ func (p *Partition) Dir(broker int32) (dir UUID, ok bool) {
 	return p.Directories[at], true
 }
 
-// DirLost reports whether the broker's replica is in a directory that the broker does not
-// have, or not any more.
+// DirLost reports whether broker b's replica is marked as lost, or is assigned to a directory that is not in
+// b.LogDirs.
 func (p *Partition) DirLost(b *Broker) bool {
 	dir, ok := p.Dir(b.ID)
 	return ok && !HasDir(b.LogDirs, dir)
 }
 
-// HasDir reports whether dir is among a broker's directories. It assumes so if dir is unassigned or the broker
-// has registered none.
+// HasDir reports whether dir is in dirs, a broker's registered directories. It is also true if dirs is empty
+// or dir is a reserved ID, except that it is always false for DirLost.
 func HasDir(dirs []UUID, dir UUID) bool {
 	if ReservedUUID(dir) {
 		return dir != DirLost

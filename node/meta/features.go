@@ -79,7 +79,7 @@ func (l Levels) Newest(feature string) int16 {
 	return 0
 }
 
-// Check returns an error if a finalized level of a feature is not served.
+// Check returns an error if l does not support the given level of the named feature.
 func (l Levels) Check(name string, level int16) error {
 	for _, f := range l {
 		if f.Name != name {
@@ -110,7 +110,8 @@ func (l Levels) String() string {
 	return strings.Join(s, ", ")
 }
 
-// CheckFeatures returns an error for the first finalized level that a node does not serve.
+// CheckFeatures returns an error for the first of the image's finalized feature levels that is outside the
+// given supported levels.
 func (i *Image) CheckFeatures(served Levels) error {
 	for name, level := range i.features.all() {
 		if err := served.Check(name, level); err != nil {
@@ -120,8 +121,8 @@ func (i *Image) CheckFeatures(served Levels) error {
 	return nil
 }
 
-// CheckServed returns the first of the image's Obstacles. A node must not start in that case: it would drop or
-// ignore metadata that it does not support.
+// CheckServed returns the first error of [Image.Obstacles], or nil. If there is an error, the node must not
+// start, because it would drop or ignore metadata that it does not support.
 func (i *Image) CheckServed(served Levels) error {
 	if list := i.Obstacles(served); len(list) > 0 {
 		return list[0]
@@ -129,8 +130,8 @@ func (i *Image) CheckServed(served Levels) error {
 	return nil
 }
 
-// initialLevels lists the default feature levels of a new cluster. An entry applies if the cluster's
-// metadata.version is at least since. Each feature's highest level comes first.
+// initialLevels lists the default feature levels of a new cluster. An entry's "since" field is the lowest
+// metadata.version to which it applies. Each feature's highest level comes first.
 var initialLevels = [...]struct {
 	feature      string
 	level, since int16
@@ -158,7 +159,8 @@ func BootstrapRecords() []Record {
 	return featureRecords(DefaultMetadataVersion, func(feature string) int16 { return initialLevel(feature, MetadataVersion44IV2) })
 }
 
-// featureRecords finalizes a metadata.version and the levels of the other features.
+// featureRecords returns the records that finalize metadataVersion, and each other feature at the level that
+// levelOf returns.
 func featureRecords(metadataVersion int16, levelOf func(feature string) int16) []Record {
 	records := []Record{{0, &FeatureLevelRecord{Name: MetadataVersionFeature, FeatureLevel: metadataVersion}}}
 	for _, f := range supported {
@@ -209,8 +211,8 @@ func PartitionVersion(metadataVersion int16) int16 {
 	return 0
 }
 
-// ChangedBetween reports whether the metadata format changed after level from, up to level to. A downgrade
-// across such a change may lose metadata.
+// ChangedBetween reports whether the metadata format changed at any metadata.version level in the range (from,
+// to]. A downgrade across such a change may lose metadata.
 func ChangedBetween(from, to int16) bool {
 	for _, level := range [...]int16{MetadataVersion40IV1, MetadataVersion43IV0, MetadataVersion44IV1, MetadataVersion44IV2} {
 		if from < level && level <= to {
@@ -220,7 +222,8 @@ func ChangedBetween(from, to int16) bool {
 	return false
 }
 
-// Dependency states that Feature at Level or above requires the feature On at OnLevel or above.
+// Dependency states that one feature requires another. For a Dependency d, if d.Feature is at d.Level or
+// above, then d.On must be at d.OnLevel or above.
 type Dependency struct {
 	Feature string
 	Level   int16

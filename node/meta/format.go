@@ -46,8 +46,8 @@ func ReleaseLevel(release string) (int16, error) {
 }
 
 // InitialRecords returns a new cluster's first records for a release ("" for the default) and the requested
-// features. kraft.version gets no record. It is only checked against dynamic, which is true if the quorum has
-// dynamic voters.
+// features. The last argument is true if the quorum has dynamic voters. A requested kraft.version must be
+// consistent with that argument, but gets no record.
 func InitialRecords(release string, features []FeatureLevel, dynamic bool) ([]Record, error) {
 	level := int16(DefaultMetadataVersion)
 	asked := func(name string) (int16, bool) {

@@ -17,8 +17,8 @@ const (
 )
 
 // OnlyLegacyGroupHash reports whether a node's registered features identify it as Seedlog's first release,
-// which has only the legacy hash. That release lists streams.version without supporting group.version 1, which
-// no Kafka does.
+// which has only the legacy hash. That release registers both group.version and streams.version with a maximum
+// level of 0. No Kafka release registers that combination.
 func OnlyLegacyGroupHash(features []FeatureRange) bool {
 	return slices.Contains(features, FeatureRange{GroupVersionFeature, 0, 0}) &&
 		slices.Contains(features, FeatureRange{StreamsVersionFeature, 0, 0})

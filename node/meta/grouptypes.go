@@ -3,9 +3,9 @@ package meta
 // ShareStateTopic stores the delivery state of share groups.
 const ShareStateTopic = "__share_group_state"
 
-// GroupTypesFeature is listed in the registration of a broker that serves share and streams groups.
-// share.version and streams.version do not prove that, because an earlier release lists them without serving
-// them. It is never finalized, and is hidden from clients.
+// GroupTypesFeature is listed in the registration of a broker that serves share and streams groups. Listing
+// share.version and streams.version is no proof, because an earlier Seedlog release lists those features
+// without serving the groups. GroupTypesFeature is never finalized, and is hidden from clients.
 const GroupTypesFeature = "seedlog.group.types.version"
 
 // WithGroupTypes returns the levels with GroupTypesFeature added.
@@ -37,10 +37,11 @@ const streamsUsedSetting = "seedlog.streams.groups.used"
 // StreamsGroupsUsed reports whether the cluster has ever had a member of a streams group.
 func (i *Image) StreamsGroupsUsed() bool { return i.hiddenSetting(streamsUsedSetting) != "" }
 
-// StreamsUsedRecord sets [Image.StreamsGroupsUsed].
+// StreamsUsedRecord returns the record that makes [Image.StreamsGroupsUsed] true.
 func StreamsUsedRecord() Record { return hiddenRecord(streamsUsedSetting, "true") }
 
-// BrokerWithoutGroupTypes returns a registered broker that keeps share and streams groups disabled.
+// BrokerWithoutGroupTypes returns the ID of a registered broker that does not serve share and streams groups.
+// While there is such a broker, those groups are disabled in the whole cluster.
 func (i *Image) BrokerWithoutGroupTypes() (id int32, found bool) {
 	for b := range i.Brokers() {
 		if !Levels(b.Features).ServesGroupTypes() {

@@ -80,7 +80,8 @@ type Partition struct {
 	LeaderEpoch         int32
 	PartitionEpoch      int32
 	LeaderRecoveryState int8 // 1 while the leader recovers from an unclean election
-	// UncleanEpoch is the leader epoch of the last change that left LeaderRecoveryState at 1, or 0.
+	// UncleanEpoch is the leader epoch of the last partition change after which LeaderRecoveryState was 1. It is 0
+	// if there was no such change.
 	UncleanEpoch int32
 	Removals     Removals
 }
@@ -125,8 +126,8 @@ const (
 	GroupResource         ResourceType = 32
 )
 
-// ConfigResource names what a configuration belongs to. The broker "" is the default of
-// all brokers.
+// ConfigResource identifies the resource that a configuration belongs to. A BrokerResource with an empty Name
+// holds the cluster-wide defaults for all brokers.
 type ConfigResource struct {
 	Type ResourceType
 	Name string
@@ -166,7 +167,7 @@ func (c Config) find(name string) (int, bool) {
 	return slices.BinarySearchFunc(c, name, func(e ConfigEntry, n string) int { return cmp.Compare(e.Name, n) })
 }
 
-// with returns c with name set, or removed for nil.
+// with returns a copy of c in which name is set to *value, or is removed if value is nil.
 func (c Config) with(name string, value *string) Config {
 	i, found := c.find(name)
 	next := slices.Clone(c)
@@ -252,7 +253,7 @@ func (i *Image) Config(t ResourceType, name string) Config {
 	return c
 }
 
-// Configs visits the resources that have something set, by type and name.
+// Configs visits the resources that have at least one config entry, ordered by type and name.
 func (i *Image) Configs() iter.Seq2[ConfigResource, Config] { return i.configs.all() }
 
 // NextProducerID is the first producer id that was never given out in a block.

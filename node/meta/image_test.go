@@ -188,7 +188,7 @@ func TestContradictionsAreRefused(t *testing.T) {
 func TestDeltaNamesWhatChanged(t *testing.T) {
 	img, _ := apply(t, Empty(), &TopicRecord{"a", UUID{1}}, &PartitionRecord{TopicID: UUID{1}}, &PartitionRecord{TopicID: UUID{1}, PartitionID: 1},
 		&ConfigRecord{TopicResource, "a", "k", ptr("v")}, &TopicRecord{"b", UUID{2}})
-	// a is changed, deleted and created again; b is untouched; c comes and goes.
+	// Topic "a" is changed, deleted and created again. Topic "b" is untouched. Topic "c" is created and deleted.
 	change := NewPartitionChange(UUID{1}, 1)
 	_, d := apply(t, img, change, &TopicRecord{"c", UUID{3}}, &RemoveTopicRecord{UUID{1}}, &TopicRecord{"a", UUID{4}}, &RemoveTopicRecord{UUID{3}})
 	if len(d.Topics) != 2 || d.Topics[0].New != nil || d.Topics[0].ID != (UUID{1}) || d.Topics[1].Old != nil || d.Topics[1].ID != (UUID{4}) {

@@ -13,9 +13,9 @@ const WritableMovesTag = 10050
 // WithMoves returns the levels with MovesFeature added.
 func (l Levels) WithMoves() Levels { return l.with(FeatureRange{MovesFeature, 0, 1}) }
 
-// MovesPauseWrites reports whether any registered broker lacks MovesFeature, as Kafka and earlier releases do.
-// If a partition has fewer replicas than min.insync.replicas, such a broker refuses acks=all writes while a
-// reassignment copies it.
+// MovesPauseWrites reports whether any registered broker lacks MovesFeature. Kafka and earlier Seedlog
+// releases lack it. If such a broker leads a partition with fewer replicas than min.insync.replicas, it
+// refuses acks=all writes while a reassignment copies the partition.
 func (i *Image) MovesPauseWrites() bool {
 	for b := range i.Brokers() {
 		if Levels(b.Features).Newest(MovesFeature) == 0 {

@@ -14,8 +14,9 @@ func (i *Image) Obstacles(served Levels) (list []error) {
 // NumDelegationTokens is the number of delegation tokens.
 func (i *Image) NumDelegationTokens() int { return i.tokens.size }
 
-// RegisteredByKafka reports whether Apache Kafka wrote a current registration of the node. It tells by the
-// lowest supported metadata.version, which is lower in every Kafka up to 4.4 than in any Seedlog.
+// RegisteredByKafka reports whether the node's current registration comes from Apache Kafka rather than
+// Seedlog. It decides by the node's lowest supported metadata.version, which is lower in every Kafka up to 4.4
+// than in any Seedlog.
 func (i *Image) RegisteredByKafka(id int32) bool {
 	var features []FeatureRange
 	if b := i.Broker(id); b != nil {

@@ -5,8 +5,8 @@ import (
 	"slices"
 )
 
-// Quotas are the client quotas of an image. They never change, so equal pointers mean equal
-// quotas. Nil is empty.
+// Quotas holds the client quotas of an image. It never changes, so equal pointers mean equal quotas. A nil
+// *Quotas is a valid, empty set.
 type Quotas struct {
 	records sorted[string, *ClientQuotaRecord]
 }
@@ -14,7 +14,8 @@ type Quotas struct {
 // Quotas returns the client quotas, or nil if there are none.
 func (i *Image) Quotas() *Quotas { return i.quotaView }
 
-// Get returns a quota of exactly this entity.
+// Get returns the value of the named quota for exactly the given entity. It does not fall back to default
+// entities.
 func (q *Quotas) Get(name string, entity ...QuotaEntity) (value float64, ok bool) {
 	if q == nil {
 		return 0, false

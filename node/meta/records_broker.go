@@ -93,7 +93,7 @@ func (r *RegisterBrokerRecord) walk(c *codec) {
 	c.tags(tags...)
 }
 
-// UnregisterBrokerRecord forgets a broker.
+// UnregisterBrokerRecord removes a broker's registration.
 type UnregisterBrokerRecord struct {
 	BrokerID    int32
 	BrokerEpoch int64

@@ -18,7 +18,7 @@ func (r *ConfigRecord) walk(c *codec) {
 	c.tags()
 }
 
-// FeatureLevelRecord finalizes the level of a feature; 0 is none.
+// FeatureLevelRecord finalizes the level of a feature. Level 0 disables the feature.
 type FeatureLevelRecord struct {
 	Name         string
 	FeatureLevel int16
@@ -32,7 +32,8 @@ func (r *FeatureLevelRecord) walk(c *codec) {
 	c.tags()
 }
 
-// NoOpRecord changes nothing but the offset, unless it has Seedlog's own tagged field.
+// NoOpRecord only advances the metadata offset, unless Change is set. Change is a tagged field that only
+// Seedlog knows; see [RemovalsChange].
 type NoOpRecord struct {
 	Change RemovalsChange `json:",omitzero"`
 }

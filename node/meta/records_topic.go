@@ -31,7 +31,7 @@ type PartitionRecord struct {
 	EligibleLeaderReplicas []int32 // nil for none
 	LastKnownELR           []int32 // nil for none
 
-	// These are Seedlog's own; see [Partition].
+	// These are tagged fields that Kafka does not have. See the fields of the same names in [Partition].
 	Removals     Removals `json:",omitzero"`
 	UncleanEpoch int32    `json:",omitzero"`
 }

@@ -18,8 +18,9 @@ const (
 	formerInstancesSetting    = "seedlog.recovery.former.instance.ids"
 )
 
-// RecoveryEpochGap returns how much a quorum recovery adds to epoch, so that it exceeds any epoch in the lost
-// metadata records. That is 100,000, or half the distance to math.MaxInt32 if that is less.
+// RecoveryEpochGap returns how much a quorum recovery adds to an epoch, so that the new epoch exceeds any in
+// the lost metadata records. The gap is 100,000, or half the distance from epoch to math.MaxInt32 if that is
+// less.
 func RecoveryEpochGap(epoch int32) int32 { return min(100_000, (math.MaxInt32-max(epoch, 0))/2) }
 
 // Recovery identifies the last recovery of the metadata quorum. It is zero if there was none.

@@ -12,8 +12,8 @@ const (
 // Removals records what was permanently removed from a partition, so that a replica that missed a removal
 // cannot undo it.
 type Removals struct {
-	// DeletedBelow is the log start offset after the last DeleteRecords, which the leader of DeletedEpoch served.
-	// It does not apply to records of later leader epochs.
+	// DeletedBelow is the log start offset after the last DeleteRecords request, and DeletedEpoch is the leader
+	// epoch in which that request was served. The deletion does not apply to records of later leader epochs.
 	DeletedBelow int64
 	DeletedEpoch int32
 	// ExpiredBelow is the offset below which compaction may have removed expired tombstones and transaction markers.

@@ -2,8 +2,9 @@ package meta
 
 import "slices"
 
-// Since returns an image equal to i, and the delta from old to it. It is used when a snapshot replaces old.
-// The result shares all unchanged values with old, because listeners detect changes by comparing pointers.
+// Since is used when i was loaded from a snapshot and replaces the given older image. It returns an image
+// equal to i, and the delta from the older image. The returned image shares all unchanged values with the
+// older one, because listeners detect changes by comparing pointers.
 func (i *Image) Since(old *Image) (*Image, *Delta) {
 	next := *i
 	d := &Delta{From: old, To: &next}
@@ -23,8 +24,8 @@ func (i *Image) Since(old *Image) (*Image, *Delta) {
 	return &next, d
 }
 
-// shareTopics fills next with the topics of i, reusing the unchanged ones from old. It returns the IDs of the
-// changed topics.
+// shareTopics fills the receiver with the topics of i, reusing the old image's *Topic values where they are
+// unchanged. It returns the IDs of the changed topics.
 func (next *Image) shareTopics(i, old *Image) (touched []UUID) {
 	empty := Empty()
 	next.byID, next.byName = empty.byID, empty.byName
@@ -78,8 +79,8 @@ func sameBroker(a, b *Broker) bool {
 		slices.Equal(a.LogDirs, b.LogDirs) && slices.Equal(a.Endpoints, b.Endpoints) && slices.Equal(a.Features, b.Features)
 }
 
-// share returns a copy of now that reuses the equal values of old. It calls changed for each key that was
-// added, changed or removed.
+// share returns a copy of the first map that reuses the old map's values wherever they are equal. It calls
+// changed(k) for each key k that was added, changed or removed.
 func share[K, V any](now, old *sorted[K, V], same func(a, b V) bool, changed func(K)) sorted[K, V] {
 	next := sorted[K, V]{compare: now.compare}
 	for k, v := range now.all() {

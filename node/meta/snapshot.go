@@ -112,7 +112,7 @@ func each[B Body](yield func(Record) bool, bodies iter.Seq[B]) bool {
 	return true
 }
 
-// Equal reports whether two images have the same content, offsets aside.
+// Equal reports whether two images have the same content. It ignores their Offset and Epoch.
 func (i *Image) Equal(o *Image) bool {
 	return slices.Equal(i.encoded(), o.encoded())
 }

@@ -46,8 +46,8 @@ func (m *sorted[K, V]) find(k K) (chunk, at int, found bool) {
 	return chunk, at, found
 }
 
-// search returns the position of the first key for which reached is true. It must be true for all
-// later keys.
+// search returns the position of the first key that satisfies the predicate. As with sort.Search, the
+// predicate must also hold for all later keys.
 func (m *sorted[K, V]) search(reached func(K) bool) (chunk, at int) {
 	chunk = sort.Search(len(m.chunks), func(i int) bool { return reached(m.chunks[i][len(m.chunks[i])-1].key) })
 	if chunk < len(m.chunks) {
@@ -73,8 +73,8 @@ func (m sorted[K, V]) owned() sorted[K, V] {
 
 func (m sorted[K, V]) set(k K, v V) sorted[K, V] { return m.owned().setOwned(k, v) }
 
-// setOwned sets a key in a map that came from owned. It changes the list of chunks in place, so only the
-// returned map may be used afterwards.
+// setOwned sets a key in a map that [sorted.owned] returned. It changes the list of chunks in place, so only
+// the returned map may be used afterwards.
 func (m sorted[K, V]) setOwned(k K, v V) sorted[K, V] {
 	c, i, found := m.find(k)
 	switch {

@@ -6,8 +6,9 @@ import (
 	"strings"
 )
 
-// TieringFeature is listed by the nodes that run with remote.log.storage.system.enable=true. It need not
-// be finalized: the controller admits only such nodes while a topic is tiered.
+// TieringFeature is listed in the registration of nodes that run with remote.log.storage.system.enable=true.
+// It need not be finalized, because while any topic is tiered, the controller rejects the registration of a
+// node without it.
 const TieringFeature = "seedlog.tiering.version"
 
 // WithTiering returns the levels with TieringFeature added.
@@ -55,9 +56,9 @@ func (i *Image) NodeWithoutTiering() (id int32, found bool) {
 	return -1, false
 }
 
-// tieringObstacles returns an error for each tiered topic if a node with the levels served cannot read them.
-// That is so if served lacks TieringFeature. It is also so if any registered node lacks it: only Kafka can
-// then have tiered the topics, and its remote segments have a different format.
+// tieringObstacles returns an error for each tiered topic if a node that supports the given levels cannot read
+// tiered topics. That is so if the levels lack TieringFeature. It is also so if any registered node lacks the
+// feature: only Kafka can then have tiered the topics, and Kafka's remote segments have a different format.
 func (i *Image) tieringObstacles(served Levels) (list []error) {
 	why := ", which this version does not serve: copy its records to a topic without tiered storage, and delete it"
 	if _, foreign := i.NodeWithoutTiering(); !foreign {

@@ -108,8 +108,8 @@ func AfterAnswer(local Replica, a Answer, epochs EpochCache) Decision {
 }
 
 // truncationOffset returns the offset to which a diverged follower truncates (KIP-101, KIP-279). If the
-// follower lacks the diverging epoch, that is the end of its previous epoch, and the next response may require
-// another truncation.
+// follower's log lacks a.DivergeEpoch, it truncates to the end of its latest earlier epoch, and the next
+// response may require another truncation.
 func truncationOffset(local Replica, a Answer, epochs EpochCache) int64 {
 	epoch, end := epochs.EndOffsetForEpoch(a.DivergeEpoch)
 	switch {
@@ -134,9 +134,9 @@ func AfterOffsets(local Replica, leaderStart, leaderEnd int64) Decision {
 	return Decision{Step: AskAgain}
 }
 
-// AfterMisfit decides what to do with fetched batches that do not begin at the log end. The first batch covers
-// the offsets [first, last]. After DeleteRecords, the leader's log may start inside that batch. A log that is
-// empty, or holds only deleted records, then restarts at first.
+// AfterMisfit decides what a follower does with fetched batches that do not begin at its log end. The first
+// batch covers the offsets [first, last]. After DeleteRecords, the leader's log may start inside that batch.
+// If the follower's log is empty, or holds only deleted records, it then restarts at the batch's base offset.
 func AfterMisfit(local Replica, leaderStart, first, last int64) Decision {
 	nothing := local.LogEnd == local.LogStart || local.LogEnd <= leaderStart
 	if nothing && first < local.LogEnd && local.LogEnd <= last {

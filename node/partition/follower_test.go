@@ -8,7 +8,7 @@ import (
 	"seedlog/storage/epoch"
 )
 
-// cache is a follower's epochs with its log end.
+// cache implements EpochCache with an epoch.Cache and the follower's log end offset.
 type cache struct {
 	epoch.Cache
 	end int64

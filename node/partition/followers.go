@@ -13,7 +13,7 @@ type FollowerFetch struct {
 	BrokerEpoch int64 // -1 if the follower has not registered yet
 	Offset      int64
 	LogStart    int64 // the follower's log start offset, or -1 if not sent
-	LeaderEnd   int64 // the leader's log end at that moment
+	LeaderEnd   int64 // the leader's log end offset at the time of the fetch
 	Now         clock.Instant
 }
 
@@ -29,11 +29,13 @@ func (l *Leader) find(id int32) *follower {
 	return nil
 }
 
-// FollowerFetched records a follower's fetch. It reports whether the broker has a replica, and whether its log
-// start moved. It runs for every partition of every fetch, and does not allocate.
+// FollowerFetched records a follower's fetch. It reports whether the fetching broker is an assigned replica of
+// the partition, and whether that replica's log start offset moved. It runs for every partition of every
+// fetch, and does not allocate.
 //
 // A delayed fetch from an older broker epoch is ignored, because the broker may have lost records when it
-// restarted. A fetch without a broker epoch may be as old, so it can only lower the follower's log end.
+// restarted. A fetch without a broker epoch might also predate a restart, so it is only allowed to lower the
+// follower's recorded log end.
 func (l *Leader) FollowerFetched(x FollowerFetch) (assigned, startMoved bool) {
 	f := l.find(x.Replica)
 	if f == nil {
@@ -56,16 +58,17 @@ func (l *Leader) FollowerFetched(x FollowerFetch) (assigned, startMoved bool) {
 	return true, startMoved
 }
 
-// FollowerCaughtUp notes that a follower was still fetching at the leader's log end at an instant.
-// It stands for the fetches of an idle partition, which are not reported one by one.
+// FollowerCaughtUp records that a follower was caught up with the leader's log end at the given time. It is
+// used for idle partitions, whose fetches are not passed to FollowerFetched one by one.
 func (l *Leader) FollowerCaughtUp(id int32, at clock.Instant) {
 	if f := l.find(id); f != nil && f.known {
 		f.caughtUpAt = max(f.caughtUpAt, at)
 	}
 }
 
-// Excuse notes that the leader did not serve follower id between from and to, so that this time does not count
-// as the follower's lag. If the follower was within lagMax at from, it counts as caught up at to.
+// Excuse records that the leader did not serve a follower during the interval [from, to], so that this time
+// does not count as the follower's lag. If the follower's lag was within lagMax when the interval began, it is
+// treated as caught up when the interval ended.
 func (l *Leader) Excuse(id int32, from, to clock.Instant, lagMax time.Duration) {
 	if f := l.find(id); f != nil && f.caughtUpAt >= from.Add(-lagMax) {
 		f.caughtUpAt = max(f.caughtUpAt, to)
@@ -109,8 +112,8 @@ func (l *Leader) CanJoin(id int32) bool {
 	return f != nil && !l.inMaximalISR(id) && f.known && f.endOffset >= l.hw && f.endOffset >= l.epochStart
 }
 
-// RequireLogStart lets followers join the ISR only once their logs start at or above an offset. Otherwise one
-// that was fenced during a DeleteRecords could be elected and serve the records again.
+// RequireLogStart lets a follower join the ISR only once its log start offset is at least offset. Otherwise a
+// follower that was fenced during a DeleteRecords could be elected and serve the deleted records again.
 func (l *Leader) RequireLogStart(offset int64) { l.logStart = max(l.logStart, offset) }
 
 // LowWatermark returns the lowest log start offset among the replicas that are unfenced or in the maximal ISR.

@@ -4,8 +4,8 @@ package partition
 // another in-sync replica. A controller that does not know it sees a proposal that changes nothing.
 const HandOverTag = 10000
 
-// ProposeHandOver asks for another leader and keeps the ISR. It reports false while a proposal is
-// pending or no other replica is in sync.
+// ProposeHandOver returns a proposal that asks the controller to elect another leader and leaves the ISR
+// unchanged. It returns false while another proposal is pending, or if no other replica is in sync.
 func (l *Leader) ProposeHandOver(ownEpoch int64) (Proposal, bool) {
 	if l.pending != nil || len(l.reg.ISR) < 2 {
 		return Proposal{}, false

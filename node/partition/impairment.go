@@ -24,7 +24,7 @@ type Impairment struct {
 // Any reports whether anything is wrong.
 func (i Impairment) Any() bool { return i.Isolated || i.DiskStalled || len(i.Unreachable) > 0 }
 
-// Attach adds the impairment to a message's tagged fields, if there is any.
+// Attach adds the impairment to a message's tagged fields. It adds nothing if i.Any() is false.
 func (i Impairment) Attach(tags *kmsg.Tags) {
 	if !i.Any() {
 		return

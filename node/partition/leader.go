@@ -9,7 +9,8 @@ import (
 	"seedlog/clock"
 )
 
-// Errors that a leader returns. They are wrapped with the epochs or counts.
+// Errors that a Leader returns. They are wrapped in a message that gives the leader epochs or replica counts
+// involved.
 var (
 	// ErrFencedLeaderEpoch means that the request's leader epoch is older than the broker's.
 	ErrFencedLeaderEpoch = errors.New("fenced leader epoch")
@@ -178,13 +179,15 @@ func (l *Leader) inMaximalISR(id int32) bool {
 	return slices.Contains(l.reg.ISR, id) || l.pending != nil && l.pending.includes(id)
 }
 
-// minInSync is min(min.insync.replicas, replication factor).
+// minInSync returns the ISR size that acks=all requires, given the configured min.insync.replicas; see
+// [MinInSync].
 func (l *Leader) minInSync(configured int) int {
 	return MinInSync(configured, len(l.reg.Replicas), l.reg.Adding)
 }
 
-// MinInSync is the ISR size that acks=all requires: min(min.insync.replicas, len(Replicas) - Adding). Kafka
-// does not subtract the replicas being added, so there a reassignment can block writes.
+// MinInSync returns the ISR size that acks=all requires: the configured min.insync.replicas, capped at the
+// number of replicas excluding those that a reassignment is adding. Kafka includes the replicas being added,
+// so in Kafka a reassignment can block writes.
 func MinInSync(configured, replicas, adding int) int { return min(configured, max(replicas-adding, 1)) }
 
 // CheckEpoch checks a request's leader epoch against this leader's. An epoch of -1 always passes.
@@ -202,7 +205,8 @@ func CheckEpoch(current, known int32) error {
 	}
 }
 
-// CheckMinInSync refuses an acks=all append that could not be acknowledged.
+// CheckMinInSync returns ErrNotEnoughReplicas if the ISR is too small for an acks=all append. Its argument is
+// min.insync.replicas.
 func (l *Leader) CheckMinInSync(configured int) error {
 	if need := l.minInSync(configured); len(l.reg.ISR) < need {
 		return fmt.Errorf("%w: %d in sync, %d required", ErrNotEnoughReplicas, len(l.reg.ISR), need)
@@ -210,9 +214,9 @@ func (l *Leader) CheckMinInSync(configured int) error {
 	return nil
 }
 
-// CommittedAndEnough reports whether an acks=all append that ends at required is committed. If so, it returns
-// ErrNotEnoughReplicas when the ISR has since become too small. As in Kafka, an uncommitted append keeps
-// waiting while the ISR is too small, because replicas may rejoin.
+// CommittedAndEnough takes the end offset of an acks=all append and min.insync.replicas, and reports whether
+// the append is committed. If it is, but the ISR has since become too small, err is ErrNotEnoughReplicas. As
+// in Kafka, an uncommitted append keeps waiting while the ISR is too small, because replicas may rejoin.
 func (l *Leader) CommittedAndEnough(required int64, configured int) (done bool, err error) {
 	if l.hw < required {
 		return false, nil

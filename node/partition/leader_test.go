@@ -15,7 +15,8 @@ func three(isr ...int32) Registration {
 	return Registration{Leader: 1, LeaderEpoch: 5, PartitionEpoch: 9, Replicas: []int32{1, 2, 3}, ISR: isr}
 }
 
-// fetched notes a follower's fetch and reports whether it has a replica.
+// fetched records a fetch by the given broker, and reports whether that broker is one of the partition's
+// followers.
 func fetched(l *Leader, id int32, end, leaderEnd int64, now clock.Instant) bool {
 	assigned, _ := l.FollowerFetched(FollowerFetch{Replica: id, BrokerEpoch: -1, Offset: end, LeaderEnd: leaderEnd, Now: now})
 	return assigned

@@ -10,8 +10,8 @@ const (
 	MoveCopy MoveStep = iota
 	// MoveTruncate truncates the copy to Offset, where it diverges from the log.
 	MoveTruncate
-	// MoveRestart empties the copy and starts it at Offset. The copy is outside the log's range or lacks its
-	// beginning.
+	// MoveRestart empties the copy and starts it at Offset. It is chosen if the copy is outside the log's offset
+	// range, lacks the beginning of the log, or shares no leader epoch with it.
 	MoveRestart
 	// MoveRaise raises the copy's log start to Offset, to match the log's.
 	MoveRaise
@@ -127,16 +127,16 @@ func Reconcile(log Original, copied Copied, epochs EpochCache) MoveDecision {
 type Held struct {
 	LatestEpoch      int32
 	LogEnd, LogStart int64
-	Assigned         bool // the metadata has the replica in its directory
+	Assigned         bool // the metadata assigns the replica to this log's directory
 	Damaged          bool // the log's contents are unknown
 }
 
-// Newer reports whether a should be used rather than b, when a crash during a move has left both logs. They
+// Newer reports whether log a should be used rather than log b, when a crash during a move has left both. They
 // were equal when the copy replaced the source, and only the one in use has changed since. Newer compares
-// their records first, then Assigned, then the log start.
+// LatestEpoch, LogEnd, Assigned and LogStart, in that order.
 func Newer(a, b Held) bool {
 	switch {
-	case a.Damaged || b.Damaged: // the damage may hide that the log is the longer one
+	case a.Damaged || b.Damaged: // a damaged log may appear shorter than it was, so only Assigned counts
 		return a.Assigned && !b.Assigned
 	case a.LatestEpoch != b.LatestEpoch && min(a.LatestEpoch, b.LatestEpoch) >= 0: // an empty log may have no epoch
 		return a.LatestEpoch > b.LatestEpoch

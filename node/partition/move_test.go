@@ -4,7 +4,7 @@ import (
 	"testing"
 )
 
-// batchLog is a log of batches with one offset each: the epoch of each offset from start on.
+// batchLog is a log in which every batch has one offset. epochs[i] is the leader epoch of offset start+i.
 type batchLog struct {
 	start  int64
 	epochs []int32

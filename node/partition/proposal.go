@@ -139,7 +139,7 @@ func (l *Leader) Answered(to Proposal, code int16, now Registration, at clock.In
 	}
 	switch code {
 	case 0:
-		// Only the metadata changes the replicas.
+		// The response has no replica list, so keep the current one. Only a metadata update changes it.
 		now.Replicas = l.reg.Replicas
 		// Keep Adding only if no replica left the ISR. One that left may now be in the ELR, which the response does
 		// not show; see Registration.Adding.

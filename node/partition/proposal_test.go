@@ -10,7 +10,7 @@ import (
 	"seedlog/clock"
 )
 
-// cluster is the metadata of a test: broker epochs are ten times the id.
+// cluster is a fake Brokers. In these tests, a broker's epoch is ten times its ID.
 type cluster map[int32]Standing
 
 func allAlive() cluster {
@@ -37,7 +37,7 @@ func ids(p Proposal) []int32 {
 	return out
 }
 
-// behind is a leader with follower 3 outside the ISR and caught up.
+// behind returns a leader whose follower 3 has caught up but is not yet in the ISR.
 func behind() *Leader {
 	l := NewLeader(1, three(1, 2), 0, 0, 0)
 	for _, id := range []int32{2, 3} {

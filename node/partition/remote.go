@@ -8,9 +8,11 @@ import (
 
 // Seedlog's tagged fields in DescribeLogDirs for tiered storage. Other clients ignore them.
 const (
-	// RemoteTag is on a tiered partition that the broker leads. It holds a [Remote].
+	// RemoteTag is a field of each tiered partition that the responding broker leads. It holds an encoded
+	// [Remote].
 	RemoteTag = 10001
-	// StoreTag is on the response. It holds the text of a lasting problem with the object store.
+	// StoreTag is a top-level field of the response. It holds the error text of a lasting problem with the object
+	// store.
 	StoreTag = 10001
 )
 

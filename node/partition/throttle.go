@@ -16,7 +16,7 @@ type Throttle struct {
 	last  int64 // the newest window
 }
 
-// Add counts bytes.
+// Add records bytes that were replicated at the given time.
 func (q *Throttle) Add(bytes int64, now clock.Instant) {
 	q.advance(now)
 	q.bytes[q.last%throttleWindows] += bytes

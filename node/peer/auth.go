@@ -20,7 +20,8 @@ var ErrAuthentication = errors.New("SASL authentication failed")
 const (
 	// authTimeout bounds the TLS handshake and the SASL exchange together.
 	authTimeout = 10 * time.Second
-	// sessionMaxMs bounds how long a session with a lifetime is used.
+	// sessionMaxMs caps the SASL session lifetime that the other node announces. It does not apply to sessions
+	// without a lifetime.
 	sessionMaxMs = 24 * 3600 * 1000
 )
 
@@ -77,8 +78,8 @@ func (c *Client) authenticate(t *task.T, conn net.Conn, until clock.Instant) err
 	return err
 }
 
-// Login runs a SASL exchange through send, and returns the session's lifetime; 0 is unlimited. It
-// fails with ErrAuthentication or an error of send.
+// Login runs a SASL exchange, using the send function for each request. It returns the session's lifetime, or
+// 0 if that is unlimited. Its error is either ErrAuthentication or one that send returned.
 func Login(mechanism string, client sasl.Client, send func(kmsg.Request) (kmsg.Response, error)) (lifetimeMs int64, err error) {
 	resp, err := send(&kmsg.SASLHandshakeRequest{Version: 1, Mechanism: mechanism})
 	if err != nil {

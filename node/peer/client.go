@@ -90,12 +90,13 @@ func NewClient(env Env, name string) *Client {
 // point into a buffer that is valid only until the next Do.
 //
 // A failed exchange closes the connection. The other node may have handled the request, unless the error is
-// ErrUnsent. An older node may get a lower version of req, which the response then has too.
+// ErrUnsent. If the node is too old for req's version, Do may send a lower version, and the response then has
+// that version.
 func (c *Client) Do(t *task.T, addr string, req kmsg.Request, until clock.Instant) (kmsg.Response, error) {
 	return c.DoAs(t, addr, "", req, until)
 }
 
-// DoAs is like Do, but sends clientID instead of Env.ClientID unless it is empty.
+// DoAs is like Do, but a non-empty clientID replaces Env.ClientID in the request header.
 func (c *Client) DoAs(t *task.T, addr, clientID string, req kmsg.Request, until clock.Instant) (kmsg.Response, error) {
 	if err := c.enter(t, until); err != nil {
 		return nil, fmt.Errorf("%s: %w: %w", c.name, ErrUnsent, err)

@@ -31,14 +31,16 @@ func (e Connected) Fields(f *event.Fields) {
 type Lost struct {
 	Client, Addr string
 	Err          error
-	// Repeated is set if the previous attempt was rejected too.
+	// Repeated is set if the previous attempt had already failed in the TLS handshake, authentication or version
+	// negotiation.
 	Repeated bool
 }
 
 // Name implements event.Event.
 func (Lost) Name() string { return "peer-lost" }
 
-// Level is Warn where the other node broke the protocol or is too old, or authentication failed.
+// Level is Warn for a protocol violation, and for the first of consecutive failures of the TLS handshake,
+// authentication or version negotiation. Otherwise it is Debug.
 func (e Lost) Level() event.Level {
 	if errors.Is(e.Err, ErrProtocol) || isRejection(e.Err) && !e.Repeated {
 		return event.Warn

@@ -15,10 +15,10 @@ import (
 // ErrVersion means that the other node serves no version that can express the request.
 var ErrVersion = errors.New("no common API version: upgrade the other node")
 
-// fallback downgrades req for Kafka 3.9, the oldest release that another node may run. newer reports whether
-// req's version is too new for that release. If so, older is a copy in the older version, or nil if
-// downgrading would change its meaning. Add a case here whenever nodes start to send a request in a newer
-// version.
+// fallback downgrades req for Kafka 3.9, the oldest release that another node may run. The boolean result
+// reports whether req's version is too new for that release. If it is, the returned request is a copy in the
+// older version, or nil if downgrading would change its meaning. Add a case here whenever nodes start to send
+// a request in a newer version.
 func fallback(req kmsg.Request) (older kmsg.Request, newer bool) {
 	switch r := req.(type) {
 	case *kmsg.FetchRequest:
@@ -42,7 +42,8 @@ func fallback(req kmsg.Request) (older kmsg.Request, newer bool) {
 	return nil, false
 }
 
-// copyAt returns a shallow copy of req in the given version, if that is lower than its own.
+// copyAt returns a shallow copy of req with the given version. If req's version is not higher than that, it
+// returns nil and false.
 func copyAt[R any, P interface {
 	*R
 	kmsg.Request
@@ -84,7 +85,8 @@ func (c *Client) negotiate(t *task.T, conn net.Conn, req kmsg.Request, until clo
 	return nil, fmt.Errorf("%s v%d: %w", kmsg.NameForKey(req.Key()), req.GetVersion(), ErrVersion)
 }
 
-// serves reports whether the other node has listed the version of req.
+// serves reports whether the other node's ApiVersions response lists req's version. It is false until that
+// response has arrived.
 func (c *Client) serves(req kmsg.Request) bool {
 	if c.versions == nil {
 		return false

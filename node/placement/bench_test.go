@@ -8,8 +8,9 @@ import (
 	"testing"
 )
 
-// largeCluster has 100,000 partitions of three replicas in 2,000 topics, on random brokers below n. The
-// replicas are in different racks if there are three. Sizes are log-normal by topic, around 100 MB.
+// largeCluster returns 100,000 partitions in 2,000 topics. Each has three replicas, placed at random on the
+// first n brokers, and in different racks if there are three racks. Partition sizes vary by topic,
+// log-normally around 100 MB.
 func largeCluster(brokers []Broker, n int) []Partition {
 	rng, out := rand.New(rand.NewPCG(1, 2)), make([]Partition, 100_000)
 	var topicBytes float64
@@ -29,7 +30,8 @@ func largeCluster(brokers []Broker, n int) []Partition {
 	return out
 }
 
-// shortfall sums what each broker has gained from before to after. At least that much must be copied.
+// shortfall returns the sum of max(0, after[b]-before[b]) over all brokers b. Any plan that leads to the new
+// loads must copy at least that much.
 func shortfall(before, after []int64) (total int64) {
 	for b := range before {
 		total += max(0, after[b]-before[b])

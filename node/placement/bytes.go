@@ -45,7 +45,8 @@ func (l *layout) balanceBytes(slack int64) {
 	}
 }
 
-// round pairs each broker, from the heaviest, with the lightest ones.
+// round goes through the brokers from heaviest to lightest, and tries to swap each one's replicas with those
+// of the lightest brokers.
 func (s *swapper) round(l *layout) (swapped bool) {
 	order := slices.Clone(l.open)
 	slices.SortStableFunc(order, func(a, b int32) int { return cmp.Compare(s.bytes[b], s.bytes[a]) })
@@ -76,8 +77,8 @@ func (s *swapper) uneven(heavy, light int32) bool {
 	return gap > max(s.slack, s.bytes[heavy]/100*paidSwapPercent)
 }
 
-// exchange swaps replicas between the brokers heavy and light until their bytes are even or one has reached
-// the mean. It prefers swaps that add the fewest copies, and reports whether heavy got lighter.
+// exchange swaps replicas between a heavy and a light broker until their bytes are even or one has reached the
+// mean. It prefers swaps that add the fewest copies, and reports whether the heavy broker lost bytes.
 func (s *swapper) exchange(heavy, light int32) bool {
 	before := s.bytes[heavy]
 	goal := (before - s.bytes[light]) / 2
@@ -93,8 +94,8 @@ func (s *swapper) exchange(heavy, light int32) bool {
 	return s.bytes[heavy] < before
 }
 
-// offers returns the partitions that may move between the brokers from and to. byCost[c+1] lists those whose
-// move has the layout.cost c, smallest first.
+// offers returns the partitions that may move from the first broker to the second. byCost[c+1] lists those
+// whose move costs c (see layout.cost), in ascending order of size.
 func (s *swapper) offers(from, to int32) (byCost [3][]int) {
 	for _, p := range s.held[from] {
 		if cost := s.cost(p, from, to); cost != forbidden {
@@ -109,8 +110,9 @@ func (s *swapper) offers(from, to int32) (byCost [3][]int) {
 
 func (s *swapper) size(p int) int64 { return s.sizes[p] }
 
-// swap exchanges large partitions in give, on the broker heavy, for small ones in take, on the broker light,
-// until heavy has at most floor bytes. No exchange leaves heavy with fewer bytes than light.
+// swap exchanges large partitions of the heavy broker for small ones of the light broker, until s.bytes[heavy]
+// <= floor. The slices "give" and "take" list the candidates on the heavy and the light broker respectively.
+// No exchange leaves the heavy broker with fewer bytes than the light one.
 func (s *swapper) swap(heavy, light int32, give, take []int, floor int64) {
 	take = slices.DeleteFunc(slices.Clone(take), func(q int) bool { return !s.movable(q, light) })
 	for _, p := range slices.Backward(slices.Compact(slices.Clone(give))) {
@@ -131,8 +133,9 @@ func (s *swapper) swap(heavy, light int32, give, take []int, floor int64) {
 	}
 }
 
-// worthwhile reports whether swapping heavy's partition p for q gains enough. Any smaller q will do if swaps
-// may add no copies. Otherwise q must be under half the size of p, and p at least half of heavy's average.
+// worthwhile reports whether swapping the heavy broker's partition p for partition q moves enough bytes. If
+// swaps must not add copies (s.budget is 0), any q smaller than p qualifies. Otherwise q must be under half
+// the size of p, and p at least half the average size of that broker's replicas.
 func (s *swapper) worthwhile(heavy int32, p, q int) bool {
 	if s.budget == 0 {
 		return s.size(q) < s.size(p)

@@ -52,7 +52,8 @@ func (l *layout) cancelCycles() (improved bool) {
 	return improved
 }
 
-// negativeCycle runs Bellman-Ford until the parents form a cycle. It returns nil if there is none.
+// negativeCycle returns a cycle of negative weight, or nil if there is none. It runs Bellman-Ford until the
+// parent pointers form a cycle.
 func (g *graph) negativeCycle() []int32 {
 	nodes := append([]int32{g.hub()}, g.open...)
 	distance, parent := make([]int64, g.hub()+1), slices.Repeat([]int32{-1}, int(g.hub())+1)
@@ -72,7 +73,8 @@ func (g *graph) negativeCycle() []int32 {
 	return nil
 }
 
-// cycleOf returns a cycle of parents in the direction of the edges, or nil.
+// cycleOf finds a cycle in Bellman-Ford's parent pointers, and returns its nodes in the direction of the
+// graph's edges. It returns nil if there is none.
 func cycleOf(parent []int32) []int32 {
 	walk := make([]int, len(parent)) // 1 + the start of the first walk that reached each node, or 0
 	for start := range parent {

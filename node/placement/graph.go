@@ -2,8 +2,8 @@ package placement
 
 import "slices"
 
-// graph has a node for each broker, and an edge for the cheapest move between two brokers. Moves make edges
-// stale, so follow checks each move again.
+// graph has a node for each broker, and an edge for the cheapest move of a partition from one broker to
+// another. Edges are not updated when partitions move, so [graph.follow] checks each move again.
 type graph struct {
 	*layout
 	edges [][]int8 // the cost by source and destination
@@ -16,8 +16,8 @@ type graph struct {
 func newGraph(l *layout) *graph {
 	n := len(l.brokers)
 	g := &graph{layout: l, edges: make([][]int8, n), held: make([][]int, n), next: make([]int, n)}
-	// pending[copies][from] lists, by rack, the destinations that still need an edge from the broker from. copies
-	// is the result of layout.copies for the replica that would move.
+	// pending[c][b] lists, by rack, the destinations that still need an edge from broker b. c is the result of
+	// layout.copies for the replica that would move.
 	pending := [2][][][]int32{make([][][]int32, n), make([][][]int32, n)}
 	for _, from := range l.open {
 		g.edges[from], g.held[from] = slices.Repeat([]int8{forbidden}, n), make([]int, 0, l.load[from])
@@ -54,8 +54,8 @@ func (t *topology) racksWithout(b int32) (racks [][]int32) {
 	return racks
 }
 
-// addEdge lowers the cost of the edge between the brokers from and to, if moving partition p along it is
-// cheaper. It reports whether that move is permitted.
+// addEdge lowers g.edges[from][to] to the cost of moving partition p along that edge, if that is cheaper. It
+// reports whether the move is permitted.
 func (g *graph) addEdge(p int, from, to int32) bool {
 	cost := g.cost(p, from, to)
 	g.edges[from][to] = min(g.edges[from][to], int8(cost))
@@ -78,8 +78,8 @@ func (g *graph) addEdgesToRacks(p int, from int32, racks [][]int32) [][]int32 {
 	return rest
 }
 
-// follow moves one partition along the edge between the brokers from and to, at no more than the edge's cost.
-// It returns the partition, or -1 if none qualifies.
+// follow moves one partition from the first broker to the second, at no more than the cost of that edge. It
+// returns the partition, or -1 if none qualifies.
 func (g *graph) follow(from, to int32) int {
 	held := g.held[from]
 	for range held {
@@ -92,7 +92,7 @@ func (g *graph) follow(from, to int32) int {
 	return -1
 }
 
-// shift calls move and updates held.
+// shift moves partition p like layout.move, and also updates g.held.
 func (g *graph) shift(p int, from, to int32) {
 	g.move(p, from, to)
 	g.held[to] = append(g.held[to], p)

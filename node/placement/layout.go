@@ -12,7 +12,7 @@ type topology struct {
 	byRack  map[string]int32
 }
 
-// add returns the index of a broker, which it adds if its ID is new.
+// add returns b's index in t.brokers. If b's ID is new, it adds b first.
 func (t *topology) add(b Broker) int32 {
 	index, known := t.byID[b.ID]
 	if known {
@@ -33,7 +33,7 @@ func (t *topology) add(b Broker) int32 {
 
 func (t *topology) isOpen(b int32) bool { return t.brokers[b].State == Open }
 
-// inRack counts the holders that share a broker's rack.
+// inRack returns how many of the brokers in holders are in the same rack as broker b.
 func (t *topology) inRack(holders []int32, b int32) (n int) {
 	for _, h := range holders {
 		if t.rack[h] == t.rack[b] {
@@ -43,7 +43,8 @@ func (t *topology) inRack(holders []int32, b int32) (n int) {
 	return n
 }
 
-// keepsSpread reports whether a move between two brokers leaves the racks at least as even.
+// keepsSpread reports whether moving a replica between two brokers leaves its partition spread over the racks
+// at least as evenly as before. holders lists the brokers that have the partition now.
 func (t *topology) keepsSpread(holders []int32, from, to int32) bool {
 	return t.rack[from] == t.rack[to] || t.inRack(holders, from) > t.inRack(holders, to)
 }
@@ -55,7 +56,7 @@ type layout struct {
 	partitions []Partition
 	fixed      []bool    // Partition.Fixed by partition, packed for the inner loops
 	was, now   [][]int32 // the holders by partition, before and after the plan
-	// among limits the holders of each partition; nil allows every open broker.
+	// among[p] lists the only brokers that may hold partition p. If the field is nil, every open broker may.
 	among [][]int32
 	load  []int // by broker
 	// maxCost is the highest cost of a permitted move: 1, or 0 if no move may add a copy.
@@ -85,7 +86,7 @@ func replicaLayout(brokers []Broker, partitions []Partition, balance bool) *layo
 }
 
 // leaderLayout returns the layout for balancing preferred leaders. In it each partition has one holder, its
-// leader, chosen among the brokers that hold the partition in replicas.
+// leader, which must be one of the partition's replicas in the given replica layout.
 func leaderLayout(replicas *layout) *layout {
 	n := len(replicas.partitions)
 	l := &layout{topology: replicas.topology, partitions: replicas.partitions, fixed: replicas.fixed, maxCost: replicas.maxCost}
@@ -102,7 +103,8 @@ func leaderLayout(replicas *layout) *layout {
 	return l
 }
 
-// inOldOrder returns now in the order of was. Added replicas take the positions of removed ones.
+// inOldOrder takes a partition's old and new replica lists, and returns the new list in the order of the old
+// one. Added replicas take the positions of removed ones.
 func inOldOrder(was, now []int32) []int32 {
 	if slices.Equal(was, now) {
 		return now
@@ -155,8 +157,8 @@ func (l *layout) cost(p int, from, to int32) int {
 	return cost
 }
 
-// candidates returns the destinations to try when moving partition p off the broker from at a cost of at most
-// maxCost. It returns brokers, unless only certain brokers can take p.
+// candidates returns the destinations to try when moving partition p off the given source broker at a cost of
+// at most maxCost. That is the list in the last argument, unless only certain brokers can take p.
 func (l *layout) candidates(p int, from int32, maxCost int, brokers []int32) []int32 {
 	switch {
 	case l.fixed[p]:

@@ -23,8 +23,8 @@ func (l *layout) level() {
 	}
 }
 
-// quotas estimates each broker's final load, by levelling a copy without regard to cost. The mean
-// would not do: racks of different sizes can force different loads.
+// quotas estimates each broker's final load, by balancing a copy of the layout without regard to cost. The
+// mean load is not a usable target, because racks of different sizes can force different loads.
 func (l *layout) quotas() []int {
 	trial := *l
 	trial.start(l.now)
@@ -36,7 +36,8 @@ func (l *layout) quotas() []int {
 	return trial.load
 }
 
-// flatten moves each holding to the least loaded broker, where that evens the load.
+// flatten moves each replica or leadership to the least loaded broker that may take it, if that makes the load
+// more even.
 func (l *layout) flatten() (moved bool) {
 	for p, holders := range l.now {
 		for _, from := range holders {
@@ -58,14 +59,14 @@ func (l *layout) flatten() (moved bool) {
 // greedyStep limits the moves of a pass.
 type greedyStep struct {
 	maxCost int
-	// spreadsTopic permits only moves that also make their topic more even.
+	// spreadsTopic permits only moves that also spread the partition's topic more evenly over the brokers.
 	spreadsTopic bool
-	// below are the brokers that were below their quotas when the pass began.
+	// below lists the brokers whose load was under their target load (see layout.quotas) when the pass began.
 	below []int32
 }
 
 // approach makes one pass over the partitions. For each, it moves at most one replica or leadership from a
-// broker above its target load in quota to a broker below it.
+// broker above its target load to a broker below its own. quota[b] is broker b's target load.
 func (l *layout) approach(quota []int, step greedyStep) (moved bool) {
 	ofTopic := make([]int, len(l.brokers))
 	step.below = slices.DeleteFunc(slices.Clone(l.open), func(b int32) bool { return l.load[b] >= quota[b] })
@@ -94,8 +95,9 @@ func (l *layout) countTopic(counts []int, first int) {
 	}
 }
 
-// bestMove prefers the move that spreads the topic most, and then the brokers that are furthest from
-// their quotas. from is -1 if there is none.
+// bestMove returns the source and destination brokers of the best move for partition p, or -1 and -1 if there
+// is none. It prefers the move that spreads p's topic most evenly, and then the brokers that are furthest from
+// their target loads.
 func (l *layout) bestMove(p int, quota, ofTopic []int, step greedyStep) (from, to int32) {
 	from, to = -1, -1
 	var bestSpread, bestGap int

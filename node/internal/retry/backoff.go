@@ -7,7 +7,7 @@ import "time"
 // long, up to Max. If Min exceeds Max, every pause is Max.
 type Backoff struct{ Min, Max time.Duration }
 
-// Next returns the pause that follows last, which is zero before the first pause.
+// Next returns the next pause, given the previous one. Pass 0 to get the first pause.
 func (b Backoff) Next(last time.Duration) time.Duration {
 	if last > b.Max/2 {
 		return b.Max

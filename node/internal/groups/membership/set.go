@@ -16,7 +16,7 @@ func (s Set[K]) Has(k K) bool {
 	return ok
 }
 
-// Any reports whether f holds for one of the elements.
+// Any reports whether f returns true for at least one element.
 func (s Set[K]) Any(f func(K) bool) bool {
 	for k := range s { //order: any match gives the same result
 		if f(k) {
@@ -65,7 +65,8 @@ func (s Set[K]) Sorted(compare func(a, b K) int) []K {
 // replay of a compacted log, two members can appear to hold the same partition.
 type Counts[K comparable] map[K]int
 
-// Add changes the count of each key.
+// Add adds its first argument, which may be negative, to the count of each key. A key whose count reaches 0 is
+// deleted.
 func (c Counts[K]) Add(by int, keys ...K) {
 	for _, k := range keys {
 		if c[k] += by; c[k] == 0 {

@@ -15,7 +15,7 @@ type Env struct {
 	Image    *meta.Image
 	Settings config.StreamsGroups // with the group's own overrides
 	NowMs    int64
-	// Delayed says that the group waits for more members before its first assignment.
+	// Delayed is true while the group postpones its first assignment to let more members join.
 	Delayed bool
 }
 
@@ -47,7 +47,8 @@ func (c *Change) End() membership.Outcome {
 	return out
 }
 
-// Create writes the first records of a group. generation is that of the classic group that it replaces, or 0.
+// Create writes the first records of a streams group. If the group replaces a classic group, generation is the
+// classic group's generation. Otherwise it is 0.
 func (c *Change) Create(generation int32) {
 	c.Put(typeEpoch, "", newMetadataValue(max(generation, 1)))
 	c.Put(typeTargetEpoch, "", &membership.TargetEpochValue{AssignmentEpoch: c.Epoch()})
@@ -64,7 +65,7 @@ func (c *Change) EndDelay() {
 func (c *Change) currentLayout() *layout { return c.layoutFor(c.env.Image) }
 
 func (c *Change) raiseEpoch(v metadataValue) {
-	v.Epoch = max(v.Epoch, c.Epoch(), 1) + 1 // epoch 1 counts as assigned, even if its records are lost
+	v.Epoch = max(v.Epoch, c.Epoch(), 1) + 1 // skip epoch 1, which is always treated as already having its target assignment
 	c.Put(typeEpoch, "", &v)
 }
 

@@ -19,7 +19,7 @@ import (
 	"seedlog/node/meta"
 )
 
-// progress is a member's progress towards its target.
+// progress is a member's current assignment, epoch and state on the way to its target assignment.
 type progress = membership.Progress[task]
 
 // Group is one streams group.
@@ -30,10 +30,10 @@ type Group struct {
 
 	// Indexes.
 	readers   map[string]*subtopology // by input topic
-	holders   map[taskID][]string     // sorted member ids, once for each role
+	holders   map[taskID][]string     // sorted IDs of the members that hold the task; an ID repeats for each role held
 	endpoints int                     // the number of members with an endpoint
 
-	// Caches, or nil.
+	// Cached values. Each is nil until it is computed.
 	layout *layout
 	routes *routes
 
@@ -121,8 +121,9 @@ func (g *Group) State() string {
 // Subscribes reports whether the group has members, and reads the topic.
 func (g *Group) Subscribes(topic string) bool { return g.Size() > 0 && g.readers[topic] != nil }
 
-// CheckCommit fences an offset commit. An older epoch is accepted for the inputs of active tasks that
-// the member has held without a break since then.
+// CheckCommit validates the member ID and epoch of an offset commit, and returns an error code or 0. It
+// accepts an older member epoch only for the input partitions of active tasks that the member has held
+// continuously since that epoch.
 func (g *Group) CheckCommit(_ *meta.Image, req *kmsg.OffsetCommitRequest) int16 {
 	switch m := g.Currents[req.MemberID]; {
 	case g.Size() == 0 && req.Generation < 0:

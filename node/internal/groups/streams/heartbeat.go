@@ -18,7 +18,8 @@ type Client struct{ ID, Host string }
 // Reply is the result of a heartbeat.
 type Reply struct {
 	Response *kmsg.StreamsGroupHeartbeatResponse
-	// Missing lists the internal topics that the receiver should create. It must not be changed.
+	// Missing lists the internal topics that do not exist yet and that the caller should create. The caller must
+	// not modify the slice.
 	Missing []kmsg.CreateTopicsRequestTopic
 }
 
@@ -115,7 +116,8 @@ func (m *member) merge(from Client, req *kmsg.StreamsGroupHeartbeatRequest) {
 	}
 }
 
-// statuses returns the conditions that keep the member from working, in Kafka's order.
+// statuses returns the Status list of a heartbeat response: the conditions that keep the member from working.
+// They are listed in the same order as by Kafka.
 func (c *Change) statuses(req *kmsg.StreamsGroupHeartbeatRequest) []status {
 	list, m := []status{}, c.Members[req.MemberID]
 	add := func(code int8, format string, args ...any) { list = append(list, *statusf(code, format, args...)) }

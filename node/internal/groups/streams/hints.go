@@ -21,12 +21,13 @@ type hints struct {
 // The lists are sorted, and never changed in place.
 type taskOffsets struct{ reached, end []kmsg.TaskOffset }
 
-// offsetBytes is the memory of a kmsg.TaskOffset without its text.
+// offsetBytes is the size of a kmsg.TaskOffset in memory, excluding the bytes of its SubtopologyID.
 const offsetBytes = 48
 
 func taskOfOffset(o kmsg.TaskOffset) taskID { return taskID{o.SubtopologyID, o.Partition} }
 
-// updated returns o with the lists that are present in a heartbeat.
+// updated returns a copy of o in which each list is replaced by the heartbeat's, unless the heartbeat omits
+// that list.
 func (o taskOffsets) updated(req *kmsg.StreamsGroupHeartbeatRequest) taskOffsets {
 	take := func(reported, old []kmsg.TaskOffset) []kmsg.TaskOffset {
 		if reported == nil {

@@ -37,13 +37,14 @@ func Summarize(names []string) string {
 	return fmt.Sprintf("%s and %d more", strings.Join(names[:3], ", "), len(names)-3)
 }
 
-// layout is a topology applied to the topics of the cluster.
+// layout holds what is derived from a topology and the cluster's current topics: task counts, partition counts
+// of internal topics, and any mismatch between topology and topics.
 type layout struct {
 	hash   int64 // the metadata hash of the required topics
 	offset int64 // the metadata offset at which hash was last checked
 
-	// invalid is set if the topology cannot work with any topics. problem is set if it cannot work with the
-	// current ones.
+	// invalid is set if the topology cannot work whichever topics exist. problem is set if it cannot work with the
+	// topics that exist now.
 	invalid *membership.Error
 	problem *status
 	// missing holds the internal topics to create. It is not changed, because responses share it.
@@ -56,7 +57,8 @@ type layout struct {
 
 func (l *layout) ready() bool { return l.invalid == nil && l.problem == nil }
 
-// layoutFor returns the layout under the newest metadata.
+// layoutFor returns the group's layout for the topics in image. It reuses the cached layout if the topics that
+// the topology requires are unchanged.
 func (g *Group) layoutFor(image *meta.Image) *layout {
 	if g.layout != nil && g.layout.offset == image.Offset {
 		return g.layout

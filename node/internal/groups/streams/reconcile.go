@@ -42,7 +42,8 @@ func (c *Change) advance(id string, owned tasks) {
 	c.Move(id, next)
 }
 
-// blocked reports whether another member must release a task before the member id may have it.
+// blocked reports whether another member must release task t before t can be assigned to the member with the
+// given ID.
 func (g *Group) blocked(id string, t task) bool {
 	return slices.ContainsFunc(g.holders[t.taskID], func(other string) bool {
 		sameProcess := g.Has(other) && g.Members[other].ProcessID == g.Members[id].ProcessID

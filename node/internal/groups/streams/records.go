@@ -12,7 +12,7 @@ const (
 	typeTopology    = 23 // StreamsGroupTopology
 )
 
-// Type is the name of the group type and of its protocol type.
+// Type is both the group type and the protocol type of a streams group.
 const Type = "streams"
 
 // Schema describes the records of streams groups.
@@ -58,7 +58,8 @@ const noEpoch = -1
 type metadataValue struct {
 	Epoch        int32
 	MetadataHash int64
-	// ValidatedTopologyEpoch is the topology's epoch while all its topics exist with the right partition counts.
+	// ValidatedTopologyEpoch is the topology's epoch if all of the topology's topics exist with the right
+	// partition counts, and noEpoch otherwise.
 	ValidatedTopologyEpoch int32
 	LastAssignmentConfigs  []keyValue
 	// These fields belong to a Kafka plugin. Seedlog only preserves them.
@@ -85,7 +86,8 @@ func (v *metadataValue) Walk(c *codec) {
 
 func (v *metadataValue) GroupEpoch() int32 { return v.Epoch }
 
-// member is a StreamsGroupMemberMetadata record. The members of a process are its stream threads.
+// member is the value of a StreamsGroupMemberMetadata record. Each stream thread of a Kafka Streams process is
+// a separate member.
 type member struct {
 	InstanceID         *string
 	RackID             *string
@@ -195,7 +197,8 @@ type subtopology struct {
 	CopartitionGroups       []copartitionGroup
 }
 
-// topicInfo is an internal topic. A number is 0 if the application leaves it to the broker.
+// topicInfo describes an internal topic. Partitions or ReplicationFactor is 0 if the application lets the
+// broker choose it.
 type topicInfo struct {
 	Name              string
 	Partitions        int32
@@ -203,7 +206,8 @@ type topicInfo struct {
 	TopicConfigs      []keyValue
 }
 
-// copartitionGroup holds indexes into the lists of its subtopology.
+// copartitionGroup identifies topics that must have the same partition count. Each field holds indexes into
+// the subtopology's field of the same name.
 type copartitionGroup struct{ SourceTopics, SourceTopicRegex, RepartitionSourceTopics []int16 }
 
 func (v *topology) Walk(c *codec) {

@@ -8,7 +8,8 @@ import (
 // assignorName is the only task assignor.
 const assignorName = "sticky"
 
-// assignIfDue computes the target assignment for the group epoch, unless that must wait.
+// assignIfDue computes the target assignment for the current group epoch, unless the initial delay or the
+// minimum interval between assignments has yet to pass.
 func (c *Change) assignIfDue() {
 	if c.TargetEpoch.AssignmentEpoch == 0 { // Kafka does not store its first assignment epoch
 		c.Put(typeTargetEpoch, "", &membership.TargetEpochValue{AssignmentEpoch: 1})

@@ -38,7 +38,7 @@ type task struct {
 // tasks is a set of tasks in any role. Only active tasks have an epoch.
 type tasks = membership.Set[task]
 
-// byRole converts tasks to the format of records, in a fixed order.
+// byRole converts set to one sorted list per role, the form in which __consumer_offsets records store tasks.
 func byRole(set tasks, withEpochs bool) (lists [roles][]taskIDs) {
 	for _, t := range set.Sorted(func(a, b task) int { return cmp.Or(a.compare(b.taskID), int(a.role-b.role)) }) {
 		list := lists[t.role]
@@ -87,7 +87,8 @@ func onWire(set tasks) kmsg.StreamsAssignment {
 	return kmsg.StreamsAssignment{ActiveTasks: lists[active], StandbyTasks: lists[standby], WarmupTasks: lists[warmup]}
 }
 
-// reportedTasks returns the tasks that a member reports to own, or nil if it omits them.
+// reportedTasks returns the tasks that a member owns according to its heartbeat, or nil if the heartbeat omits
+// them.
 func reportedTasks(req *kmsg.StreamsGroupHeartbeatRequest) tasks {
 	if req.ActiveTasks == nil {
 		return nil
@@ -103,7 +104,7 @@ func reportedTasks(req *kmsg.StreamsGroupHeartbeatRequest) tasks {
 	return owned
 }
 
-// find returns the role that a set has for a task.
+// find looks up a task ID in set, and returns the task with the role that it has there.
 func find(set tasks, id taskID) (t task, ok bool) {
 	for r := range roles {
 		if t = (task{id, r}); set.Has(t) {
@@ -113,7 +114,7 @@ func find(set tasks, id taskID) (t task, ok bool) {
 	return t, false
 }
 
-// convert maps a list. The result is not nil.
+// convert applies f to each element of list and returns the results. It never returns nil.
 func convert[A, B any](list []A, f func(A) B) []B {
 	out := make([]B, len(list))
 	for i, a := range list {

@@ -9,7 +9,8 @@ import (
 	"seedlog/node/config"
 )
 
-// Rate is a quota in millionths of its unit. Integers give the same delays on every processor.
+// Rate is a quota's value multiplied by one million. It is an integer so that throttle times are the same on
+// every CPU architecture.
 type Rate int64
 
 const (
@@ -32,7 +33,8 @@ func (r Rate) During(d time.Duration) int64 {
 	return int64(scale(d, int64(r), rateScale*int64(time.Second)))
 }
 
-// scale returns d*mul/div without overflow, and at most delayMax. No argument is negative.
+// scale returns d*mul/div, computed without overflow and capped at delayMax. The arguments must not be
+// negative.
 func scale(d time.Duration, mul, div int64) time.Duration {
 	hi, lo := bits.Mul64(uint64(d), uint64(mul))
 	if hi >= uint64(div) {
@@ -51,8 +53,9 @@ type Bucket struct {
 	at                         clock.Instant
 }
 
-// NewBucket returns the bucket of a new client. A byte or time quota starts with one window, so
-// that the client's average is close to the quota from the start. Other quotas start full.
+// NewBucket returns the bucket of a new client. For a byte-rate or request-time quota, the initial balance is
+// the length of one quota window, so that the client's average is close to the quota from the start. For other
+// quotas the bucket starts full.
 func NewBucket(l Limit, w config.QuotaWindow, now clock.Instant) *Bucket {
 	b := &Bucket{balance: w.Size, capacity: scale(w.Size, w.Count, 1), debtMax: delayMax, unitCost: time.Second, rate: l.Rate, at: now}
 	if l.Kind >= Mutations {

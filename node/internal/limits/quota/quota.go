@@ -11,7 +11,7 @@ import (
 // Kind is what a quota limits.
 type Kind uint8
 
-// The kinds. Those before Connections apply to users and client ids.
+// The kinds of quota. Produce, Fetch, RequestTime and Mutations apply to users and client IDs.
 const (
 	Produce     Kind = iota // bytes per second
 	Fetch                   // bytes per second

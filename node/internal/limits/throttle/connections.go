@@ -13,7 +13,7 @@ import (
 	"seedlog/node/meta"
 )
 
-// resolveMax bounds the lookups of all host names in one setting.
+// resolveMax limits the total time spent resolving the host names in max.connections.per.ip.overrides.
 const resolveMax = 2 * time.Second
 
 // Connections limits the new connections of a node. It implements conn.Limiter.
@@ -30,7 +30,7 @@ type connectionLimits struct {
 	rates  map[string]quota.Rate // by address; "" is the default
 }
 
-// NewConnections returns the limits of the static settings.
+// NewConnections returns a Connections that enforces the limits in cfg until Update is called.
 func NewConnections(t *task.T, usage *Usage, network net.Network, cfg *config.Config) *Connections {
 	c := &Connections{usage: usage, network: network}
 	c.limits.Init(t.Runtime(), &connectionLimits{cfg: cfg, counts: c.resolve(t, cfg.Quotas.HostLimits)})

@@ -26,7 +26,7 @@ const (
 // Usage holds the buckets of one node. Any task may use it.
 type Usage struct {
 	rt     task.Runtime
-	cfg    config.Quotas // only the windows, which are static
+	cfg    config.Quotas // only the quota window settings are used; they cannot change at run time
 	events event.Sink
 
 	mu       task.Mutex
@@ -35,7 +35,7 @@ type Usage struct {
 	swept    clock.Instant
 }
 
-// account is one bucket. Lock order: the Usage, then the account.
+// account is a token bucket with its own lock. Lock order: Usage.mu, then account.mu.
 type account struct {
 	mu task.Mutex
 	*quota.Bucket
@@ -43,8 +43,8 @@ type account struct {
 	dropped bool // a sweep has removed the account
 }
 
-// Memo remembers the bucket that a connection charged last, so that charging it again takes no lock
-// of the whole node. It belongs to one task. The zero value is ready.
+// Memo caches the bucket that a connection charged last, so that charging it again does not take the node-wide
+// lock Usage.mu. Only one task may use a Memo. The zero value is ready to use.
 type Memo struct {
 	key     quota.Key
 	account *account

@@ -30,12 +30,13 @@ type Replica interface {
 	LogStartMoved()
 }
 
-// Env is what the cleaner works with.
+// Env holds the cleaner's dependencies.
 type Env struct {
 	Config   func() *config.Config
 	Replicas iter.Seq[Replica]
 	Emit     func(event.Event)
-	// Failures receives the logs that keep failing; see package stuck. It may be nil.
+	// Failures receives events about logs whose retention or compaction keeps failing; see package stuck. It may
+	// be nil.
 	Failures event.Sink
 }
 

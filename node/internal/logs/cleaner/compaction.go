@@ -184,7 +184,8 @@ func (c *Cleaner) compact(t *task.T, compactor *storage.Compactor, j job) {
 	}
 }
 
-// failed pauses the compaction of one log. The others go on.
+// failed handles the error of a compaction pass. Unless the pass was merely interrupted, it delays the next
+// attempt on j's log. Other logs are not affected.
 func (c *Cleaner) failed(t *task.T, j job, err error) {
 	if errors.Is(err, storage.ErrInterrupted) {
 		c.env.Emit(CompactionInterrupted{idOf(j)})
@@ -202,7 +203,7 @@ func (c *Cleaner) failed(t *task.T, j job, err error) {
 	}
 }
 
-// forgetFailure is called with mu held.
+// forgetFailure clears r's compaction failure and reports it as resolved. The caller holds c.mu.
 func (c *Cleaner) forgetFailure(r Replica) {
 	delete(c.failures, r)
 	stuck.Resolve(c.env.Failures, CompactionFailed{LogID: idOf(r)})

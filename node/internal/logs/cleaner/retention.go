@@ -19,7 +19,8 @@ func (c *Cleaner) runRetention(t *task.T) {
 	}
 }
 
-// trackRetention counts a log as failing from its second failed check in a row.
+// trackRetention compares the failures of the previous retention check with those of the current one. A log
+// that failed both is reported to Env.Failures.
 func (c *Cleaner) trackRetention(before, now []RetentionFailed) {
 	errs := map[LogID]error{}
 	for _, e := range now {

@@ -80,7 +80,8 @@ func (x *move) correct(t *task.T, source storage.Standing, d partition.MoveDecis
 	return err
 }
 
-// copy copies one chunk. It discards the chunk if the log was truncated since source was read.
+// copy copies one chunk from the current log to the future log. It discards the chunk if the current log has
+// been truncated since the snapshot in source was taken.
 func (x *move) copy(t *task.T, source storage.Standing) error {
 	log, f := x.r.log, x.future
 	at := f.LogEndOffset()
@@ -111,9 +112,9 @@ func (x *move) copy(t *task.T, source storage.Standing) error {
 
 var errNothingCopied = errors.New("the log has no complete batch at the future replica's end offset")
 
-// appendStraddling retries an append of b that failed with the error why. If b's first batch straddles the log
-// start offset, it restarts the future log at that batch's base offset and appends again. Otherwise it returns
-// why unchanged.
+// appendStraddling handles a failed append of b; its last argument is that append's error. If b's first batch
+// straddles the log start offset, it restarts the future log at that batch's base offset and appends again.
+// Otherwise it returns the error unchanged.
 func (x *move) appendStraddling(t *task.T, source storage.Standing, b []byte, why error) (storage.AppendInfo, error) {
 	h, err := record.ParseHeader(b)
 	if err != nil {

@@ -25,11 +25,11 @@ type move struct {
 	future *storage.Log
 
 	state       partition.Move
-	ending      bool // cancelled; the future log is deleted once the controller knows
+	ending      bool // the move is cancelled, but its future log is not deleted yet; see move.end
 	exposed     bool // the controller may have assigned the replica to target
 	nextTarget  *Dir // the target of a move to begin after the cancellation, or nil
 	over        bool
-	pausedUntil clock.Instant // the move pauses until then
+	pausedUntil clock.Instant // the move takes no step before this time
 	resendAt    clock.Instant // when to resend the assignment
 	buf         []byte
 }
@@ -125,7 +125,7 @@ func (x *move) swap(t *task.T) error {
 	return nil
 }
 
-// finish ends the move in memory.
+// finish marks the move as over and detaches it from its Replica. It changes nothing on disk.
 func (x *move) finish() {
 	x.over = true
 	x.r.mu.Lock()

@@ -32,7 +32,8 @@ type Env struct {
 	// Config and Image return the newest settings and metadata.
 	Config func() *config.Config
 	Image  func() *meta.Image
-	// Throttled reports whether the bytes given to Copied exceed the allowed rate.
+	// Copied records bytes that a move has copied. Throttled reports whether the recorded bytes exceed the allowed
+	// rate.
 	Throttled func(now clock.Instant) bool
 	Copied    func(bytes int64, now clock.Instant)
 }
@@ -46,7 +47,7 @@ type Manager struct {
 	movers map[*storage.Dir]*mover // by target directory
 }
 
-// New returns a Manager. It starts a directory's task with the first move there.
+// New returns a Manager. The Manager starts a directory's task when the first move into that directory begins.
 func New(rt task.Runtime, env Env) *Manager {
 	m := &Manager{rt: rt, env: env, movers: map[*storage.Dir]*mover{}}
 	m.mu.Init(rt, "dirmove.Manager")

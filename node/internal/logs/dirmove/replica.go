@@ -24,7 +24,8 @@ const (
 	Cancelled
 )
 
-// Host is the owner of one replica.
+// Host is implemented by the code that manages a replica. A move calls it to reach the controller, delete a
+// future log and report progress.
 type Host interface {
 	// TellPlace queues the replica's directory assignment for the controller. It must not wait.
 	TellPlace()
@@ -53,7 +54,7 @@ type Replica struct {
 	closed    bool
 	move      *move // the move in progress, or nil
 	announced bool  // the controller should assign the replica to the move's target directory
-	confirmed bool  // the controller has accepted the directory that announced selects
+	confirmed bool  // the controller has accepted the assignment: the target if announced is set, else the current directory
 }
 
 // Init prepares r for use. mu is the lock that guards the Host's own state; sharing it ensures that no move
@@ -150,7 +151,7 @@ func (r *Replica) CloseLocked() (cancel func(*task.T)) {
 	return r.move.remove
 }
 
-// remove ends the move of a replica that is removed.
+// remove ends the move because its replica is being removed from this broker.
 func (x *move) remove(t *task.T) {
 	r := x.r
 	r.steps.Enter(t)

@@ -16,7 +16,7 @@ import (
 const (
 	requestTimeout = 5 * time.Second
 	fetchBytes     = 1 << 20
-	// fetchVersion has topic ids and the replica's state.
+	// fetchVersion is a version of the Fetch request that has topic IDs and the ReplicaState field.
 	fetchVersion = 17
 )
 

@@ -29,18 +29,19 @@ const (
 // Replica is a hosted replica.
 type Replica interface {
 	Log() *storage.Log
-	// Registration returns the partition as the newest metadata has it.
+	// Registration returns the partition's leader, epochs and ISR from the newest metadata.
 	Registration() partition.Registration
 	// ExpiredBelow is the offset below which replicas may have removed expired tombstones and markers.
 	ExpiredBelow() int64
-	// HandOver asks for another leader, if this replica leads.
+	// HandOver requests that leadership move to another replica, if this replica is the leader.
 	HandOver(t *task.T)
 	// DropDamaged truncates the log at the damaged range that contains offset, and reports whether it did. It does
 	// nothing unless the replica is a follower in leaderEpoch.
 	DropDamaged(t *task.T, leaderEpoch int32, offset int64) bool
-	// Reload puts a repaired log that was unloaded into service.
+	// Reload returns a log to service after its repair, if the damage had left the log unloaded.
 	Reload(t *task.T) error
-	// Repaired and Failed report the outcome of attempts. Only some failures are worth a warning.
+	// Repaired and Failed report the outcome of a repair attempt. warn is true if the failure should be logged as
+	// a warning.
 	Repaired()
 	Failed(err error, warn bool)
 }
@@ -65,7 +66,7 @@ type Env struct {
 	Store func(Replica) storage.Peer
 }
 
-// Repairer is the task that repairs.
+// Repairer repairs a broker's damaged logs. All its work is done by the task that calls Run.
 type Repairer struct {
 	env    Env
 	due    task.Signal
@@ -86,7 +87,7 @@ func New(rt task.Runtime, env Env) *Repairer {
 	return r
 }
 
-// Wake says that a log may be damaged. It does not wait.
+// Wake makes Run check for damaged logs. It does not block.
 func (r *Repairer) Wake() { r.due.Raise() }
 
 // Run repairs until t's group stops.

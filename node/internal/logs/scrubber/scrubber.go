@@ -18,7 +18,7 @@ const (
 	chunk = 1 << 20
 	// minCharge is the minimum number of bytes charged for a turn, to account for its seek.
 	minCharge = 32 << 10
-	// pollMax is how soon the scrubber notices new partitions and settings.
+	// pollMax bounds the interval at which the scrubber polls for new partitions and settings; but see pollPerLog.
 	pollMax = 5 * time.Second
 	// pollPerLog lengthens the poll interval on a broker with many logs, because each poll visits all of them.
 	pollPerLog = time.Millisecond
@@ -47,7 +47,7 @@ type entry struct {
 
 // position is the scrubber's place in one log.
 type position struct {
-	next, end int64 // the offsets that are left of this pass
+	next, end int64 // the offset range that this pass has yet to verify
 	bytes     int64
 	finished  clock.Instant // when the last pass ended, or 0
 }
@@ -89,7 +89,8 @@ func (s *scrubber) round(t *task.T) (worked bool) {
 	return worked
 }
 
-// turn verifies the next chunk of the log if a pass is due, and waits as the rate demands.
+// turn verifies the next chunk of the log if a pass is due, and then sleeps long enough to stay within the
+// configured scrub rate.
 func (s *scrubber) turn(t *task.T, log *storage.Log, at *position) (worked bool) {
 	cfg := s.Config()
 	resting := at.finished != 0 && t.Now().Sub(at.finished) < interval(cfg)

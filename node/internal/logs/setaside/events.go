@@ -6,13 +6,14 @@ import (
 	"seedlog/node/event"
 )
 
-// removed says that an operator has removed an item.
+// removed reports that an operator has removed a set-aside file or folder.
 type removed struct{ path string }
 
 func (removed) Name() string             { return "set-aside-removed" }
 func (e removed) Fields(f *event.Fields) { f.Str("path", e.path) }
 
-// scanFailed says that the inventory of a log directory is incomplete.
+// scanFailed reports that scanning a log directory for set-aside data failed, so its list of items is
+// incomplete.
 type scanFailed struct {
 	dir string
 	err error

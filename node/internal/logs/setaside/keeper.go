@@ -57,7 +57,7 @@ func (k *Keeper) Run(t *task.T) {
 	}
 }
 
-// Handle carries out an authorized request.
+// Handle serves a request to list or remove set-aside data. The caller must have authorized the request.
 func (k *Keeper) Handle(t *task.T, req health.SetAsideRequest) health.SetAsideResponse {
 	k.gate.Enter(t)
 	defer k.gate.Leave(t)

@@ -28,7 +28,7 @@ import (
 	"seedlog/node/meta"
 )
 
-// Env is what a Writer works with.
+// Env holds a Writer's dependencies.
 type Env struct {
 	RT       task.Runtime
 	Guard    *bucket.Guard
@@ -42,14 +42,16 @@ type Env struct {
 	HighWatermark func(topic meta.UUID, partition int32) int64
 	// Offsets returns the sorted offsets of a partition of __consumer_offsets, or an error code.
 	Offsets func(t *task.T, partition int32) ([]group.CommittedOffset, int16)
-	// ShareOffsets does the same for the start offsets of its share groups. It may be nil.
+	// ShareOffsets is like Offsets, but returns the start offsets of the share groups in that partition. It may be
+	// nil.
 	ShareOffsets func(t *task.T, partition int32) ([]group.CommittedOffset, int16)
 }
 
-// retryAfter is the longest pause after a failed pass. It is also how soon a new interval is noticed.
+// retryAfter is the longest pause after a failed pass. It also bounds how long a change to the configured
+// backup interval goes unnoticed.
 const retryAfter = 5 * time.Second
 
-// Writer stores one broker's share of the backup.
+// Writer writes the backup objects that one broker is responsible for.
 type Writer struct {
 	env    Env
 	store  objstore.Store
@@ -65,7 +67,8 @@ type position struct {
 	topic  meta.UUID
 	epoch  int32
 	offset int64
-	// shares is a digest of the start offsets of share groups, which change in another log.
+	// shares is a digest of the share groups' start offsets. They are stored in __share_group_state, so the other
+	// fields do not reveal when they change.
 	shares [sha256.Size]byte
 }
 
@@ -145,8 +148,8 @@ func (w *Writer) pass(t *task.T, self bucket.Owner) (err error) {
 	return err
 }
 
-// updateOffsets stores the offsets of one partition of __consumer_offsets. While a share coordinator does
-// not answer, the share groups keep their stored offsets.
+// updateOffsets backs up the offsets of one partition of __consumer_offsets. If the share groups' start
+// offsets cannot be read, it keeps those of the previous backup.
 func (w *Writer) updateOffsets(t *task.T, partition int32, at position, stamp bucket.Stamp) error {
 	var shares []bucket.Record
 	var shareErr error
@@ -182,8 +185,8 @@ func digest(records []bucket.Record) (sum [sha256.Size]byte) {
 	return [sha256.Size]byte(h.Sum(nil))
 }
 
-// update brings the object at key up to date with the backup that current returns. It does nothing if the
-// source log's position, at, is the same as at the last update.
+// update brings the object at key up to date with the backup that the callback returns. It does nothing if the
+// given position of the source log is the same as at the last update.
 func (w *Writer) update(t *task.T, key string, at position, stamp bucket.Stamp, current func(old *bucket.Backup) (bucket.Backup, error)) error {
 	if last, ok := w.stored[key]; ok && last == at {
 		return nil

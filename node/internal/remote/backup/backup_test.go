@@ -15,7 +15,8 @@ import (
 	"seedlog/sim/simstore"
 )
 
-// broker leads the only partition of __consumer_offsets, which has one offset.
+// broker is a fake broker that leads the only partition of __consumer_offsets. The partition holds one
+// committed offset.
 type broker struct {
 	*testing.T
 	task          *task.T

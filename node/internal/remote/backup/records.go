@@ -42,8 +42,8 @@ func kept(c *meta.ConfigRecord) bool {
 	return c.ResourceName == "" && def != nil && def.Type != config.Password && !config.IsSecurity(c.Name)
 }
 
-// OffsetRecords returns sorted offsets without their times and epochs, so that committing the same offset
-// again changes nothing.
+// OffsetRecords converts sorted committed offsets to backup records. It clears their timestamps and leader
+// epochs, so that committing the same offset again does not change the backup.
 func OffsetRecords(offsets []group.CommittedOffset) []bucket.Record {
 	records := make([]bucket.Record, len(offsets))
 	for i, c := range offsets {

@@ -18,7 +18,7 @@ import (
 	"seedlog/sim/simstore"
 )
 
-// world is one task with a store and a disk.
+// world is the test fixture: a task, a simulated object store and a simulated disk.
 type world struct {
 	*testing.T
 	task   *task.T
@@ -73,7 +73,7 @@ func (w *world) put(g *bucket.Guard) error {
 }
 
 // refuses checks that every kind of request through g fails with ErrNotReady and leaves the store unchanged,
-// and that the last logged event contains why.
+// and that the last logged event contains the given text.
 func (w *world) refuses(g *bucket.Guard, why string) {
 	w.Helper()
 	before, s, until := w.store.Counts(simstore.All), g.Store(), w.task.Now().Add(time.Minute)

@@ -8,14 +8,15 @@ import (
 	"seedlog/disk/objstore"
 )
 
-// Fenced is a store that asks for permission before each request.
+// Fenced wraps a store, and forwards each request only if Allow returns nil.
 type Fenced struct {
 	Store objstore.Store
-	// Allow returns why a request must not be sent. changes is true for Put and Delete.
+	// Allow returns an error if a request must not be sent. Its changes argument is true for Put and Delete.
 	Allow func(t *task.T, changes bool, until clock.Instant) error
 }
 
-// allow does not wrap Allow's error, so that callers cannot mistake it for the result of the request.
+// allow calls f.Allow and turns a refusal into ErrNotReady. It includes only the text of Allow's error, so
+// that errors.Is cannot mistake that error for the result of the request.
 func (f Fenced) allow(t *task.T, changes bool, until clock.Instant) error {
 	if err := f.Allow(t, changes, until); err != nil {
 		return fmt.Errorf("%w: %v", objstore.ErrNotReady, err)
@@ -58,7 +59,7 @@ func (f Fenced) List(t *task.T, prefix, token string, until clock.Instant) ([]ob
 // ownerMaxBytes exceeds the size of any encoded Owner.
 const ownerMaxBytes = 4096
 
-// ReadOwner reads the owner in one request.
+// ReadOwner reads the [Owner] object with a single request.
 func ReadOwner(t *task.T, s objstore.Store, until clock.Instant) (Owner, objstore.Version, error) {
 	var owner Owner
 	data, info, err := objstore.ReadAll(t, s, OwnerKey, ownerMaxBytes, min(until, t.Now().Add(RequestTimeout)))

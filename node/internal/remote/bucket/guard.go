@@ -15,7 +15,7 @@ import (
 	"seedlog/node/meta"
 )
 
-// Env is what a Guard works with.
+// Env holds a Guard's dependencies.
 type Env struct {
 	RT      task.Runtime
 	Objects objstore.Store
@@ -32,7 +32,8 @@ type Env struct {
 }
 
 const (
-	// readsTrusted is how long reads may rely on the last check of the owner.
+	// readsTrusted is how long after a successful check of the [Owner] object reads are allowed without another
+	// check.
 	readsTrusted = 10 * time.Second
 	firstBackoff = 100 * time.Millisecond
 	lastBackoff  = 10 * time.Second

@@ -56,7 +56,8 @@ type Stamp struct {
 type Backup struct {
 	Stamp
 	Records []Record `json:"records"`
-	// Shares holds the start offsets of share groups at an OffsetsKey, in the form of Records.
+	// Shares holds the start offsets of share groups, encoded like Records. It is set only in an object at an
+	// OffsetsKey.
 	Shares []Record `json:"shares,omitempty"`
 	// Writer and Retention are set only at MetadataKey.
 	Writer    *Registration `json:"writer,omitempty"`
@@ -78,7 +79,7 @@ func DefaultRetention(c *config.Config) *Retention {
 	return &Retention{t.RetentionMs, t.RetentionBytes, t.CleanupDelete}
 }
 
-// Record is a record of the metadata log, which has no key, or of __consumer_offsets.
+// Record is a record of the metadata log or of __consumer_offsets. Metadata records have no Key.
 type Record struct {
 	Key   []byte `json:"k,omitempty"`
 	Value []byte `json:"v"`
@@ -154,7 +155,8 @@ func Read(t *task.T, s objstore.Store, key string, v any) (objstore.Version, err
 	}
 }
 
-// Write stores v if the object still has the given version. An empty version creates the object.
+// Write stores v at key if the object there still has the given version. If version is empty, the object must
+// not exist yet.
 func Write(t *task.T, s objstore.Store, key string, v any, version objstore.Version) error {
 	data := objstore.Bytes(Encode(v))
 	if data.Size() > maxObjectBytes {

@@ -34,9 +34,9 @@ func RegistrationOf(image *meta.Image, broker int32) *Registration {
 }
 
 // contradicts reports whether b comes from a different metadata history than image. It does if they disagree
-// on which incarnation of b.Writer's broker was registered at b.MetadataOffset. Normally image must have
-// reached that offset to tell. That is unnecessary if the broker is self, which knows that its running
-// incarnation is its latest.
+// on which incarnation of b.Writer's broker was registered at b.MetadataOffset. Normally this can be decided
+// only once image has reached that offset. The exception is a backup written by the local broker (ID self),
+// which knows that its running incarnation is its latest.
 func (b *Backup) contradicts(image *meta.Image, self int32) bool {
 	if b.Writer == nil {
 		return false
@@ -46,8 +46,9 @@ func (b *Backup) contradicts(image *meta.Image, self int32) bool {
 		(now.Broker == self || image.Offset >= b.MetadataOffset)
 }
 
-// checkRollback rejects a store that is newer than the cluster's disks. The cluster would treat the newer
-// objects as garbage, and reuse their offsets.
+// checkRollback returns an error if the object store holds newer state than the cluster's disks, as after the
+// disks were rolled back. Without this check the cluster would treat the newer objects as garbage, and reuse
+// their offsets.
 func (g *Guard) checkRollback(t *task.T, self Owner) error {
 	marker := path.Join(g.env.Dir, rollbackFile)
 	rolledBack := fmt.Errorf("%w (%s)", errRolledBack, marker)

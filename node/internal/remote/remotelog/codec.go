@@ -73,7 +73,7 @@ type reader struct {
 	err error
 }
 
-// open checks the frame of an object, and returns its ID.
+// open checks an object's header and checksum. It returns a reader for the body, and the object's ID.
 func open(b []byte, magic string) (*reader, ID) {
 	r, end := new(reader), len(b)-4
 	switch {
@@ -111,7 +111,8 @@ func (r *reader) count(size int) int {
 
 func (r *reader) id() ID { return ID{r.Int64(), r.Int64(), r.Uint32(), uint64(r.Int64())} }
 
-// entries reads contiguous entries that must end at the offset end. base is their first offset.
+// entries reads a list of entries, and checks that they are contiguous and that the last one ends at the given
+// offset. base is the first entry's base offset.
 func (r *reader) entries(end int64) (list []Entry, base int64) {
 	for range r.count(entryBytes) {
 		list = append(list, Entry{r.id(), r.Int64(), r.Int64(), r.Int64(), r.Int64(), r.Int64(), r.Int64()})
@@ -189,7 +190,8 @@ func (x *Index) encode(id ID) []byte {
 	return seal(append(kbin.AppendInt32(b, int32(len(x.Producers))), x.Producers...))
 }
 
-// DecodeIndex decodes the index object of an entry. Producers points into b. The errors are ErrDamaged and ErrVersion.
+// DecodeIndex decodes the index object of entry e. The result's Producers field shares memory with b. The
+// possible errors are ErrDamaged and ErrVersion.
 func DecodeIndex(b []byte, e Entry) (Index, error) {
 	r, id := open(b, indexMagic)
 	var x Index

@@ -8,7 +8,8 @@ import (
 	"seedlog/storage/index"
 )
 
-// ChunkBytes is the size at which a chunk is full. Its last batch may exceed it.
+// ChunkBytes is the size at which a chunk takes no more batches. Batches are never split, so a chunk may be
+// larger.
 const ChunkBytes = 4 << 20
 
 // Chunk is consecutive whole batches of a remote segment. It is the unit of downloads and checksums.
@@ -31,7 +32,8 @@ func (c Chunk) Check(b []byte) error {
 type Index struct {
 	// Chunks cover the segment's offsets and bytes without gaps.
 	Chunks []Chunk
-	// Aborted has every aborted transaction that overlaps the segment, wherever its marker is.
+	// Aborted lists every aborted transaction that overlaps the segment, even if its abort marker is in a later
+	// segment.
 	Aborted []index.Txn
 	// Producers is a producer snapshot at the segment's end.
 	Producers []byte

@@ -55,14 +55,14 @@ const (
 
 // ID identifies one attempt to change a manifest, and the objects that were written for it.
 type ID struct {
-	// Sequence is the sequence number of the manifest that would commit the attempt. If another attempt commits
-	// that number, no manifest can ever list this attempt's objects.
+	// Sequence is the sequence number that the manifest gets if this attempt succeeds. If another attempt writes
+	// the manifest with that number first, no manifest can ever list this attempt's objects.
 	Sequence int64
 	// MetadataOffset is an offset of Cluster's metadata log at which the topic existed.
 	MetadataOffset int64
 	// Cluster is the ClusterTag of the writer.
 	Cluster uint32
-	// Attempt is random.
+	// Attempt is a random number that distinguishes attempts whose other fields are equal.
 	Attempt uint64
 }
 
@@ -85,7 +85,7 @@ func (o Object) Key() string {
 	return o.Location.Key(o.Kind, o.Base, o.ID)
 }
 
-// ParseKey reports false for every key that this package would not have written.
+// ParseKey parses an object key. ok is false for any key that this package would not have generated.
 func ParseKey(key string) (o Object, ok bool) {
 	parts := strings.Split(key, "/")
 	if len(parts) != 5 {

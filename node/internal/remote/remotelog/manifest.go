@@ -16,7 +16,7 @@ type Entry struct {
 	ID                ID
 	Base, End         int64
 	Bytes, IndexBytes int64 // sizes of the segment object and the index object
-	MaxTimestamp      int64 // -1 if no record has one
+	MaxTimestamp      int64 // -1 if no record has a timestamp
 	UploadedMs        int64
 }
 
@@ -37,7 +37,8 @@ type Page struct {
 // Manifest lists the remote segments of a partition. Copies of a Manifest share its slices, so their elements
 // must not be modified. The zero Manifest stands for one that was not written yet.
 type Manifest struct {
-	// ID identifies the write of this manifest. Its Sequence begins at 1 and grows by one.
+	// ID identifies the write of this manifest. ID.Sequence is 1 for a partition's first manifest, and grows by
+	// one with each replacement.
 	ID          ID
 	Location    Location
 	TopicName   string
@@ -85,7 +86,8 @@ func (m *Manifest) EpochsBelow(offset int64) []epoch.Entry {
 	return slices.Clip(m.Epochs[:sort.Search(len(m.Epochs), func(i int) bool { return m.Epochs[i].Start >= offset })])
 }
 
-// Obsolete reports whether an object of the partition is listed neither by m nor by any later manifest.
+// Obsolete reports whether o is an object of m's partition that m does not list and that no later manifest can
+// list, so that it is safe to delete.
 func (m *Manifest) Obsolete(o Object) bool {
 	switch {
 	case o.Location != m.Location || o.Kind == ManifestObject || o.ID.Sequence > m.ID.Sequence:
@@ -120,7 +122,8 @@ func (m *Manifest) RaiseStart(start int64) (unlisted []string) {
 	return unlisted
 }
 
-// Append adds an entry that begins at End. epochs are those of the log that it was copied from.
+// Append adds the entry e, which must begin at m.End. epochs holds the leader epochs of the local log from
+// which e's segment was uploaded.
 func (m *Manifest) Append(e Entry, epochs []epoch.Entry) {
 	if e.Base != m.End || e.End <= e.Base {
 		panic(fmt.Sprintf("remotelog: entry [%d, %d) does not continue a manifest that ends at %d", e.Base, e.End, m.End))
@@ -146,8 +149,8 @@ func (m *Manifest) unpaged() []Entry {
 	return m.From(m.Pages[len(m.Pages)-1].End)
 }
 
-// CutPage moves the unpaged entries to a new page if there are at least size of them. The caller must write
-// the returned object before the manifest.
+// CutPage moves the entries that are not yet in a page to a new page, if their number is at least size. It
+// returns the page's key and contents, or "" and nil. The caller must write the page before the manifest.
 func (m *Manifest) CutPage(size int) (key string, body []byte) {
 	entries := m.unpaged()
 	if len(entries) < size {
@@ -158,8 +161,9 @@ func (m *Manifest) CutPage(size int) (key string, body []byte) {
 	return m.Location.Key(PageObject, p.Base, p.ID), encodePage(p, entries)
 }
 
-// AddPages completes a decoded manifest with the entries that its pages hold. It reuses entries from known, an
-// earlier complete manifest of the partition, and reads only the pages that known lacks.
+// AddPages completes a decoded manifest with the entries that its pages hold. The first argument is an
+// earlier, complete manifest of the partition. AddPages reuses that manifest's entries, and calls read only
+// for the pages that they do not cover.
 func (m *Manifest) AddPages(known *Manifest, read func(key string) ([]byte, error)) error {
 	var entries []Entry
 	for _, p := range m.Pages {

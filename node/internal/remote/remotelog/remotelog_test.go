@@ -51,7 +51,8 @@ func TestManifestBytes(t *testing.T) {
 	}
 }
 
-// commit changes a manifest as a leader does, and keeps the objects in step.
+// commit changes a manifest as a leader does, and adds and deletes the corresponding entries of the objects
+// map.
 func commit(m Manifest, objects map[string][]byte, start, records int64, pageSize int) Manifest {
 	m.ID.Sequence++
 	for _, key := range m.RaiseStart(start) {

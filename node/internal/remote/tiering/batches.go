@@ -20,14 +20,15 @@ const (
 type batchTable struct {
 	size  int64
 	marks []mark
-	// emptyTail means that the last batch is empty. Consumers receive it only at the end of their readable range.
+	// emptyTail is true if the chunk's last batch has no records. That batch is sent to a consumer only if it ends
+	// the range of offsets that the consumer may read.
 	emptyTail bool
 }
 
 // mark is a sparse index entry: all batches before pos have offsets below offset.
 type mark struct{ offset, pos int64 }
 
-// span is the part of a batch's header that locates it.
+// span holds the end offset and size of a batch, as read from its header.
 type span struct {
 	next  int64 // the first offset after the batch
 	size  int64
@@ -76,7 +77,8 @@ func visibleBatches(b []byte, base int64) (visible []byte, table batchTable, err
 	return b[:table.size], table, nil
 }
 
-// find returns the position and the size of the first batch that reaches an offset, or the table's size and 0.
+// find returns the position and size of the first batch whose last offset is at least offset. If there is
+// none, it returns b.size and 0.
 func (b *batchTable) find(t *task.T, f chunkFile, offset int64) (pos, size int64, err error) {
 	if len(b.marks) == 0 {
 		return 0, 0, nil
@@ -95,8 +97,8 @@ func (b *batchTable) find(t *task.T, f chunkFile, offset int64) (pos, size int64
 	return b.size, 0, nil
 }
 
-// offsetAbove returns an exclusive upper bound, at most end, for the offsets of the batches that begin before
-// pos.
+// offsetAbove returns an exclusive upper bound for the offsets of the batches that begin before byte position
+// pos. The result is capped at the argument end.
 func (b *batchTable) offsetAbove(pos, end int64) int64 {
 	if i := sort.Search(len(b.marks), func(i int) bool { return b.marks[i].pos >= pos }); i < len(b.marks) {
 		return min(b.marks[i].offset, end)
@@ -104,8 +106,8 @@ func (b *batchTable) offsetAbove(pos, end int64) int64 {
 	return end
 }
 
-// walkRecords visits the records at or after the offset from whose timestamp is at least since. visit returns
-// the new value of since, or a negative value to stop.
+// walkRecords calls visit for each record in b with offset >= from and timestamp >= since. visit returns the
+// minimum timestamp for the remaining records, or a negative value to stop.
 func walkRecords(b []byte, from, since int64, visit func(r *record.Record, leaderEpoch int32) int64) error {
 	var d record.Decompressor
 	for len(b) > 0 && since >= 0 {

@@ -8,7 +8,7 @@ import (
 // bufferBytes fits a chunk whose last batch has the default maximum size.
 const bufferBytes = remotelog.ChunkBytes + 1<<20 + 4<<10
 
-// buffers keeps the buffers of finished downloads for the next ones, which saves clearing and collecting them.
+// buffers is a pool of download buffers. Reusing them avoids the cost of zeroing and garbage collection.
 type buffers struct {
 	mu   task.Mutex
 	free [][]byte
@@ -31,7 +31,7 @@ func (b *buffers) get(n int64) []byte {
 	return buf[:n]
 }
 
-// put returns a buffer from get to the pool.
+// put adds buf, which the get method returned, to the pool.
 func (b *buffers) put(buf []byte) {
 	b.mu.Lock()
 	defer b.mu.Unlock()

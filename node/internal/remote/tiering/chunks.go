@@ -50,7 +50,7 @@ type chunkCache struct {
 	m             *Manager
 	files, memory *cache.Cache[chunkKey, *chunk]
 	buffers       buffers
-	cleaned       task.Event // the files of the last run are gone
+	cleaned       task.Event // set once the chunk files from before the broker's restart are removed
 	written       task.Int64 // numbers the files
 	noDiskUntil   task.Int64 // a clock.Instant
 }
@@ -60,7 +60,7 @@ func newChunkCache(m *Manager) *chunkCache {
 	c.buffers.mu.Init(m.tasks.Runtime(), "tiering.buffers")
 	c.cleaned.Init(m.tasks.Runtime(), "tiering.chunkCache.cleaned")
 	c.files = cache.New[chunkKey](m.tasks, func() cache.Limits { return m.cacheLimits(c.capacity()) }, func(t *task.T, x *chunk) {
-		_ = m.env.Disk.Remove(t, x.path) // the next start tries again
+		_ = m.env.Disk.Remove(t, x.path) // if this fails, the broker removes the file when it next starts
 	})
 	c.memory = cache.New[chunkKey, *chunk](m.tasks, func() cache.Limits { return m.cacheLimits(min(c.capacity(), memoryCacheBytes)) }, nil)
 	return c
@@ -80,7 +80,7 @@ func (c *chunkCache) stats() (bytes, hits, misses int64) {
 	return bytes + b, hits + h, misses + m
 }
 
-// removeLeftovers removes the chunks of an earlier run.
+// removeLeftovers removes the chunk files that are left from before the broker's restart.
 func (c *chunkCache) removeLeftovers(t *task.T) {
 	defer c.cleaned.Set()
 	for _, d := range c.m.env.Dirs {
@@ -97,8 +97,8 @@ func (c *chunkCache) removeLeftovers(t *task.T) {
 	}
 }
 
-// trim drops the chunks of deleted records and releases unused memory. If a directory is full, it drops all
-// files.
+// trim drops the chunks of deleted records and releases unused memory. If a log directory is full, it evicts
+// all chunk files.
 func (c *chunkCache) trim(t *task.T) {
 	c.buffers.release()
 	if bytes, _, _ := c.stats(); bytes > 0 {

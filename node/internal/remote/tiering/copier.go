@@ -23,7 +23,8 @@ var (
 		"elect another leader, or give the remote records up with DeleteRecords")
 )
 
-// copierState is the state that a partition keeps between passes of maintain.
+// copierState is the state that a partition keeps between calls of [Partition.maintain]. Each call is one
+// pass.
 type copierState struct {
 	view     view // the view that the last pass used
 	failures int
@@ -35,7 +36,7 @@ type copierState struct {
 	mayHaveGarbage bool    // the store may have obsolete objects
 	sweepAt        clock.Instant
 	evictAt        clock.Instant
-	// A leader's log end, and when a pass first saw it.
+	// On a leader, lastEnd is the log end offset, and appendedAt is when a pass first saw that value.
 	lastEnd    int64
 	appendedAt clock.Instant
 	// While a follower's log end stays at idleEnd, it rereads the manifest with exponential back-off.
@@ -78,7 +79,8 @@ func (p *Partition) maintain(t *task.T) clock.Instant {
 	return again
 }
 
-// rollIdle applies segment.ms to a log without appends, whose last records would otherwise never be uploaded.
+// rollIdle rolls the active segment of an idle log once segment.ms has passed. Otherwise the log's last
+// records would never be uploaded.
 func (p *Partition) rollIdle(t *task.T) error {
 	c, log := &p.copier, p.replica.Log()
 	if end := log.LogEndOffset(); end != c.lastEnd {
@@ -217,7 +219,8 @@ func (p *Partition) prepare(t *task.T, v view, s *stored, l plan.Log) (again clo
 	return again, err
 }
 
-// commitPending commits the pending change and deletes what it has dropped.
+// commitPending commits the pending manifest change, and deletes the objects that the new manifest no longer
+// lists.
 func (p *Partition) commitPending(t *task.T, v view) error {
 	c, x := &p.copier, p.copier.pending
 	err := p.commit(t, v, x)
@@ -238,8 +241,8 @@ func (p *Partition) commitPending(t *task.T, v view) error {
 	return err
 }
 
-// commit replaces the manifest, unless it has changed since the change began. After any error but
-// errRaced the commit may still happen, and may be repeated.
+// commit writes the manifest x.next, provided that the store still holds x.base. After any error other than
+// errRaced, the write might still take effect, and it is safe to call commit again.
 func (p *Partition) commit(t *task.T, v view, x *change) error {
 	if !p.isCurrent(v) {
 		return storage.ErrInterrupted
@@ -311,7 +314,7 @@ func (p *Partition) evict(t *task.T, v view) error {
 	return nil
 }
 
-// evictSegments removes the local copies of the segments in unwanted that are already in the object store.
+// evictSegments removes the local copy of each of the given segments that is already in the object store.
 func (p *Partition) evictSegments(t *task.T, v view, l plan.Log, unwanted []plan.Segment) (err error) {
 	if unwanted = unwanted[:min(len(unwanted), len(l.Segments)-1)]; len(unwanted) == 0 {
 		return nil

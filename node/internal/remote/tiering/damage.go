@@ -11,8 +11,8 @@ import (
 )
 
 const (
-	// lostAfter is how often in a row an object has to be missing or damaged before it counts as lost.
-	// A single response may be wrong.
+	// lostAfter is how many consecutive downloads must find an object missing or damaged before it is reported as
+	// lost. One is not enough, because a single response from the store may be wrong.
 	lostAfter = 10
 	// suspectTTL is how long a suspect is kept after its last failure, unless it counts as lost. A partition
 	// tracks only one suspect, so this makes room for another.
@@ -30,8 +30,8 @@ type suspect struct {
 	from, to    int64 // the offsets that depend on it
 	failures    int
 	first, last clock.Instant
-	manifest    *stored // known at the first failure
-	lost        error   // set once it counts as lost
+	manifest    *stored // the cached manifest at the time of the first failure
+	lost        error   // non-nil once the object is considered lost; see lostAfter
 }
 
 // noteDownload updates p.suspect with the result of downloading the offsets [from, to). It emits ObjectLost

@@ -40,7 +40,7 @@ func (e Uploaded) Fields(f *event.Fields) {
 	f.Int("leader-epoch", int64(e.LeaderEpoch))
 }
 
-// Expired reports that a leader has raised the log start because of the remote log.
+// Expired reports that a leader has raised the log start offset while applying retention to a tiered log.
 type Expired struct {
 	LogID
 	From, To int64
@@ -49,7 +49,8 @@ type Expired struct {
 func (Expired) Name() string             { return "remote-log-expired" }
 func (e Expired) Fields(f *event.Fields) { e.offsets(f, e.From, e.To) }
 
-// Evicted reports that a replica has raised its local start.
+// Evicted reports that a replica has deleted local copies of uploaded segments, which raised its local log
+// start offset.
 type Evicted struct {
 	LogID
 	From, To, Bytes int64
@@ -61,7 +62,8 @@ func (e Evicted) Fields(f *event.Fields) {
 	f.Int("bytes", e.Bytes)
 }
 
-// Restarted reports that a log that ended at From now continues the remote log at To.
+// Restarted reports that a replica has replaced its local log, which ended at offset From, with an empty one
+// that continues the remote log at offset To.
 type Restarted struct {
 	LogID
 	From, To int64

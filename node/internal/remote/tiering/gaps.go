@@ -9,9 +9,9 @@ import (
 // maxGaps is how many gaps a partition remembers.
 const maxGaps = 8
 
-// gap is a range [from, to) of remote offsets that compaction has left without records. After each download, a
-// fetch starts over at the offset it asked for. Unless gaps were remembered, it could never cross one whose
-// chunks do not all fit in the cache.
+// gap is a range [from, to) of remote offsets that compaction has left without records. Gaps are remembered
+// because a fetch starts over at its requested offset after each download. It could otherwise never get past a
+// gap whose chunks do not all fit in the cache.
 type gap struct {
 	at       remotelog.Location
 	from, to int64

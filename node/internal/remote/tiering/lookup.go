@@ -21,8 +21,8 @@ func noRecord() storage.TimeOffset {
 	return storage.TimeOffset{Timestamp: -1, Offset: -1, LeaderEpoch: -1}
 }
 
-// await calls try until it succeeds or the deadline until passes. If offset is not negative and falls below
-// the log start meanwhile, await returns errLogChanged.
+// await calls the function try until it succeeds or the deadline passes. If offset is not negative and the log
+// start offset moves past it meanwhile, await returns errLogChanged.
 func (p *Partition) await(t *task.T, until clock.Instant, offset int64, try func() error) error {
 	for {
 		seen := p.loaded.Generation()
@@ -122,7 +122,8 @@ func (p *Partition) MaxTimestamp(t *task.T, until clock.Instant) (storage.TimeOf
 	})
 }
 
-// firstAtTime finds the first remote record from an offset on whose timestamp is at least since.
+// firstAtTime returns the first record in the given remote segments with offset >= start and timestamp >=
+// since.
 func (p *Partition) firstAtTime(t *task.T, until clock.Instant, s *stored, remote []remotelog.Entry, start, since int64) (found storage.TimeOffset, err error) {
 	found = noRecord()
 	for i := 0; i < len(remote) && since >= 0 && err == nil; i++ {
@@ -134,8 +135,8 @@ func (p *Partition) firstAtTime(t *task.T, until clock.Instant, s *stored, remot
 	return found, err
 }
 
-// walk calls walkRecords on the chunks of the remote segment e, from the offset start on. It skips chunks
-// whose MaxTimestamp is below *since, which visit may update.
+// walk calls walkRecords on the chunks of the remote segment e that hold offsets >= start. It skips chunks
+// whose MaxTimestamp is below *since, a value that the visit callback may update.
 func (p *Partition) walk(t *task.T, until clock.Instant, s *stored, e remotelog.Entry, start int64, since *int64, visit func(*record.Record, int32) int64) error {
 	if e.MaxTimestamp < *since {
 		return nil

@@ -33,19 +33,19 @@ import (
 	"seedlog/storage"
 )
 
-// Env is what a Manager works with.
+// Env holds a Manager's dependencies.
 type Env struct {
 	Self      int32
 	ClusterID string
 	Objects   objstore.Store
-	// Disk and Dirs hold the cache.
+	// Disk and Dirs are where the cache of downloaded chunks keeps its files.
 	Disk   disk.Disk
 	Dirs   []*storage.Dir
 	Rand   *rand.Rand
 	Config func() *config.Config
 	Image  func() *meta.Image
 	Emit   func(event.Event)
-	// Failures receives the work that keeps failing; see package stuck. It may be nil.
+	// Failures receives events about background work that keeps failing; see package stuck. It may be nil.
 	Failures event.Sink
 	// Partitions yields the partitions of tiered topics, once their settings are current.
 	Partitions iter.Seq[*Partition]
@@ -63,7 +63,7 @@ type Manager struct {
 	mu                    task.Mutex // guards env.Rand and what follows
 	copyQuota, fetchQuota plan.Quota
 	totals                Totals
-	warnAt                clock.Instant // when a failed read is reported again
+	warnAt                clock.Instant // the earliest time for the next ReadFailed event
 }
 
 // Totals are a broker's counters since its start, and the size of its cache.

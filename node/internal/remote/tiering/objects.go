@@ -32,7 +32,8 @@ func ReadManifest(t *task.T, s objstore.Store, at remotelog.Location) (remotelog
 	return m, err
 }
 
-// readManifest reads the current manifest. It reuses the entries of known, an earlier manifest, to skip pages.
+// readManifest reads the partition's current manifest. Its last argument is an earlier manifest of that
+// partition, whose entries are reused so that fewer pages have to be downloaded.
 func readManifest(t *task.T, s objstore.Store, known *remotelog.Manifest) (remotelog.Manifest, objstore.Version, error) {
 	key := known.Location.ManifestKey()
 	b, info, err := objstore.ReadAll(t, s, key, remotelog.MaxManifestBytes, deadline(t, 0))

@@ -21,18 +21,20 @@ type Replica interface {
 	Role() Role
 	// Changed makes waiting requests check the partition again.
 	Changed()
-	// WhileNotLeading calls change and holds up changes of role meanwhile. It returns
-	// storage.ErrInterrupted if the replica leads, or is in another leader epoch.
+	// WhileNotLeading runs the given function, and keeps the replica's role from changing until it returns. If the
+	// replica is the leader, or its leader epoch is not leaderEpoch, it returns storage.ErrInterrupted instead.
 	WhileNotLeading(t *task.T, leaderEpoch int32, change func() error) error
-	// Recovered lets an elected replica start leading, once its log continues the remote log of the generation.
+	// Recovered lets an elected replica start leading. It is called once the local log continues the remote log of
+	// the given generation; see remotelog.Location.
 	Recovered(t *task.T, leaderEpoch int32, generation int64)
 }
 
-// Role is a replica's part in a leader epoch.
+// Role describes whether a replica is the leader in a leader epoch.
 type Role struct {
 	LeaderEpoch int32
 	Leads       bool
-	// Recovers means that the replica was elected, but may not lead until its log continues the remote log.
+	// Recovers means that the replica was elected, but must not act as leader until its log continues the remote
+	// log.
 	Recovers bool
 	Gone     bool
 }
@@ -57,7 +59,7 @@ type Partition struct {
 	readers      [4]reader // the most recent first
 	gaps         []gap     // the most recent last
 	restart      *restartRequest
-	wroteIn      int32 // the last leader epoch in which this process has begun a change, or -1
+	wroteIn      int32 // the last leader epoch in which this process began a manifest change, or -1
 	failure      error // the error of the last pass
 	failingSince clock.Instant
 	suspect      *suspect
@@ -67,7 +69,7 @@ type Partition struct {
 type stored struct {
 	remotelog.Manifest
 	version objstore.Version
-	// The replica's leader epoch and local start before it read the manifest.
+	// The replica's leader epoch and local log start offset, as they were just before it read the manifest.
 	readInEpoch      int32
 	readAtLocalStart int64
 }
@@ -80,7 +82,8 @@ func (m *Manager) NewPartition(r Replica) *Partition {
 	return p
 }
 
-// view is a replica's role and remote log at the beginning of a piece of work.
+// view is a snapshot of a replica's role and the location of its remote log. Background work takes one when it
+// starts; see [Partition.isCurrent].
 type view struct {
 	Role
 	at remotelog.Location
@@ -135,7 +138,8 @@ func (p *Partition) refresh(t *task.T, v view) (*stored, error) {
 	return p.publish(s), nil
 }
 
-// publish keeps the newer of s and the known manifest, and returns it.
+// publish caches s in p.stored, unless the cached manifest is newer. It returns the manifest that is now
+// cached.
 func (p *Partition) publish(s stored) *stored {
 	p.mu.Lock()
 	old := p.stored
@@ -183,15 +187,15 @@ func (p *Partition) describe(t *task.T) plan.Log {
 // Stats is the state of a replica's tiered storage.
 type Stats struct {
 	Tiered bool
-	// Known says that the manifest has been read. A follower reads it only when it needs it.
+	// Known is true if this replica has read the manifest. A follower reads the manifest only on demand.
 	Known      bool
 	LocalStart int64
 	// RemoteEnd is the first offset that is not uploaded.
 	RemoteEnd, RemoteBytes, RemoteSegments int64
 	// LagBytes and LagSegments are a leader's sealed segments that are not known to be uploaded.
 	LagBytes, LagSegments int64
-	// Failing is how long the background work has been failing, or an object has been lost. Err is the latest
-	// error.
+	// Failing is the time since background work began to fail, or since a remote object was found to be lost. Err
+	// is the latest error.
 	Failing time.Duration
 	Err     error
 }

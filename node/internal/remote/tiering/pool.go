@@ -13,7 +13,8 @@ type pool struct {
 	tasks *task.Group
 	name  string
 	size  func() int
-	// work returns the time at which to run it again, or clock.Never.
+	// work does the pool's job for p. It returns the time at which it should be called again for p, or
+	// clock.Never.
 	work    func(p *Partition, t *task.T) clock.Instant
 	delayed task.Signal
 
@@ -94,7 +95,7 @@ func (q *pool) take(t *task.T) (p *Partition) {
 	return p
 }
 
-// due is how many retries are due at an instant. Under mu.
+// due returns how many entries of q.later are due at the given time. The caller holds q.mu.
 func (q *pool) due(at clock.Instant) int {
 	return sort.Search(len(q.later), func(i int) bool { return q.later[i].at > at })
 }

@@ -78,9 +78,9 @@ func readError(err error) error {
 // errGap makes a consumer go back to the leader, which may have the records.
 var errGap = errors.New("the offset is neither in this replica nor in the remote log")
 
-// covering returns a manifest that covers offset, which is below local, the local log start. On a leader it
-// may return a manifest that ends at or before offset, if the offsets from there to local were lost before
-// their upload.
+// covering returns a manifest that covers offset. The last argument is the local log start offset, which is
+// greater than offset. On a leader the returned manifest may end at or before offset, if the records between
+// the manifest's end and the local log start were lost before their upload.
 func (p *Partition) covering(t *task.T, offset, local int64) (*stored, error) {
 	v, ok := p.view()
 	if !ok {
@@ -216,7 +216,8 @@ type reader struct {
 
 func indexKey(at remotelog.Location, e remotelog.Entry) chunkKey { return chunkKey{at, e.ID, -1} }
 
-// index returns the index of a remote segment without its producers, or ErrPending.
+// index returns the index of a remote segment, without its Producers snapshot. It returns ErrPending until the
+// index is downloaded.
 func (p *Partition) index(now clock.Instant, at remotelog.Location, e remotelog.Entry) (*remotelog.Index, error) {
 	return p.m.indexes.Get(now, indexKey(at, e), p.indexSource(at, e), p)
 }
@@ -248,7 +249,8 @@ func (p *Partition) download(t *task.T, at remotelog.Location, e remotelog.Entry
 	return p.downloaded(t, e, c.Bytes, ReadFailed{p.id(), "records", c.Base, err})
 }
 
-// downloaded counts a download and returns its error.
+// downloaded records the outcome of a download in the broker's counters and events, and returns the download's
+// error.
 func (p *Partition) downloaded(t *task.T, e remotelog.Entry, bytes int64, outcome ReadFailed) error {
 	m, now, err := p.m, t.Now(), outcome.Err
 	if err == nil {

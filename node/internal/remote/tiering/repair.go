@@ -6,8 +6,9 @@ import (
 	"seedlog/storage"
 )
 
-// RepairPeer returns the remote log as a source for one attempt to repair the replica, or nil if it is not
-// tiered. The other replicas may have evicted what is damaged here.
+// RepairPeer returns a storage.Peer that reads the remote log, for use in one attempt to repair the local log.
+// It returns nil if the log is not tiered. The remote log is needed because the other replicas may already
+// have evicted the damaged offsets from their disks.
 func (p *Partition) RepairPeer() storage.Peer {
 	if !p.replica.Log().Config().Tiered {
 		return nil

@@ -24,8 +24,9 @@ type restartRequest struct {
 	leaderLocalStart int64
 }
 
-// Restart restarts a follower's log after a remote segment, in the background. The fetcher repeats the call
-// for as long as its log ends below the leader's local start.
+// Restart schedules a follower's local log to be replaced by an empty one that begins at the end offset of a
+// remote segment. The fetcher repeats the call for as long as the follower's log ends below the leader's local
+// log start offset.
 func (p *Partition) Restart(leaderEpoch int32, logEnd, leaderLocalStart int64) {
 	p.mu.Lock()
 	p.restart = &restartRequest{leaderEpoch, logEnd, leaderLocalStart}
@@ -36,7 +37,8 @@ func (p *Partition) Restart(leaderEpoch int32, logEnd, leaderLocalStart int64) {
 // Recover starts the recovery of a replica whose [Role] has Recovers set.
 func (p *Partition) Recover() { p.m.followers.add(p) }
 
-// catchUp does the work that a replica or a client waits for, which must not queue behind uploads.
+// catchUp does the work that a replica or a client is waiting for: recovering a new leader, restarting a
+// follower's log, or reloading the manifest. It runs in its own pool so that it does not queue behind uploads.
 func (p *Partition) catchUp(t *task.T) clock.Instant {
 	p.mu.Lock()
 	restart, reload := p.restart, p.reload
@@ -105,10 +107,12 @@ func (p *Partition) restartFollower(t *task.T, v view, r *restartRequest) error 
 // errIndexLost means that an index was missing or damaged in indexLostAfter consecutive attempts.
 var errIndexLost = errors.New("an index stays missing or damaged")
 
-// indexLostAfter is how many attempts in a row must find an index missing or damaged. By default they take a minute.
+// indexLostAfter is how many consecutive attempts must find an index missing or damaged before it is
+// considered lost. With the default back-off, these attempts take a minute.
 const indexLostAfter = 30
 
-// readProducers reads the index of an entry that a fresh manifest lists.
+// readProducers reads e's index, which holds the producer snapshot. e must come from a manifest that was just
+// read, because a missing index counts towards errIndexLost.
 func (p *Partition) readProducers(t *task.T, v view, e remotelog.Entry) (remotelog.Index, error) {
 	index, err := ReadIndex(t, p.m.env.Objects, v.at, e)
 	if !isLoss(err) || p.lostIndex != e.ID {
@@ -176,7 +180,8 @@ func (p *Partition) fence(t *task.T, v view) (*stored, error) {
 	return s, err
 }
 
-// adopt makes the log continue a manifest. last is the index of its last entry, or nil if that is lost or not needed.
+// adopt makes the local log continue the remote log that s describes. The final argument is the index of s's
+// newest entry, or nil if that index is lost or not needed.
 func (p *Partition) adopt(t *task.T, v view, s *stored, last *remotelog.Index) error {
 	log := p.replica.Log()
 	if l := p.offsets(); l.Start < s.End && !plan.Continues(&s.Manifest, l) {

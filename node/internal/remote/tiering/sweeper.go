@@ -48,7 +48,7 @@ func newSweeper(m *Manager) *sweeper {
 	return s
 }
 
-// generationIn is the generation of a topic that exists.
+// generationIn returns the tiering generation of a topic in image; see remotelog.Location.
 func generationIn(image *meta.Image, topic *meta.Topic) int64 {
 	text, _ := image.Config(meta.TopicResource, topic.Name).Get(config.TieringGeneration)
 	n, _ := strconv.ParseInt(strings.TrimSpace(text), 10, 64)
@@ -160,7 +160,7 @@ func (s *sweeper) scan(t *task.T) error {
 		} else if id, err := s.writerOf(t, o); err != nil || id.Sequence == 0 || id.Cluster != cluster || id.MetadataOffset > image.Offset {
 			return err
 		} else if id.MetadataOffset < image.Recovery().Offset {
-			return nil // the topic's creation may be among the records that the recovery lost
+			return nil // the record that created the topic may have been lost in a quorum recovery
 		}
 		if found[o.Topic] = o.Generation < dead.below; found[o.Topic] {
 			s.add(dead)
@@ -182,8 +182,8 @@ func (s *sweeper) writerOf(t *task.T, o remotelog.Object) (remotelog.ID, error) 
 	return m.ID, err
 }
 
-// deleteDead deletes the objects that are known to be dead. The manifests go last, because they may be
-// the only proof that the topic was this cluster's.
+// deleteDead deletes the objects that s.dead identifies. It deletes the manifests last, because they may be
+// the only proof that the topic belonged to this cluster.
 func (s *sweeper) deleteDead(t *task.T) error {
 	s.mu.Lock()
 	dead := s.dead

@@ -13,8 +13,9 @@ import (
 	"seedlog/storage/record"
 )
 
-// fullTimeoutAfter is the number of failures after which an upload gets the full timeout for the slowest link. The
-// first attempt gets a sixteenth of that, so that a hung upload does not block the partition for an hour.
+// fullTimeoutAfter is the number of failures after which an upload gets the full timeout, which allows for a
+// transfer at slowBytesPerSecond. The first attempt gets a sixteenth of that timeout, so that a hung upload
+// does not block the partition for an hour.
 const fullTimeoutAfter = 4
 
 // upload writes the local segment that contains the offset x.next.End to the store, from that offset on, along
@@ -63,7 +64,8 @@ func (p *Partition) upload(t *task.T, x *change, l plan.Log) error {
 	return nil
 }
 
-// checkedBatches is the body of an upload. It reads the disk again, and passes on only the bytes that were verified.
+// checkedBatches is the body of a segment upload. It rereads the segment from disk one chunk at a time, and
+// checks each chunk against the CRC that was computed when the index was built.
 type checkedBatches struct {
 	file   *disk.Range
 	chunks []remotelog.Chunk

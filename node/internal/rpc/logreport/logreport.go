@@ -22,7 +22,8 @@ const (
 	historyTag   = 10010
 	historyBytes = 16
 
-	// MaxPerHeartbeat keeps a heartbeat below the 64 KiB that controllers accept.
+	// MaxPerHeartbeat is the maximum number of reports in one heartbeat. It keeps the request below the 64 KiB
+	// that controllers accept.
 	MaxPerHeartbeat = 730
 )
 
@@ -50,8 +51,8 @@ type History struct {
 	LastEpochStart int64
 }
 
-// Supersedes reports whether r's log is known to have all committed records of older's. r must have the later
-// LastEpoch.
+// Supersedes reports whether r's log is known to have all committed records of the other report's log. It
+// requires r.LastEpoch > older.LastEpoch.
 func (r Report) Supersedes(older Report) bool {
 	continues := r.PreviousEpoch == older.LastEpoch && r.LastEpochStart >= older.LogEnd
 	return continues || r.CommittedEpoch > max(older.LastEpoch, 0)

@@ -53,8 +53,8 @@ func New(env Env, name string) *Pool {
 	return p
 }
 
-// Do sends an idempotent request and passes the response to read, which must not keep it. An error
-// that is peer.ErrUnsent means that the other broker did not act.
+// Do sends an idempotent request and passes the response to the callback, which must not retain it. If the
+// error wraps peer.ErrUnsent, the other broker did not process the request.
 func (p *Pool) Do(t *task.T, broker int32, req kmsg.Request, until clock.Instant, read func(kmsg.Response)) error {
 	addr, err := p.address(broker)
 	if err != nil {

@@ -21,7 +21,8 @@ const (
 	tag = 10021
 	// ResponseBytes is the size at which a response is full.
 	ResponseBytes = 8 << 20
-	// stateBytesMax keeps a response within the peer client's size limit. It is about 700,000 producers.
+	// stateBytesMax limits one partition's encoded state, to keep the response within the peer client's size
+	// limit. It is enough for about 700,000 producers.
 	stateBytesMax = 80 << 20
 
 	earliestTimestamp = -2
@@ -38,7 +39,7 @@ type Query struct {
 	Offset                 int64
 }
 
-// Request returns the request of a broker's queries.
+// Request returns the ListOffsets request that carries the queries. self is the sending broker's ID.
 func Request(self int32, queries ...Query) *kmsg.ListOffsetsRequest {
 	req := kmsg.NewPtrListOffsetsRequest()
 	req.Version, req.ReplicaID = 7, self
@@ -64,7 +65,8 @@ func field(tags *kmsg.Tags) (value []byte, ok bool) {
 	return value, ok
 }
 
-// Asked returns the query in a partition of a request, without the topic's name.
+// Asked decodes the [Query] in one partition of a ListOffsets request. It leaves q.Topic empty. ok is false if
+// the partition carries no query.
 func Asked(p *kmsg.ListOffsetsRequestTopicPartition) (q Query, ok bool) {
 	b, _ := field(&p.UnknownTags)
 	if len(b) != 24 {
@@ -84,8 +86,8 @@ func Only(topic *kmsg.ListOffsetsRequestTopic) bool {
 	return len(topic.Partitions) > 0
 }
 
-// Respond adds the log's producer state to a response and returns its size. If log is nil, the requester must
-// retry.
+// Respond adds the log's producer state to a response, and returns the size of the encoded state. If log is
+// nil, the response tells the requester to retry.
 func (q Query) Respond(t *task.T, log *storage.Log, out *kmsg.ListOffsetsResponseTopicPartition) int {
 	var value []byte
 	if log != nil {

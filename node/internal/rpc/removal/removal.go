@@ -26,7 +26,7 @@ const (
 type Kind int8
 
 const (
-	// Deletion is a leader's DeleteRecords.
+	// Deletion is the removal of records by a DeleteRecords request. The leader reports it.
 	Deletion Kind = iota
 	// Expiry is any replica's intent to remove expired tombstones and markers. It requires a full ISR.
 	Expiry

@@ -39,7 +39,8 @@ type Env struct {
 	Groups   *coord.Coordinator
 }
 
-// Broker is one broker's part in transactions, as a coordinator and as a leader.
+// Broker sends and serves one broker's transaction requests, both as transaction coordinator and as partition
+// leader.
 type Broker struct {
 	Coordinator *coord.TxnCoordinator
 

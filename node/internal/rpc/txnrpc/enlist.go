@@ -36,9 +36,9 @@ func (w *Write) name() txn.Partition {
 	return txn.Partition{Topic: w.Partition.Topic(), Index: w.Partition.Key().Partition}
 }
 
-// Enlist makes sure that the coordinator will send a marker to the partition of each write. It asks
-// only about partitions on which the transaction is not open yet. COORDINATOR_NOT_AVAILABLE stands
-// for every temporary failure to reach the coordinator.
+// Enlist makes sure that the coordinator will send a marker to the partition of each write. It sends
+// AddPartitionsToTxn only for partitions on which the transaction is not open yet. Any temporary failure to
+// reach the coordinator sets Write.Code to COORDINATOR_NOT_AVAILABLE.
 func (b *Broker) Enlist(t *task.T, tx Transaction, writes ...*Write) {
 	add := txn.Add{ID: tx.ID, Producer: tx.Producer, VerifyOnly: !tx.V2, V2: true}
 	check := producer.TxnCheck{V2: tx.V2, Verify: tx.V2 || b.env.Config().TxnVerification}
@@ -84,8 +84,9 @@ func (tx *Transaction) clientCode(code int16) int16 {
 	return code
 }
 
-// addPartitions asks the coordinator and returns its code for each partition. A coordinator older
-// than minEpoch is not asked: it may not know that the transaction has ended.
+// addPartitions sends AddPartitionsToTxn to the coordinator, and returns a function that gives each
+// partition's error code. It sends nothing to a coordinator whose epoch is below minEpoch, because that
+// coordinator might not know that the transaction has ended.
 func (b *Broker) addPartitions(t *task.T, add txn.Add, minEpoch int32) func(txn.Partition) int16 {
 	image := b.env.Image()
 	state := image.Topic(coord.TxnTopic).Partition(coord.TxnPartition(image, add.ID))
@@ -96,7 +97,7 @@ func (b *Broker) addPartitions(t *task.T, add txn.Add, minEpoch int32) func(txn.
 		return b.Coordinator.Decide(t, add.ID, add).CodeOf
 	}
 	codes := partitionCodes{missing: kerr.CoordinatorNotAvailable.Code}
-	// After an error every partition is missing from the response.
+	// The error can be ignored: if the request fails, every partition gets codes.missing.
 	_ = b.enlistments.Do(t, state.Leader, addRequest(add), t.Now().Add(requestTimeout), func(resp kmsg.Response) {
 		for _, tx := range resp.(*kmsg.AddPartitionsToTxnResponse).Transactions {
 			for _, topic := range tx.Topics {

@@ -46,7 +46,8 @@ func (b *Broker) WriteMarkers(t *task.T, req *kmsg.WriteTxnMarkersRequest) *kmsg
 	return resp
 }
 
-// resolve builds the response, with the codes of the partitions that cannot be written here.
+// resolve returns the response to req and the markers to append. The response already has the error codes of
+// the partitions that this broker cannot write to.
 func (b *Broker) resolve(req *kmsg.WriteTxnMarkersRequest) (resp *kmsg.WriteTxnMarkersResponse, writes []*markerWrite) {
 	resp = kmsg.NewPtrWriteTxnMarkersResponse()
 	for i := range req.Markers {

@@ -35,7 +35,7 @@ const (
 	AlterConfigs    = kmsg.ACLOperationAlterConfigs
 	IdempotentWrite = kmsg.ACLOperationIdempotentWrite
 
-	twoPhaseCommit Operation = 15 // the last one of Kafka 4.4
+	twoPhaseCommit Operation = 15 // the highest operation code in Kafka 4.4
 )
 
 const (
@@ -57,8 +57,8 @@ const everything Operations = -1
 // Has reports whether op is in the set.
 func (o Operations) Has(op Operation) bool { return o&(1<<op) != 0 }
 
-// covered returns the operations that an ACL allows or denies. An ALLOW also covers implied operations, as
-// Read implies Describe; a DENY does not.
+// covered returns the operations that an ACL allows or denies. An ALLOW also covers implied operations; for
+// example, Read implies Describe. A DENY covers no implied operations.
 func covered(e *Entry) Operations {
 	op := Operation(e.Operation)
 	switch {

@@ -6,7 +6,7 @@ import (
 	"seedlog/node/event"
 )
 
-// Denied reports an operation that a client requested and may not do.
+// Denied reports that a client requested an operation for which it is not authorized.
 type Denied struct {
 	Principal, Host string
 	API             int16

@@ -12,7 +12,7 @@ import (
 	"seedlog/node/meta"
 )
 
-// EntryOf returns the ACL that a creation asks for, without an id.
+// EntryOf converts one entry of a CreateAcls request to an ACL. It leaves the ACL's ID unset.
 func EntryOf(c kmsg.CreateACLsRequestCreation) Entry {
 	return Entry{
 		ResourceType: int8(c.ResourceType), ResourceName: c.ResourceName, PatternType: int8(c.ResourcePatternType),

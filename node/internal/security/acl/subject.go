@@ -16,7 +16,7 @@ import (
 type Subject struct {
 	Principal, Host string
 	ACLs            *meta.ACLs
-	// API is the key of the current request, for the log.
+	// API is the API key of the current request. It is used only in [Denied] events.
 	API int16
 	// Log receives the denials of Authorize. It may be nil.
 	Log func(Denied)
@@ -37,7 +37,8 @@ func NewSubject(cfg config.Authorizer, principal, host string) Subject {
 // Restricted reports whether ACLs apply: there is an authorizer, and the subject is no super user.
 func (s *Subject) Restricted() bool { return s.restricted }
 
-// CanDoEverything reports whether no request of the subject needs a check under the current ACLs.
+// CanDoEverything reports whether authorization checks can be skipped for the subject: it is not restricted,
+// or there are no ACLs and allow.everyone.if.no.acl.found is set.
 func (s *Subject) CanDoEverything() bool { return !s.restricted || s.allowByDefault && s.ACLs == nil }
 
 // Authorize returns 0 if the operation is allowed. Otherwise it logs the denial and returns its
@@ -88,8 +89,9 @@ func (s *Subject) Operations(r Resource) Operations {
 	return v.allowed &^ v.denied
 }
 
-// addWiderPatterns adds to v the wildcard ACLs, and the prefixed ACLs that match the resource's name. Each
-// search skips the prefix lengths that cannot have an ACL.
+// addWiderPatterns adds to v the wildcard ACLs, and the prefixed ACLs that match the resource's name. Rather
+// than look up every prefix of the name, it uses the next name in the sorted ACLs to skip prefixes that have
+// no ACL.
 func (s *Subject) addWiderPatterns(v *verdict, r Resource) {
 	s.addPattern(v, literal, Resource{r.Type, wildcard})
 	for n := 0; n <= len(r.Name); n++ {

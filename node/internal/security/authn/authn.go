@@ -19,13 +19,14 @@ import (
 	"seedlog/node/sasl"
 )
 
-// Provider does the I/O and cryptography that cannot replay from a seed. PLAIN and SCRAM work
-// without one.
+// Provider does the I/O and cryptography that the simulator cannot reproduce from a seed. PLAIN and SCRAM work
+// without a Provider.
 type Provider interface {
-	// LoadTLS reads the stores that the settings name. previous is the configuration in use, or nil. LoadTLS
-	// returns previous if nothing has changed.
+	// LoadTLS reads the key store and trust store that s specifies. The last argument is the TLS configuration in
+	// use, or nil; LoadTLS returns that same value if nothing has changed.
 	LoadTLS(t *task.T, s config.Security, previous net.TLS) (net.TLS, error)
-	// LoginModules returns the modules of the first named section that exists in the JAAS file, or nil.
+	// LoginModules tries the given section names in order, and returns the login modules of the first that exists
+	// in the JAAS file. It returns nil if none exists.
 	LoginModules(sections ...string) ([]sasl.LoginModule, error)
 	// TokenValidator returns a function that verifies OAUTHBEARER tokens.
 	TokenValidator(t *task.T, s config.Security, m sasl.LoginModule) (func(t *task.T, token string) (sasl.Identity, error), error)
@@ -56,7 +57,8 @@ type Manager struct {
 type listener struct {
 	name   string
 	served bool
-	// loginSetting names the mechanism that the node connects with; "" if it does not connect.
+	// loginSetting is the name of the setting that selects the SASL mechanism for outgoing connections to this
+	// listener on other nodes. It is "" if the node makes no such connections.
 	loginSetting string
 	role         peerRole
 	state        task.Published[state]
@@ -111,7 +113,7 @@ func (m *Manager) Listener(name string) func() *conn.Security {
 	return nil
 }
 
-// AcceptsScram reports whether the node serves a listener with a SCRAM mechanism.
+// AcceptsScram reports whether the named listener accepts a SCRAM mechanism on this node.
 func (m *Manager) AcceptsScram(name string) bool {
 	security := m.Listener(name)
 	return security != nil && slices.ContainsFunc(security().Mechanisms, func(m conn.Mechanism) bool {

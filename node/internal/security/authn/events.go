@@ -2,7 +2,8 @@ package authn
 
 import "seedlog/node/event"
 
-// certificatesReloaded reports that new connections of a listener use new stores.
+// certificatesReloaded reports that a listener has reloaded its key store and trust store, which new
+// connections will use.
 type certificatesReloaded struct {
 	Listener string
 }
@@ -15,7 +16,8 @@ func (e certificatesReloaded) Fields(f *event.Fields) {
 	f.Str("listener", e.Listener)
 }
 
-// reloadFailed reports that a listener keeps its previous security settings.
+// reloadFailed reports that reloading a listener's security settings failed, so the listener keeps the
+// previous ones.
 type reloadFailed struct {
 	Listener string
 	Err      error
@@ -33,7 +35,8 @@ func (e reloadFailed) Fields(f *event.Fields) {
 	f.Err(e.Err)
 }
 
-// warning reports a part of a listener's settings or stores that is not used as written.
+// warning reports that part of a listener's settings, key store or trust store is ignored or not applied as
+// configured.
 type warning struct {
 	Problem string
 }

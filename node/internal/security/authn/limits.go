@@ -35,7 +35,8 @@ func allowedSettings(listener string, cfg *config.Config) config.Security {
 	return s
 }
 
-// checkClientAuth reports a dynamic ssl.client.auth that allowedSettings ignores.
+// checkClientAuth returns an error if the dynamic ssl.client.auth is weaker than the static one, and is
+// therefore ignored by allowedSettings.
 func checkClientAuth(listener string, cfg *config.Config) error {
 	set, used := cfg.ListenerSecurity(listener)[clientAuth], allowedSettings(listener, cfg)[clientAuth]
 	if set == used || !cfg.Protocol(listener).UsesTLS() {
@@ -45,8 +46,9 @@ func checkClientAuth(listener string, cfg *config.Config) error {
 		listener, clientAuth, set, used)
 }
 
-// limitTLS returns the settings next, changed where necessary so that TLS is no weaker than under started, the
-// settings with which the node began to serve. If started is nil, it returns next unchanged.
+// limitTLS takes a listener's new settings and the settings with which the node began to serve. It returns the
+// new settings, adjusted where they would make TLS weaker than at startup. If started == nil, it adjusts
+// nothing.
 func limitTLS(next, started config.Security) config.Security {
 	if started == nil {
 		return next
@@ -69,8 +71,8 @@ func limitTLS(next, started config.Security) config.Security {
 	return s
 }
 
-// limitList returns the intersection of two allow lists, or started if they have nothing in common. An empty
-// list allows everything.
+// limitList returns the intersection of a new allow list and the one in force at startup. If they have nothing
+// in common, it returns the startup list. An empty list allows everything.
 func limitList(next, started string) string {
 	wanted, allowed := config.SplitList(next), config.SplitList(started)
 	both := slices.DeleteFunc(slices.Clone(wanted), func(name string) bool { return !slices.Contains(allowed, name) })

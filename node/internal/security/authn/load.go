@@ -32,8 +32,8 @@ type login struct {
 	start     func(t *task.T) (sasl.Client, error) // nil without SASL
 }
 
-// load returns the state that follows old. It keeps the parts whose settings have not changed,
-// with the keys and tokens that they have cached.
+// load builds a listener's state for cfg. From the old state it reuses the parts whose settings have not
+// changed, along with the keys and tokens that those parts have cached.
 func (m *Manager) load(t *task.T, l *listener, cfg *config.Config, old *state) (*state, error) {
 	protocol, settings := cfg.Protocol(l.name), limitTLS(allowedSettings(l.name, cfg), old.started)
 	next := *old

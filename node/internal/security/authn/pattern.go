@@ -13,8 +13,8 @@ import (
 // which RE2 would give another result are refused.
 type javaPattern struct {
 	first, whole *regexp.Regexp
-	// next finds the matches after the first, in its group 1. It begins by consuming the preceding character, so
-	// that ^ and \b behave as they do in the whole text.
+	// next is the pattern for all matches but the first; its capture group 1 is the match. It begins by consuming
+	// the preceding character, so that ^ and \b behave as they do in the whole text.
 	next *regexp.Regexp
 	// ambiguous has the characters that Java's ., $, \s or (?i) treat differently.
 	ambiguous string
@@ -98,7 +98,8 @@ func (p *javaPattern) replaceAll(text, template string) string {
 	return string(out) + text[copied:]
 }
 
-// findAfter returns the match that follows last, or nil. It moves on by one character after an empty one.
+// findAfter returns the match that follows the given match, or nil. After an empty match, the search starts
+// one character further on.
 func (p *javaPattern) findAfter(text string, last []int) []int {
 	from := last[1]
 	if last[1] > last[0] {

@@ -57,14 +57,15 @@ func unusableBetweenNodes(err error) error {
 		"be accepted by the trust store, and allow serverAuth and, with ssl.client.auth, clientAuth", err)
 }
 
-// refuses reports whether failure, the result of a node's TLS handshake with itself, is a reason to reject its
-// stores. It is only where Kafka would reject them too.
+// refuses reports whether the given error from a node's TLS handshake with itself is a reason to reject its
+// key and trust stores. Stores are rejected only in the cases in which Kafka rejects them.
 func (r peerRole) refuses(failure error) bool {
 	return r.strict && failure != nil && !errors.Is(failure, net.ErrUnsupportedCertificate)
 }
 
-// checkReplacement returns an error if next fails a check for connections between nodes that old passes, or
-// fails in a way that r.refuses rejects.
+// checkReplacement checks that a new TLS configuration can replace the old one for connections between nodes.
+// It returns an error if the new one fails a check that the old one passes, or fails with an error for which
+// r.refuses is true.
 func (r peerRole) checkReplacement(old, next net.TLS) error {
 	if !r.connects {
 		return nil

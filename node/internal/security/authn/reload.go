@@ -48,8 +48,8 @@ func (m *Manager) checkRestart(t *task.T, l *listener, cfg *config.Config) error
 	return l.role.checkReplacement(l.TLS(), next.server.TLS)
 }
 
-// Started fixes the current TLS settings as a minimum that later changes cannot weaken. Before it is called,
-// Reconfigure can still apply the dynamic settings that were in the metadata at startup.
+// Started records the current TLS settings as a minimum that later changes cannot weaken. Until it is called,
+// Reconfigure has no such minimum, so it can apply the dynamic settings that were in the metadata at startup.
 func (m *Manager) Started(t *task.T) {
 	if !m.Secures() {
 		return

@@ -30,8 +30,9 @@ func (settingsProvider) LoadTLS(_ *task.T, s config.Security, _ net.TLS) (net.TL
 
 func (settingsProvider) LoginModules(...string) ([]sasl.LoginModule, error) { return nil, nil }
 
-// withManager runs a test on a node with the client listener SASL_SSL. change sets dynamic settings
-// of that listener without the broker's check, as a controller does.
+// withManager runs a test on a node with the client listener SASL_SSL. The test receives a function, change,
+// that sets a dynamic setting of that listener. Like a request sent directly to a controller, it bypasses
+// Manager.Check.
 func withManager(t *testing.T, test func(tt *task.T, m *Manager, change func(name, value string), events *eventNames)) {
 	const prefix = "listener.name.sasl_ssl."
 	static, _, err := config.Parse(map[string]string{

@@ -22,11 +22,12 @@ const (
 	pollInterval = 20 * time.Millisecond
 	// inflatedMaxBytes bounds the decompressed size of a source batch. Produce has applied the same limit.
 	inflatedMaxBytes = 1 << 30
-	// fieldBytes bounds the encoding of a record's or a header's lengths and deltas.
+	// fieldBytes is an upper bound on the encoding overhead of one record or header: its length and delta fields.
 	fieldBytes = 32
 )
 
-// letters yields each offset with its dead letter, which has Kafka's headers.
+// letters yields each source offset of the job with its record for the dead-letter topic. The record has the
+// same "__dlq.errors.*" headers as in Kafka.
 func (job *Job) letters(nowMs int64) iter.Seq2[int64, record.Record] {
 	header := func(name, value string) record.RecordHeader {
 		return record.RecordHeader{Key: "__dlq.errors." + name, Value: []byte(value)}
@@ -93,7 +94,8 @@ func (w *Writer) build(t *task.T, job Job, settings *config.Topic) (batch []byte
 	return batch, last, err
 }
 
-// source reads the records of ascending offsets.
+// source reads records from the partition that the dead letters come from. Offsets must be requested in
+// ascending order.
 type source struct {
 	led     *replica.Partition
 	records []record.Record // starts at the offset that was last requested
@@ -118,7 +120,8 @@ func (w *Writer) copyRecord(t *task.T, s *source, offset int64) (key, value []by
 	return s.records[0].Key, s.records[0].Value, nil
 }
 
-// load keeps the records from the offset on, to the end of their batch or until they would fill a write.
+// load fills s.records, beginning at offset. It stops at the end of that offset's batch, or once the records
+// would fill a dead-letter batch.
 func (s *source) load(t *task.T, offset int64) error {
 	s.records, s.bytes, s.end = nil, 0, offset+1
 	batch, err := s.readBatch(t, offset)
@@ -163,7 +166,8 @@ func (s *source) keep(r *record.Record, from int64) {
 	}
 }
 
-// readBatch returns the first batch that reaches the offset, from either tier, or nil if the offset is not in the log.
+// readBatch returns the first batch whose last offset is at least offset, from the local log or tiered
+// storage. It returns nil if offset is not in the log.
 func (s *source) readBatch(t *task.T, offset int64) ([]byte, error) {
 	var f storage.Fetched
 	defer f.Release()

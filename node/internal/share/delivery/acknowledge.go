@@ -151,7 +151,8 @@ func (w *Window) release(s *span) {
 	}
 }
 
-// giveUp ends the delivery of records that nobody has accepted.
+// giveUp stops delivering the records of s, which were rejected or have reached the delivery limit. They
+// become Archiving if dead letters are enabled, and Archived otherwise.
 func (w *Window) giveUp(s *span, rejected bool) {
 	if !w.Rules.DeadLetters {
 		s.become(Archived)
@@ -178,7 +179,7 @@ func (w *Window) ReleaseAll(h Holder) {
 	w.releaseIf(func(s *span) bool { return s.holder == h })
 }
 
-// Holds reports whether a session has a lock.
+// Holds reports whether the share session h holds the acquisition lock of any record.
 func (w *Window) Holds(h Holder) bool {
 	return slices.ContainsFunc(w.spans, func(s span) bool { return s.State == Acquired && s.holder == h })
 }

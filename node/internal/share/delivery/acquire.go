@@ -20,11 +20,13 @@ type Request struct {
 	// MaxRecords may be exceeded to complete a batch, unless Exact is set (KIP-1206).
 	MaxRecords int64
 	Exact      bool
-	// BatchSize splits first deliveries: a range with this many offsets ends at the next batch boundary.
+	// BatchSize limits the acquired ranges of records that are delivered for the first time. Once such a range has
+	// BatchSize offsets, it ends at the next batch boundary.
 	BatchSize int64
 }
 
-// Next returns the lowest offset that can be acquired if the log has it. ok is false while the window is full.
+// Next returns the lowest offset that is available for acquisition; the log might not have reached it yet. ok
+// is false if no offset within the window is available and the window cannot grow.
 func (w *Window) Next() (offset int64, ok bool) {
 	offset = w.summary.firstAcquirable
 	return offset, offset < w.end || w.room() > 0
@@ -51,9 +53,9 @@ func (w *Window) Reach(records int64) int64 {
 	return w.end + min(records, max(w.room(), 0)) - 1
 }
 
-// Acquire locks records of the batches, and appends their ranges to out in ascending order. batches must
-// result from reading the log at from, an offset that Next has returned. Offsets between the batches are
-// archived.
+// Acquire locks records of the given batches, and appends the acquired ranges to the slice out, in ascending
+// order. The batches must come from a log read that began at the offset in the parameter "from", which Next
+// must have returned. Offsets in gaps between the batches are archived.
 func (w *Window) Acquire(r Request, from int64, batches []Batch, out []Range) []Range {
 	a := acquisition{Request: r, w: w, out: out[len(out):]}
 	for _, b := range batches {
@@ -92,7 +94,7 @@ func (w *Window) SkipDeleted(logStart int64) {
 	}
 }
 
-// skip archives the available offsets of a range that has no records.
+// skip archives the available offsets in [first, last], a range that has no records to deliver.
 func (w *Window) skip(first, last int64) {
 	if first > last {
 		return
@@ -139,7 +141,8 @@ func (a *acquisition) takeBatch(first, last int64) bool {
 	return true
 }
 
-// spanAt returns the run of offsets with equal state that begins at first. ok is false at the lock limit.
+// spanAt returns the leading part of [first, last] whose offsets all have the same state. ok is false if that
+// part is beyond the window's end and Rules.MaxLocks keeps the window from growing.
 func (a *acquisition) spanAt(first, last int64) (s span, ok bool) {
 	if w := a.w; first < w.end {
 		s = w.spans[w.find(first)]
@@ -171,8 +174,9 @@ func (a *acquisition) admit(s *span) bool {
 	return s.size() > 0
 }
 
-// redeliverySize limits how many records of s are delivered together. From half the delivery limit on, the
-// number halves with each attempt. It is 1 for the last attempt.
+// redeliverySize returns how many records of s may be delivered together. There is no limit until the delivery
+// count reaches half of r.DeliveryLimit. After that the number halves with each attempt, and it is 1 for the
+// last attempt.
 func (r *Rules) redeliverySize(s *span) (most int64, limited bool) {
 	threshold := max(2, (r.DeliveryLimit+1)/2)
 	switch {

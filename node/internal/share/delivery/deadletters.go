@@ -12,7 +12,7 @@ type DeadLetters struct {
 func (w *Window) PendingDeadLetters() int64 { return w.summary.archiving }
 
 // DueDeadLetters returns the offsets whose dead letters may be written now, because the share coordinator has
-// stored them as Archiving. It returns the lowest ones, up to a count of most.
+// stored them as Archiving. It returns the lowest such offsets, and no more than the given number.
 func (w *Window) DueDeadLetters(most int64) (due []DeadLetters) {
 	for i := 0; i < len(w.spans) && most > 0 && w.summary.archiving > 0; i++ {
 		if s := &w.spans[i]; s.State == Archiving && s.storage == stored {
@@ -24,7 +24,8 @@ func (w *Window) DueDeadLetters(most int64) (due []DeadLetters) {
 	return due
 }
 
-// Archive marks the offsets in due, up to last, as Archived. Call it once their dead letters are written.
+// Archive marks as Archived each offset in the given ranges for which offset <= last. Call it once the dead
+// letters of those offsets are written.
 func (w *Window) Archive(due []DeadLetters, last int64) {
 	for _, d := range due {
 		spans := w.cut(d.First, min(d.Last, last, w.end-1))

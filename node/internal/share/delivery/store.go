@@ -17,14 +17,14 @@ type WriteID int64
 // Update is one write to the share coordinator.
 type Update struct {
 	Start int64
-	// Ranges have changed since the last write.
+	// Ranges holds the offset ranges whose state has changed since the last write.
 	Ranges []Range
 	// Finished counts the acknowledged and archived offsets from Start on. It is subtracted from the lag (KIP-1226).
 	Finished int32
 }
 
-// Load returns the window of a stored state, whose ranges ascend. Offsets between the ranges count as never
-// delivered.
+// Load builds a Window from the state that the share coordinator has stored. The ranges must be in ascending
+// order. Offsets between them are treated as never delivered.
 func Load(rules Rules, start int64, ranges []Range) *Window {
 	w := &Window{Rules: rules, start: start, end: start, storedStart: start}
 	for _, r := range ranges {
@@ -45,9 +45,9 @@ func Load(rules Rules, start int64, ranges []Range) *Window {
 	return w
 }
 
-// KeepLocks copies the locks of old, the window that w replaces after a failed write, so that a locked record
-// is not delivered to a second member. It skips a record unless w has it as Available with a lower delivery
-// count.
+// KeepLocks copies acquisition locks from the old window, which w replaces after a failed write, so that a
+// locked record is not delivered to a second member. A lock is copied only if the record is Available in w,
+// with a lower delivery count than in the old window.
 func (w *Window) KeepLocks(old *Window) {
 	for _, held := range old.spans {
 		if held.State != Acquired {
@@ -63,7 +63,7 @@ func (w *Window) KeepLocks(old *Window) {
 	w.settle()
 }
 
-// Unwritten reports whether there is something to write.
+// Unwritten reports whether the window has changes that no write to the share coordinator has included yet.
 func (w *Window) Unwritten() bool { return w.unwritten }
 
 // pendingWrite is the write after which every change so far is stored.

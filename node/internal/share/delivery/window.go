@@ -20,7 +20,7 @@ import (
 	"seedlog/clock"
 )
 
-// State is the delivery state of an offset, with Kafka's numbers.
+// State is the delivery state of an offset. The numeric values are the same as in Kafka.
 type State int8
 
 // The states.
@@ -49,7 +49,8 @@ type Holder int64
 // Rules are the settings of the group.
 type Rules struct {
 	DeliveryLimit int16
-	// MaxLocks bounds how far beyond the stored start offset a first delivery may begin.
+	// MaxLocks limits the records in flight. Records that were never delivered can be acquired only while the
+	// window ends fewer than MaxLocks offsets after the start offset that the share coordinator has stored.
 	MaxLocks    int64
 	Renewal     bool
 	DeadLetters bool
@@ -73,7 +74,8 @@ const SpanBytes = 48
 // so that a leader change loses at most one attempt from the delivery count.
 func (s *span) acquirable() bool { return s.State == Available && s.storage == stored }
 
-// become changes the state, which must then be written.
+// become sets the span's state, clears its lock, and marks the span for the next write to the share
+// coordinator.
 func (s *span) become(state State) {
 	s.State, s.storage, s.holder, s.deadline, s.rejected = state, changed, 0, 0, false
 	if state != Available {
@@ -160,7 +162,8 @@ func (w *Window) advance() {
 	w.spans = slices.Delete(w.spans, 0, n)
 }
 
-// settle must follow every change. It moves the start offset, joins equal neighbours and updates the summary.
+// settle must be called after every change to w.spans. It advances the start offset, merges adjacent spans
+// with equal state and recomputes w.summary.
 func (w *Window) settle() {
 	w.advance()
 	w.summary = summary{firstAcquirable: w.end, expiry: clock.Never}

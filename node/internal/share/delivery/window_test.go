@@ -143,7 +143,8 @@ func TestSpanBytes(t *testing.T) {
 	}
 }
 
-// BenchmarkFetchAndAccept has consumers take turns: each accepts its records, which are stored, and acquires more.
+// BenchmarkFetchAndAccept runs consumers in turn. In each turn a consumer accepts the records that it holds,
+// the acknowledgement is stored, and the consumer acquires more records.
 func BenchmarkFetchAndAccept(b *testing.B) {
 	for _, c := range []struct{ consumers, records, batch int64 }{{1, 500, 100}, {1, 500, 1}, {64, 30, 10}} {
 		b.Run(fmt.Sprintf("consumers=%d/records=%d/batch=%d", c.consumers, c.records, c.batch), func(b *testing.B) {

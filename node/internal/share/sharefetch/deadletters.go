@@ -85,8 +85,8 @@ func (p *partition) archive(job deadletter.Job, window *delivery.Window, last in
 	}
 }
 
-// recheckState rereads the stored state. While dead letters keep failing, nothing else would reveal that the
-// group was deleted or reset.
+// recheckState makes the keeper reread the state from the share coordinator. While dead-letter writes keep
+// failing, nothing else would reveal that the group was deleted or its offsets were reset.
 func (p *partition) recheckState() {
 	p.mu.Lock()
 	p.wantsRead = true

@@ -35,7 +35,8 @@ type fetch struct {
 	resting  []*entry // entries with an error that another visit would only repeat
 }
 
-// Fetch acquires records from the session's partitions. It waits for some until the deadline.
+// Fetch acquires records from the session's partitions. If none are available, it waits for records until
+// limits.Deadline.
 func (op *Operation) Fetch(t *task.T, limits Limits) {
 	if op.closing || limits.MaxRecords <= 0 {
 		return
@@ -138,7 +139,8 @@ func (f *fetch) prepare(e *entry) verdict {
 	return leftReady
 }
 
-// rest records an entry's error without completing the fetch, because the client would retry at once.
+// rest records an entry's error and moves the entry to f.resting. It does not end the fetch early, because the
+// client would retry at once and get the same error.
 func (f *fetch) rest(e *entry, why Failure) verdict {
 	f.result(e.key).Failure, f.resting = why, append(f.resting, e)
 	return leftReady

@@ -54,7 +54,8 @@ func (b *backoff) fail(now clock.Instant) (retryAt clock.Instant, warn bool) {
 	return now.Add(b.delay), warn
 }
 
-// run returns when the partition is closed or unused, and has nothing left to write.
+// run is the keeper's main loop. It returns once the partition is closed or unused, and has nothing left to
+// write.
 func (p *partition) run(t *task.T) {
 	var subscription replica.Subscription
 	subscription.Subscribe(&p.led.Appended, p)
@@ -133,7 +134,8 @@ func (k *keeper) choose(now clock.Instant) (next duty, until clock.Instant) {
 	return sleep, k.sleepsUntil
 }
 
-// runTimers expires locks and repeats a read of the log. mu is held.
+// runTimers expires acquisition locks. Once k.retryAt has passed, it also lets a waiting fetch read the log
+// again. mu is held.
 func (k *keeper) runTimers(now clock.Instant) {
 	if k.closed.Code != 0 || now < k.nextTimer() {
 		return
@@ -240,12 +242,13 @@ func (k *keeper) read(t *task.T) {
 
 // replacedBy reports whether s, read from the share coordinator, differs from the state that the keeper last
 // stored. A deleted and recreated group can have the same state epoch and start offset, so it also compares
-// the sharestate.Stamp. Kafka writes no stamps; there, missing ranges reveal the new group.
+// the sharestate.Stamp. A Kafka coordinator writes no stamps, so it also checks whether s lacks ranges that
+// the keeper has stored.
 func (k *keeper) replacedBy(s sharestate.State) bool {
 	return s.Stamp != k.stamp || s.StateEpoch != k.stateEpoch || s.StartOffset != k.storedStart || k.storedEnd > max(s.StartOffset, endOf(s.Batches))
 }
 
-// endOf returns the offset after the ascending batches, or 0.
+// endOf returns the offset after the last of the sorted batches, or 0 if there are none.
 func endOf(batches []sharestate.Batch) int64 {
 	if len(batches) == 0 {
 		return 0
@@ -253,7 +256,7 @@ func endOf(batches []sharestate.Batch) int64 {
 	return batches[len(batches)-1].Last + 1
 }
 
-// load replaces the window. mu is held.
+// load replaces the window with one built from the state that the share coordinator returned. mu is held.
 func (k *keeper) load(state sharestate.State) {
 	k.discard(notLeader())
 	ranges := make([]delivery.Range, len(state.Batches))
@@ -275,7 +278,7 @@ func (k *keeper) storeInitialOffset(t *task.T, read sharestate.State) sharestate
 	s := *k.configure()
 	k.mu.Unlock()
 	latest := k.latest
-	if k.window != nil { // the offsets have been deleted since the first fetch
+	if k.window != nil { // the group's offsets were deleted after the first fetch, so k.latest is stale
 		latest = k.led.Log().HighWatermark()
 	}
 	start, err := s.initialOffset(t, k.led, latest)

@@ -28,7 +28,8 @@ import (
 	"seedlog/node/replica"
 )
 
-// The sizes charged to share.delivery.memory.max.bytes, in addition to group IDs and the ranges of windows.
+// The fixed sizes charged to share.delivery.memory.max.bytes for each session, entry and partition. Group IDs
+// and the ranges in a delivery.Window are charged separately.
 const (
 	sessionBytes   = 1 << 10
 	entryBytes     = 256
@@ -196,7 +197,7 @@ func (m *Manager) MetadataChanged(_ *task.T, d *meta.Delta) {
 	}
 }
 
-// Stats describes share delivery on a broker. The totals count from its start.
+// Stats describes share delivery on a broker. The totals are counted since the broker started.
 type Stats struct {
 	Sessions, Partitions int
 	MemoryBytes          int64
@@ -205,7 +206,8 @@ type Stats struct {
 
 	// Totals of records.
 	Acquired, Accepted, Released, Rejected, Renewed, Expired, DeadLetters int64
-	// Totals of operations. Refused counts the requests that met the limit of sessions or of memory.
+	// Totals of operations. Refused counts the requests that were refused because of the session limit or the
+	// memory limit.
 	StateWrites, FailedStateWrites, FailedDeadLetterWrites, Refused int64
 }
 

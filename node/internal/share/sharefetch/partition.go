@@ -27,19 +27,19 @@ type partition struct {
 	ended                      task.Event
 
 	reading        task.Gate // held from choosing an offset to acquiring it, so that fetches do not read the same records
-	bytesPerOffset int64     // measured in the last read; guarded by reading
+	bytesPerOffset int64     // measured in the last read of the log; guarded by p.reading
 
 	mu          task.Mutex
-	window      *delivery.Window // nil before the first read
+	window      *delivery.Window // nil until the state is first read from the share coordinator
 	windowBytes int64            // the memory charged for window
 	usable      bool             // the window is the stored state plus changes that will be written
 	closed      Failure          // why the partition was closed; zero while it is open
 	settings    settingsCache
 	users       int
-	sleepsUntil clock.Instant // the task's deadline, or 0 while it works
+	sleepsUntil clock.Instant // when the keeper task will wake, or 0 while it is running
 
 	waiting []*entry      // entries that wait for records, in order of arrival
-	offered *entry        // see offer
+	offered *entry        // the entry that has first claim on the available records; see partition.offer
 	retryAt clock.Instant // when to repeat a read of the log that found nothing, or 0
 
 	loading               []*entry // entries that wait for a read of the state
@@ -224,8 +224,9 @@ func (p *partition) endOffer(e *entry) {
 	}
 }
 
-// admit reports whether e may read records now. If not, it queues e to be woken later, or returns why the
-// partition is closed. With impatient set, e may read available records ahead of the waiting entries.
+// admit reports whether e may read records now. If not, it either queues e to be woken later, or returns the
+// reason that the partition is closed. If impatient is true, e may read available records ahead of the entries
+// in p.waiting.
 func (p *partition) admit(e *entry, impatient bool) (admitted bool, closed Failure) {
 	p.mu.Lock()
 	defer p.mu.Unlock()

@@ -90,7 +90,8 @@ func (p *partition) plan(records int64) plan {
 	return plan{p.window, first, p.window.Reach(records), p.configure().bound}
 }
 
-// read pins batches from either tier. Finding none is not an error.
+// read fills r.fetched with the file ranges of pl's batches, from the local log or tiered storage. Finding no
+// batches is not an error.
 func (r *reader) read(t *task.T, led *replica.Partition, pl plan, bytes int64, minOne bool) error {
 	size := int32(min(max(bytes, 0), math.MaxInt32))
 	err := led.Log().Read(t, pl.first, size, pl.bound, minOne, &r.fetched)
@@ -103,7 +104,7 @@ func (r *reader) read(t *task.T, led *replica.Partition, pl plan, bytes int64, m
 	return err
 }
 
-// readableBytes returns how many bytes a fetch would find, up to most.
+// readableBytes returns how many bytes a fetch would find. It does not look beyond the given number of bytes.
 func (p *partition) readableBytes(t *task.T, most int64) int64 {
 	pl := p.plan(1)
 	if pl.window == nil {
@@ -158,7 +159,7 @@ func (p *partition) lockRecords(t *task.T, r *reader, f *fetch, pl plan) []deliv
 	return acquired
 }
 
-// bytesPerOffset returns the average size of an offset in the batches, or 0.
+// bytesPerOffset returns the average number of bytes per offset in r.batches, or 0 if there are none.
 func (r *reader) bytesPerOffset() int64 {
 	if len(r.batches) == 0 {
 		return 0
@@ -170,7 +171,8 @@ func (r *reader) bytesPerOffset() int64 {
 	return bytes/(r.batches[len(r.batches)-1].Last-r.batches[0].First+1) + 1
 }
 
-// scan lists the whole batches that were read, until they have enough offsets for the plan.
+// scan parses the batch headers in r.fetched and adds each complete batch to r.batches, until they have enough
+// offsets for pl.
 func (r *reader) scan(t *task.T, pl plan) error {
 	slices.SortFunc(r.fetched.Aborted, func(a, b storage.AbortedTxn) int { return cmp.Compare(a.FirstOffset, b.FirstOffset) })
 	aborts, next, missing := r.fetched.Aborted, pl.first, pl.last-pl.first+1
@@ -204,8 +206,9 @@ func (r *reader) scan(t *task.T, pl plan) error {
 	return nil
 }
 
-// fill returns bytes of in from pos on. It returns ahead, the bytes already read there, if they hold a whole
-// batch header. Otherwise it reads one header, or scanBytes bytes if more is set.
+// fill returns bytes of the file range, starting at pos. The argument "ahead" holds the bytes already read at
+// pos, and is returned as is if it contains a whole batch header. Otherwise fill reads one header, or
+// scanBytes bytes if the argument "more" is true.
 func (r *reader) fill(t *task.T, in *disk.Range, pos int64, ahead []byte, more bool) ([]byte, error) {
 	if len(ahead) >= record.HeaderSize {
 		return ahead, nil
@@ -223,7 +226,7 @@ func (r *reader) fill(t *task.T, in *disk.Range, pos int64, ahead []byte, more b
 }
 
 // parseHeader parses a batch header, or builds one for a message of magic 0 or 1. Such a message states only
-// its last offset, so next is used as its first.
+// its last offset, so the second argument is used as its base offset.
 func parseHeader(b []byte, next int64) (record.Header, error) {
 	last, size, magic, err := record.Peek(b)
 	if err != nil {
@@ -236,7 +239,8 @@ func parseHeader(b []byte, next int64) (record.Header, error) {
 	return record.Header{BaseOffset: first, LastOffsetDelta: int32(last - first), Length: int32(size - record.LogOverhead), Count: 1}, nil
 }
 
-// add lists a batch. A marker ends its producer's aborted transaction.
+// add appends the batch with header h to r.batches. A control batch ends its producer's transaction, so add
+// removes that producer from r.aborted.
 func (r *reader) add(h *record.Header, at place) delivery.Batch {
 	if h.IsControl() {
 		delete(r.aborted, h.ProducerID)
@@ -247,7 +251,8 @@ func (r *reader) add(h *record.Header, at place) delivery.Batch {
 	return b
 }
 
-// slices pins the batches that have acquired offsets. Markers between them are included, so that few ranges are needed.
+// slices returns pinned file ranges for the batches that contain acquired offsets, and their total size. It
+// includes the transaction markers between those batches, so that fewer ranges are needed.
 func (r *reader) slices(acquired []delivery.Range) (ranges []*disk.Range, bytes int64) {
 	var runs []place
 	for i, b := range r.batches {

@@ -42,7 +42,7 @@ type session struct {
 	parked      bool     // a fetch waits for an entry to become ready
 	offers      []offer  // the offers received while parked
 	unconfirmed int      // acknowledgements of the current request that wait for a write
-	contenders  int      // requests that wait for the turn
+	contenders  int      // the number of requests that wait to enter s.turn
 }
 
 // entry is one partition of a session. Until the client removes it, it is in exactly one place: in
@@ -52,7 +52,7 @@ type entry struct {
 	session   *session
 	key       replica.Key
 	partition *partition // nil until it is visited
-	read      int64      // the number of the state read that the entry waits for
+	read      int64      // the entry waits until partition.readsDone reaches this value
 	forgotten bool
 }
 
@@ -144,8 +144,8 @@ func (m *Manager) open(t *task.T, key sessionKey, c *Connection) (*session, Fail
 	}
 }
 
-// insert adds s, unless another request has just added the same session or the broker is at its session or
-// memory limit. In the latter case, limit is a message that names the limit.
+// insert adds s, unless another request has just added the same session, or the broker is at its session or
+// memory limit. If a limit was reached, the returned string is a message that names it.
 func (m *Manager) insert(s *session) (added bool, limit string) {
 	most := m.env.Config().ShareGroups.MaxSessions
 	m.mu.Lock()
@@ -244,8 +244,8 @@ type offer struct {
 	to   *entry
 }
 
-// wake marks an entry as ready. If from is not nil and a fetch is waiting, wake offers that partition's
-// records to the fetch and returns true.
+// wake marks e as ready. If the partition argument is not nil and a fetch is waiting, wake offers that
+// partition's records to the fetch and returns true.
 func (s *session) wake(e *entry, from *partition) (offered bool) {
 	s.mu.Lock()
 	s.ready = append(s.ready, e)
@@ -275,8 +275,8 @@ func (s *session) putBack(entries []*entry) {
 	s.mu.Unlock()
 }
 
-// park waits until an entry is ready or the deadline passes, and returns the offers. If polling, it waits even though
-// entries are ready. ok is false if the request must end.
+// park waits until an entry is ready or the deadline passes, and returns the offers received meanwhile. If
+// polling is true, it waits even if entries are already ready. ok is false if the request must end.
 func (s *session) park(t *task.T, until clock.Instant, polling bool) (offers []offer, ok bool) {
 	seen := s.changed.Generation()
 	s.mu.Lock()
@@ -299,7 +299,8 @@ func (s *session) expectConfirmation() {
 	s.mu.Unlock()
 }
 
-// confirm ends the wait of an acknowledgement.
+// confirm records in r the outcome of an acknowledgement that was waiting for a write to the share
+// coordinator.
 func (s *session) confirm(r *Result, outcome Failure) {
 	s.mu.Lock()
 	r.AckFailure = outcome
@@ -311,7 +312,8 @@ func (s *session) confirm(r *Result, outcome Failure) {
 	}
 }
 
-// awaitConfirmations returns false if the node stops first.
+// awaitConfirmations waits until every acknowledgement of the current request has its outcome. It returns
+// false if the node stops first.
 func (s *session) awaitConfirmations(t *task.T) bool {
 	for {
 		seen := s.changed.Generation()

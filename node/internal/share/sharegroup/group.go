@@ -153,7 +153,7 @@ func (g *Group) Begin(env Env) *Change {
 	return c
 }
 
-// raiseEpochAbove raises the group epoch above both its current value and epoch.
+// raiseEpochAbove raises the group epoch above both its current value and the argument.
 func (c *Change) raiseEpochAbove(epoch int32) {
 	c.Put(typeEpoch, "", &groupEpochValue{max(c.Epoch(), firstEpoch, epoch) + 1, membership.MetadataHash(c.subscribedTopics())})
 }

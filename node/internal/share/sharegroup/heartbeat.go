@@ -125,7 +125,8 @@ func (c *Change) hasUnassigned(topics []*meta.Topic) bool {
 	})
 }
 
-// assignmentIntervalMs is 0 while no member has a partition, because an assignment then disturbs nobody.
+// assignmentIntervalMs returns the minimum time between two target assignments. It is 0 while no member has a
+// partition, because a new assignment then disturbs nobody.
 func (c *Change) assignmentIntervalMs() int32 {
 	for _, target := range c.Targets { //order: any match gives the same result
 		if len(target) > 0 {

@@ -15,7 +15,8 @@ import (
 type Job struct {
 	Inits   []sharestate.Init
 	Deletes []sharestate.Key
-	// Checks are initialized partitions, whose state is created again if it is gone. They have no results.
+	// Checks lists initialized partitions whose state must be recreated if the share coordinator has lost it. They
+	// have no entries in the results passed to [Change.Finish].
 	Checks []sharestate.Key
 }
 
@@ -41,7 +42,7 @@ func (g *Group) HasTopic(id meta.UUID) bool {
 // Deleting reports whether the state of a topic is being deleted.
 func (g *Group) Deleting(id meta.UUID) bool { return g.topics[id].deleting }
 
-// HasWork reports whether a topic is initializing or deleting.
+// HasWork reports whether the share state of any topic still has to be initialized or deleted.
 func (g *Group) HasWork() bool {
 	for _, t := range g.topics { //order: any match gives the same result
 		if t.deleting || len(t.initializing) > 0 {
@@ -121,7 +122,8 @@ func (c *Change) Alter(starts []Start) (job Job) {
 	return job
 }
 
-// Forget marks topics of an empty group as deleting. It ignores topics that the group does not have.
+// Forget marks the share state of the given topics for deletion. The group must have no members. Topics for
+// which the group has no state are ignored.
 func (c *Change) Forget(topics []meta.UUID) {
 	if !c.HasEpoch() { // Kafka writes no epoch for a group that never had a member, but needs its tombstone
 		c.raiseEpochAbove(0)
@@ -149,7 +151,7 @@ func (c *Change) Finish(job Job, results []sharestate.Result) {
 		switch r := results[i]; {
 		case r.Code == 0:
 			done[in.Topic] = append(done[in.Topic], in.Partition)
-		case in.StartOffset == -1: // retry the whole topic, or this partition would count as added later and start at 0
+		case in.StartOffset == -1: // retry the whole topic, or NextJob would treat this partition as newly added and start it at 0
 			incomplete[in.Topic] = true
 		}
 		if Outdated(results[i]) {

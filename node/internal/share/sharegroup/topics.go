@@ -19,8 +19,9 @@ type topicState struct {
 
 type topicStates map[meta.UUID]topicState
 
-// topicStatesOf decodes a record. Kafka lists a partition whose offset is being altered as both
-// initializing and initialized. It counts as initialized, because initializing it again would lose its offset.
+// topicStatesOf decodes a ShareGroupStatePartitionMetadata record. While a partition's offset is being
+// altered, Kafka lists the partition as both initializing and initialized. topicStatesOf treats it as
+// initialized, because initializing it again would lose its offset.
 func topicStatesOf(v *topicsValue) topicStates {
 	states := topicStates{}
 	for _, t := range v.DeletingTopics {
@@ -89,7 +90,8 @@ func (c *Change) editTopics(edit func(topicStates)) {
 	}
 }
 
-// without returns the partitions that are not among the sorted others, sorted.
+// without returns the elements of the first list that are not in the second, sorted and without duplicates.
+// The second list must be sorted.
 func without(partitions, others []int32) []int32 {
 	return slices.DeleteFunc(membership.SortedSet(partitions), func(index int32) bool { return contains(others, index) })
 }

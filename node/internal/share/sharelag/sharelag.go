@@ -23,10 +23,11 @@ type Reader struct {
 	HighWatermark func(topic meta.UUID, partition int32) int64
 }
 
-// Progress is a share-partition's stored state, without batches.
+// Progress is a share-partition's lag, together with its stored state except for the state batches.
 type Progress struct {
 	sharestate.Result
-	// Lag counts the offsets that are not finished. It is -1 if the start or the end offset is unknown.
+	// Lag is the number of offsets from the start offset to the partition's end offset that are neither
+	// acknowledged nor archived. It is -1 if either of those two offsets is unknown.
 	Lag int64
 }
 

@@ -9,8 +9,8 @@ import (
 	"seedlog/node/meta"
 )
 
-// byTopic groups consecutive calls with the same topic. For each group it yields the topic ID and the results
-// of convert.
+// byTopic groups consecutive calls with the same topic. For each group it yields the topic ID, and convert(c)
+// for each call c.
 func byTopic[P any](calls []call, convert func(call) P) iter.Seq2[meta.UUID, []P] {
 	return func(yield func(meta.UUID, []P) bool) {
 		var run []P

@@ -82,7 +82,7 @@ func (c call) summaryResult() summaryResult {
 	return p
 }
 
-// place is a partition in a response.
+// place identifies a topic partition in a response.
 type place struct {
 	topic meta.UUID
 	index int32

@@ -21,7 +21,8 @@ const (
 	backoffMax = 250 * time.Millisecond
 	// requestTimeout leaves the other broker time to report a commit that timed out.
 	requestTimeout = 7 * time.Second
-	// requestOpsMax keeps a request far below the largest frame.
+	// requestOpsMax is the maximum number of operations in one request. It keeps requests far below the maximum
+	// request size.
 	requestOpsMax = 4096
 
 	unknownPartition int16 = 3 // UNKNOWN_TOPIC_OR_PARTITION
@@ -48,8 +49,8 @@ func (c call) finish(r sharestate.Result) {
 	*c.result = r
 }
 
-// outcome returns the result for a coordinator's error code. A coordinator that unloads or times out may have
-// appended the record.
+// outcome returns the Result for a coordinator's error code. It sets InDoubt for the codes after which the
+// record might still have been appended, as when the coordinator unloaded its shard or timed out.
 func outcome(code int16) sharestate.Result {
 	switch code {
 	case coord.CodeNotCoordinator, coord.CodeNotAvailable, coord.CodeUnknownServerError, kerr.RequestTimedOut.Code:
@@ -64,8 +65,8 @@ func failAll(calls []call, r sharestate.Result) {
 	}
 }
 
-// do runs operations of one kind. An attempt at this broker's coordinator may outlast the deadline by
-// the time that a commit may take.
+// do runs operations of one kind, and retries them until the deadline. If this broker is the coordinator, the
+// last attempt can overrun the deadline by up to the coordinator's write timeout.
 func (b *Broker) do(t *task.T, ops []sharestate.Op, until clock.Instant) []sharestate.Result {
 	calls, results := newCalls(ops)
 	pauses := retry.Backoff{Min: backoffMin, Max: backoffMax}

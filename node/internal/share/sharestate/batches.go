@@ -12,7 +12,8 @@ func (b Batch) valid() bool {
 // A rule decides the delivery state and delivery count of the offsets where two batches overlap.
 type rule func(a, b Batch) Batch
 
-// higherCount is Kafka's rule, by which the log is replayed: the higher count wins, then the higher state.
+// higherCount is the rule that Kafka uses, and that is also used here to replay the log. The batch with the
+// higher delivery count wins; if the counts are equal, the higher state wins.
 func higherCount(a, b Batch) Batch {
 	if cmp.Or(cmp.Compare(a.Count, b.Count), cmp.Compare(a.State, b.State)) >= 0 {
 		return a
@@ -22,7 +23,7 @@ func higherCount(a, b Batch) Batch {
 
 // furthest is the rule for merging a leader's write: it takes the higher state and the higher count
 // independently. Under higherCount, a delayed release with a high count would undo a later acceptance. The
-// result of furthest never loses to a or b under higherCount, so Kafka replays our records to the same state.
+// merged batch never loses to either input under higherCount, so Kafka replays our records to the same state.
 func furthest(a, b Batch) Batch {
 	return Batch{State: max(a.State, b.State), Count: max(a.Count, b.Count)}
 }
@@ -30,7 +31,7 @@ func furthest(a, b Batch) Batch {
 // ranges builds a list of sorted, disjoint batches in which no two neighbours could be joined.
 type ranges []Batch
 
-// add appends the offsets first to last with the state and count of like.
+// add appends the offset range [first, last], with the State and Count of the given batch.
 func (r *ranges) add(first, last int64, like Batch) {
 	if n := len(*r); n > 0 {
 		if end := &(*r)[n-1]; end.Last+1 == first && end.State == like.State && end.Count == like.Count {
@@ -61,7 +62,7 @@ func merge(a, b []Batch, start int64, both rule) []Batch {
 	}
 }
 
-// from drops the batches that end below an offset.
+// from returns list without the leading batches that end below offset.
 func from(list []Batch, offset int64) []Batch {
 	for len(list) > 0 && list[0].Last < offset {
 		list = list[1:]
@@ -80,7 +81,8 @@ func head(list []Batch, offset int64) Batch {
 	return b
 }
 
-// sorted turns batches in any order, which may overlap, into a sorted and disjoint list from start on.
+// sorted turns batches that may overlap and be in any order into a sorted, disjoint list of the offsets >=
+// start. The given rule resolves overlaps.
 func sorted(list []Batch, start int64, both rule) []Batch {
 	for i := 1; i < len(list); i++ {
 		if list[i].First <= list[i-1].Last {

@@ -65,7 +65,8 @@ func (op *Op) validate() Result {
 	return Result{}
 }
 
-// fence refuses an operation that comes from an earlier epoch, or before Initialize. e may be nil.
+// fence refuses an operation with a stale leader epoch or state epoch. It also refuses a Read or Write if e is
+// nil, which means that the share-partition is not initialized.
 func (e *entry) fence(op *Op) Result {
 	fromLeader := op.Kind == Read || op.Kind == Write
 	switch {
@@ -138,7 +139,8 @@ func (s *Shard) write(e *entry, op *Op) (*Record, Result) {
 	return s.change(op.Key, e, next, within(next.Batches, written)), Result{}
 }
 
-// change returns the record that turns e into next. changed lists the batches in which they differ.
+// change returns the record that gives e the new state. It is an update with only the changed batches, or a
+// full snapshot once UpdatesPerSnapshot updates have accumulated.
 func (s *Shard) change(k Key, e *entry, next State, changed []Batch) *Record {
 	if e.updates >= s.cfg.UpdatesPerSnapshot {
 		return s.nextSnapshot(k, e, next)

@@ -14,7 +14,7 @@ const (
 	memorySetting = "share.coordinator.memory.max.bytes"
 	warnEvery     = time.Minute
 
-	// Estimates of memory. A batch includes the spare capacity of its list.
+	// Estimated sizes in memory of an entry and of a Batch. batchBytes allows for unused slice capacity.
 	entryBytes = 256
 	batchBytes = 32
 )
@@ -75,12 +75,13 @@ func (s *Shard) charge(bytes, deletedBytes int64) {
 	}
 }
 
-// Unloaded returns the shard's memory to the broker.
+// Unloaded subtracts the shard's usage from the broker-wide memory counters. Call it when the shard is
+// unloaded.
 func (s *Shard) Unloaded() { s.charge(-s.memory.bytes, -s.memory.deletedBytes) }
 
-// checkMemory returns a failure if replacing old with next would grow the share state beyond MemoryMaxBytes.
-// Existing share-partitions may exceed that limit by a quarter, so that their consumers can go on. Replaying
-// the log is not subject to the limit.
+// checkMemory returns a failure if replacing k's old entry with the new state would grow the share state
+// beyond MemoryMaxBytes. Existing share-partitions are allowed to exceed that limit by a quarter, so that
+// their consumers can continue. Replaying the log is not subject to the limit.
 func (s *Shard) checkMemory(k Key, old *entry, next State) Result {
 	growth := (&entry{State: next}).bytes(k) - old.bytes(k)
 	used, limit := s.cfg.Memory.Add(0), s.cfg.MemoryMaxBytes

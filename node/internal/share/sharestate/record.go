@@ -13,7 +13,7 @@ var (
 	ErrCorruptRecord = errors.New("corrupt share state record")
 )
 
-// The types that a key begins with.
+// The record types. A record's key begins with its type.
 const (
 	SnapshotType = 0
 	UpdateType   = 1

@@ -24,7 +24,7 @@ type Config struct {
 	Memory, DeletedMemory interface{ Add(bytes int64) int64 }
 }
 
-// Now is the time of a step.
+// Now is the current time, on both the monotonic clock and the wall clock.
 type Now struct {
 	Mono   clock.Instant
 	UnixMs int64
@@ -51,7 +51,7 @@ type entry struct {
 	State
 	advanced       bool // see Record.Advanced
 	snapshotEpoch  int32
-	snapshotOffset int64         // the entry needs no record below it
+	snapshotOffset int64         // the log offset of the entry's latest snapshot; earlier records are not needed
 	updates        int           // the number of update records since the snapshot
 	stampedAt      clock.Instant // when Stamp was stored, or 0 if it was loaded
 }
@@ -121,7 +121,7 @@ func (s *Shard) replace(r Record, offset int64) {
 	s.set(r.Key, e)
 }
 
-// advancedAt returns the value that e.advanced has after a leader writes next.
+// advancedAt returns the value that e.advanced would have after a leader wrote the given state.
 func (e *entry) advancedAt(next State) bool {
 	return e.advanced || next.StartOffset != e.StartOffset || len(next.Batches) > 0
 }
@@ -137,7 +137,7 @@ func (e entry) updated(u State) *entry {
 	return &e
 }
 
-// Loaded is the first step after the log has been replayed.
+// Loaded must be called once the log has been replayed, before any request is handled.
 func (s *Shard) Loaded(now Now) Effects {
 	s.now, s.loadedAt = now, now.Mono
 	s.scheduleUpkeep()
@@ -150,7 +150,8 @@ func (s *Shard) Handle(ops []Op, now Now) Effects {
 	return s.proceed()
 }
 
-// Appended says that the records of the last step are in the log, from base on.
+// Appended notifies the shard that the last Effects.Records were appended to the log. base is the offset of
+// the first record.
 func (s *Shard) Appended(base int64, now Now) Effects {
 	s.now = now
 	for i, r := range s.appending {
@@ -162,7 +163,7 @@ func (s *Shard) Appended(base int64, now Now) Effects {
 	return s.afterAppend(Result{})
 }
 
-// Refused says that the log did not take the records of the last step.
+// Refused notifies the shard that appending the last Effects.Records failed with the given error code.
 func (s *Shard) Refused(code int16, now Now) Effects {
 	s.now = now
 	return s.afterAppend(Result{Code: code})

@@ -9,7 +9,8 @@ import (
 const (
 	// deletedFor is how long the stamp of a deletion is kept. The requests that it fences time out within seconds.
 	deletedFor = time.Hour
-	// metadataLagMax is how long this broker may take to see the metadata offset of a stamp.
+	// metadataLagMax is the longest that this broker's metadata is expected to take to reach a stamp's
+	// MetadataOffset; see [Shard.overtaken].
 	metadataLagMax = 30 * time.Second
 )
 
@@ -19,7 +20,8 @@ type Stamp struct {
 	// MetadataOffset is an offset at which the sender was the group's coordinator. Later coordinators use higher
 	// offsets.
 	MetadataOffset int64
-	// Sequence rises within the sender's process.
+	// Sequence is a counter that increases for the lifetime of the sender's process. It orders stamps with the
+	// same MetadataOffset.
 	Sequence int64
 }
 

@@ -7,7 +7,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 )
 
-// stampedWorld has seen the metadata up to offset 100.
+// stampedWorld returns a test world whose shard has seen the metadata up to offset 100, and a key to use in
+// it.
 func stampedWorld(t *testing.T) (*world, Key) {
 	w := newWorld(t, 500)
 	w.cfg.MetadataOffset = 100

@@ -19,7 +19,8 @@ type Key struct {
 	Partition int32
 }
 
-// String returns the key of FindCoordinator, whose hash picks the partition of [Topic].
+// String returns k as the key of a FindCoordinator request. The hash of this string selects the partition of
+// [Topic].
 func (k Key) String() string {
 	return k.Group + ":" + meta.UUIDString(k.Topic) + ":" + strconv.Itoa(int(k.Partition))
 }
@@ -104,7 +105,7 @@ type Op struct {
 type Result struct {
 	Code    int16
 	Message string
-	// InDoubt means that the failed operation may have been stored, or may still be.
+	// InDoubt means that although the operation failed, it might have been stored, or might be stored later.
 	InDoubt bool
 	State
 }

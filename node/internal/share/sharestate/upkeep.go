@@ -33,7 +33,8 @@ type upkeep struct {
 	prunable  int64 // the first offset that was needed when prune last ran
 }
 
-// scheduleUpkeep starts the timers with the first record, so that a shard that was never used sleeps.
+// scheduleUpkeep starts the upkeep timers once the log has a record. A shard that was never used has no
+// timers.
 func (s *Shard) scheduleUpkeep() {
 	if s.next > 0 && !s.upkeep.scheduled {
 		s.upkeep.scheduled = true
@@ -56,8 +57,8 @@ func (s *Shard) Expired(job Job, now Now) Effects {
 	case rewrite:
 		s.rewrite()
 	case prune:
-		// Pruning lags by one interval. By then the replicas have the newer snapshots on their disks,
-		// and a power loss cannot take both the old and the new ones.
+		// Prune to the offset that was computed one interval ago. By now the replicas have the newer snapshots on
+		// their disks, so a power loss cannot lose them after the old ones were pruned.
 		s.fx.PruneBelow, s.upkeep.prunable = s.upkeep.prunable, s.firstNeeded()
 		s.schedule(prune, s.cfg.PruneMs)
 	}

@@ -14,8 +14,8 @@ import (
 // sessionTimeout is the default of broker.session.timeout.ms.
 const sessionTimeout = 9 * time.Second
 
-// checkSessions runs after the controller's timer. Exactly the brokers that were silent for a session must be
-// fenced.
+// checkSessions runs after the controller's timer has fired. It checks that the controller has fenced every
+// broker that sent no heartbeat for sessionTimeout, and no other broker.
 func (m *machine) checkSessions(before *meta.Image) {
 	for b := range m.image.Brokers() {
 		n := m.nodes[b.ID]
@@ -76,9 +76,9 @@ func (m *machine) registerClone() {
 	}
 }
 
-// checkOldDisk runs after broker id has registered with an outdated disk, one from an earlier clean shutdown.
-// In a partition where id was the only ISR or ELR member, any other replica may now have more records. All of
-// them must therefore be in LastKnownELR, so that the election compares their logs.
+// checkOldDisk runs after the given broker has registered with an outdated disk, one from an earlier clean
+// shutdown. In a partition where that broker was the only ISR or ELR member, any other replica might now have
+// more records. All of them must therefore be in LastKnownELR, so that the election compares their logs.
 func (m *machine) checkOldDisk(id int32, before *meta.Image) {
 	for t := range before.Topics() {
 		for i, was := range t.Partitions {

@@ -199,8 +199,8 @@ func (m *machine) wantFence() {
 	}
 }
 
-// wantShutdown requests a controlled shutdown, and stops the broker once it may. The other brokers sometimes
-// report their metadata offsets.
+// wantShutdown requests a controlled shutdown for a random broker, and stops the broker once the controller
+// allows it. Meanwhile the other brokers sometimes report their metadata offsets in heartbeats.
 func (m *machine) wantShutdown() {
 	id := m.broker()
 	if !m.registered(id) || !m.nodes[id].running {
@@ -281,7 +281,9 @@ func (m *machine) boot(id int32, previous int64) {
 	m.judge(m.log[from:])
 }
 
-// allowLoss lowers the high watermark, because without ELR the last ISR member may return with fewer records.
+// allowLoss lowers the expected high watermark to the broker's log end offset, in each partition whose ISR
+// contains the broker. Without ELR, the last ISR member can return with fewer records, and that loss is not a
+// bug.
 func (m *machine) allowLoss(id int32) {
 	for t := range m.image.Topics() {
 		for part, p := range t.Partitions {
@@ -439,7 +441,8 @@ func (m *machine) settlePartition(t *meta.Topic, id int32) {
 	m.ask(req)
 }
 
-// checkReplays checks invariant I31: replaying the log or a snapshot gives the same image.
+// checkReplays checks that replaying the metadata log and replaying a snapshot both give the current image
+// (I31 in docs/invariants.md).
 func (m *machine) checkReplays() {
 	img := m.image
 	fromLog, _, err := meta.Empty().Apply(m.log, img.Offset, 1)

@@ -23,7 +23,8 @@ type oracle struct {
 	proposed bool
 	// forced means that the current command is an operator's unclean election.
 	forced bool
-	// reports means that the brokers send log reports, which Kafka's brokers do not.
+	// reports is true if the brokers' heartbeats carry log reports; see package logreport. If it is false, they
+	// behave like Kafka brokers, which send none.
 	reports bool
 	// voluntary is the partition whose reassignment the present command replaces or cancels.
 	voluntary partitionKey
@@ -42,7 +43,7 @@ type memberKey struct {
 	broker int32
 }
 
-// node is a broker's machine.
+// node is the simulated state of one broker's process and disks.
 type node struct {
 	incarnation byte
 	running     bool
@@ -120,7 +121,8 @@ func (g *oracle) minISRKnownTo(leader int32, topic string) int {
 	return view{g.nodes[leader].knows, g.staticMinISR}.minISR(topic)
 }
 
-// lose truncates a broker's replicas in the directories that match.
+// lose truncates broker b's replicas in the directories for which match returns true. The keep function maps a
+// replica's log end offset to the new one.
 func (g *oracle) lose(b int32, keep func(leo int) int, match func(dir meta.UUID) bool) {
 	for t := range g.image.Topics() {
 		for id, p := range t.Partitions {
@@ -247,8 +249,8 @@ func (g *oracle) judgeElection(k partitionKey, old, now *meta.Partition) {
 	}
 }
 
-// judgeRecovery checks that a recovery elects the last known ELR member with the longest log, unless an
-// unclean election was allowed.
+// judgeRecovery checks an election from an empty ISR and ELR. The new leader must be the member of
+// LastKnownELR with the longest log, unless an unclean election was allowed.
 func (g *oracle) judgeRecovery(k partitionKey, old, now *meta.Partition) {
 	recovered := len(old.ISR)+len(old.ELR) == 0 && !g.nodes[now.Leader].lossy
 	if !recovered || !g.reports || g.forced || g.uncleanElection(g.image.TopicByID(k.topic).Name) {
@@ -296,7 +298,7 @@ func (g *oracle) judgeMembers(k partitionKey, p *meta.Partition) {
 			delete(g.joined, m)
 			continue
 		}
-		epoch := int64(-1) // the last member may even be unregistered
+		epoch := int64(-1) // the last ISR member stays in the ISR even if it is unregistered
 		if x := g.image.Broker(b); x != nil {
 			epoch = x.Epoch
 		}

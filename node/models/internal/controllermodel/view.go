@@ -16,7 +16,7 @@ type view struct {
 
 func (v view) elrEnabled() bool { return v.image.Feature(meta.ELRVersionFeature) > 0 }
 
-// setting is a topic's own value, or else the cluster's, or "".
+// setting returns a topic's override of a setting, or else the cluster-wide default, or "" if neither is set.
 func (v view) setting(topic, name string) string {
 	own, _ := v.image.Config(meta.TopicResource, topic).Get(name)
 	cluster, _ := v.image.Config(meta.BrokerResource, "").Get(name)
@@ -55,7 +55,8 @@ func without(list []int32, others ...int32) []int32 {
 func within(list, others []int32) []int32   { return without(list, without(list, others...)...) }
 func containsAll(list, others []int32) bool { return len(without(others, list...)) == 0 }
 
-// awaitsLogReports reports whether a partition has no eligible replica, although its last known leader is available.
+// awaitsLogReports reports whether any leaderless partition has an empty ISR and ELR, although its last known
+// leader is available. The controller then waits for the replicas' log reports.
 func (v view) awaitsLogReports() bool {
 	for t := range v.image.Topics() {
 		for _, p := range t.Partitions {

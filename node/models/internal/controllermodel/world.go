@@ -45,7 +45,7 @@ func (w *world) append(records []meta.Record) {
 	if len(records) == 0 {
 		return
 	}
-	for i, r := range records { // through the codec, as the log does
+	for i, r := range records { // encode and decode each record, as the real metadata log does
 		parsed, err := meta.ParseRecord(meta.AppendRecord(nil, r))
 		if err != nil {
 			w.t.Fatalf("%v", err)

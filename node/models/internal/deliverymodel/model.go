@@ -46,7 +46,7 @@ func (c cell) finished() bool {
 	return c.state == delivery.Acknowledged || c.state == delivery.Archived
 }
 
-// storage says whether the share coordinator has a cell.
+// storage says whether the share coordinator has stored a cell's current state.
 type storage uint8
 
 const (
@@ -199,7 +199,7 @@ func (m *spec) ranges() (ranges []delivery.Range) {
 
 const modelOffsets = 120
 
-// machine drives a window and its model.
+// machine applies the same operations to a delivery.Window and to the reference implementation, spec.
 type machine struct {
 	t           *model.T
 	w           *delivery.Window
@@ -360,7 +360,8 @@ func (x *machine) flush() {
 	}
 }
 
-// reload loads the window again, as after an uncertain write or a change of leader.
+// reload rebuilds the window from the coordinator's state. A broker does that after a leader change, or after
+// a write whose outcome is unknown.
 func (x *machine) reload() {
 	if x.write != nil && x.t.OneIn(2, "stored") {
 		x.coordinator.store(*x.write)

@@ -81,7 +81,7 @@ type classic struct {
 	owner   map[string]string
 	offsets map[topicPartition]int64
 	commits map[topicPartition]int64 // wall-clock time of the last commit
-	emptyAt int64                    // when the group was last written empty, wall clock
+	emptyAt int64                    // wall-clock time of the last group record without members
 	// The clients' own state.
 	clients []*client
 	syncs   map[group.Ticket]int32 // the generation that a sync asked for
@@ -103,7 +103,7 @@ type client struct {
 type commitTry struct {
 	tp     topicPartition
 	offset int64
-	ok     bool // the model accepts it
+	ok     bool // the model expects the commit to be accepted
 }
 
 func newClassic(t *model.T) *classic {
@@ -125,7 +125,7 @@ func newClassic(t *model.T) *classic {
 	return m
 }
 
-// written reads what the last step appended.
+// written updates the model from the records that were appended to the log since its last call.
 func (m *classic) written() {
 	for ; m.logged < len(m.h.log); m.logged++ {
 		r := m.h.log[m.logged]
@@ -299,7 +299,7 @@ func (m *classic) heartbeat(c *client) {
 	m.h.do(group.Heartbeat{Ticket: m.h.ticket("heartbeat"), Req: req})
 }
 
-// commit lets a client commit, or an outsider without a generation.
+// commit sends an OffsetCommit, either as client c or as a non-member with generation -1.
 func (m *classic) commit(c *client) {
 	tp := topicPartition{topic: model.Pick(m.t, "topic", []string{"t", "u"}), partition: int32(model.Range(m.t, "partition", 0, 1))}
 	offset := int64(model.Range(m.t, "offset", 0, 1000))
@@ -353,7 +353,8 @@ func subscription(topics ...string) []byte {
 	return m.AppendTo(nil)
 }
 
-// joining reports whether a JoinGroup waits, which means that the group rebalances.
+// joining reports whether a JoinGroup request is waiting for its response, which means that the group is
+// rebalancing.
 func (m *classic) joining() bool {
 	return slices.Contains(slices.Collect(maps.Values(m.h.open)), "join")
 }

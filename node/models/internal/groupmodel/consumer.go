@@ -96,7 +96,8 @@ func (g *consumers) commit(m *consumer) {
 	}
 }
 
-// commitAs commits an offset of the topic t, and returns the error's name.
+// commitAs commits an offset for partition p of topic "t" as the given member, and returns the name of the
+// resulting error code.
 func (h *host) commitAs(member string, memberEpoch, p int32) string {
 	req := &kmsg.OffsetCommitRequest{Version: 9, Group: "g", MemberID: member, Generation: memberEpoch, Topics: []kmsg.OffsetCommitRequestTopic{
 		{Topic: "t", Partitions: []kmsg.OffsetCommitRequestTopicPartition{{Partition: p}}},

@@ -49,8 +49,8 @@ func (h *host) boot() {
 	h.finish(h.shard.Loaded(h.now))
 }
 
-// loseAfterCompaction simulates losing the records that write appends, after compaction has removed the older
-// records of their keys. It then reloads the shard.
+// loseAfterCompaction calls the given function, and then simulates losing the records that it appended, after
+// compaction has already removed the older records with the same keys. It then reloads the shard.
 func (h *host) loseAfterCompaction(write func()) {
 	cut := len(h.log)
 	write()
@@ -183,7 +183,7 @@ func errName(code int16) string {
 	return kerr.TypedErrorForCode(code).Message
 }
 
-// consumerHost is a host whose metadata has the topic t with four partitions.
+// consumerHost returns a host whose metadata has the topic "t" with four partitions.
 func consumerHost(t *model.T) *host {
 	cfg := group.DefaultConfig()
 	cfg.Metadata, cfg.InitialRebalanceDelayMs, cfg.Consumer.AssignmentIntervalMs = meta.Empty(), 0, 0
@@ -208,7 +208,8 @@ func (h *host) publish(body meta.Body) {
 	h.shard.SetConfig(h.cfg)
 }
 
-// ask returns the reply to a command with the newest ticket, or nil if it does not come at once.
+// ask runs c, which must carry the most recently issued ticket. It returns the reply, or nil if the shard does
+// not reply at once.
 func (h *host) ask(c group.Command) (reply any) {
 	h.onReply = func(k group.Ticket, msg any) {
 		if k == h.next {
@@ -223,7 +224,8 @@ func (h *host) ask(c group.Command) (reply any) {
 // refused is the error code of an append that the log rejects.
 const refused = 10
 
-// checkReplay compares the live shard with a replay of the whole, the partly compacted, or the compacted and shuffled log.
+// checkReplay compares the live shard with a replay of its log. At random, the log is replayed unchanged, half
+// compacted or fully compacted. A fully compacted log is sometimes shuffled too.
 func (h *host) checkReplay() {
 	n := len(h.log) * h.t.Rand.IntN(3) / 2
 	log, cfg := compact(h.log, n), h.cfg

@@ -21,7 +21,8 @@ type offsets struct {
 	shard *group.Shard
 	log   []func() // each replays one record or marker
 	last  int64
-	// committed has an offset for each partition, and pending for each producer and partition. Zero is none.
+	// committed holds the expected offset of each partition. pending holds the offsets of open transactions,
+	// indexed by producer and partition. Zero means no offset.
 	committed [2]int64
 	pending   [2][2]int64
 }

@@ -88,7 +88,8 @@ func newShareHost(t *model.T) *shareHost {
 	return h
 }
 
-// store carries the running job out, except for the failing partitions.
+// store applies the first pending job to the fake share coordinator's state. The operations on the given
+// partitions fail.
 func (h *shareHost) store(failing ...int32) group.ShareJobDone {
 	done := group.ShareJobDone{Job: h.jobs[0]}
 	result := func(k sharestate.Key) *sharestate.Result {
@@ -123,7 +124,8 @@ func (h *shareHost) restart() {
 	h.advance(0)
 }
 
-// heartbeat subscribes to the topic t, and remembers the epoch of the response.
+// heartbeat sends a ShareGroupHeartbeat that subscribes to topic "t", and remembers the member epoch of the
+// response.
 func (h *shareHost) heartbeat(member string, epoch int32) *kmsg.ShareGroupHeartbeatResponse {
 	k := h.ticket("heartbeat")
 	h.do(group.ShareHeartbeat{Ticket: k, Req: &kmsg.ShareGroupHeartbeatRequest{Version: 1, GroupID: "g", MemberID: member, MemberEpoch: epoch, SubscribedTopicNames: []string{"t"}}})

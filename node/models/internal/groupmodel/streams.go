@@ -66,7 +66,8 @@ func checkExclusive(t *model.T, threads []*streamThread) {
 
 type subtopology = kmsg.StreamsGroupHeartbeatRequestTopologySubtopology
 
-// streamsHost has the topics t and log with four partitions each, and assigns without delay.
+// streamsHost returns a host that assigns tasks without delay. Its metadata has the topics "t" and "log", with
+// four partitions each.
 func streamsHost(t *model.T, standbys int32) *host {
 	h := consumerHost(t)
 	h.cfg.Streams.InitialRebalanceDelayMs, h.cfg.Streams.AssignmentIntervalMs, h.cfg.Streams.StandbyReplicas = 0, 0, standbys
@@ -99,7 +100,8 @@ func (m *streamThread) request() *kmsg.StreamsGroupHeartbeatRequest {
 	return req
 }
 
-// send returns the error's name, or the epoch, the active and standby tasks, and the status codes.
+// send sends a heartbeat and returns the response as text: either the error's name, or the member epoch, the
+// active and standby tasks, and the status codes.
 func (m *streamThread) send(req *kmsg.StreamsGroupHeartbeatRequest) string {
 	m.last = m.h.ask(group.StreamsHeartbeat{Ticket: m.h.ticket("heartbeat"), Req: req}).(group.StreamsReply)
 	r := m.last.Response
@@ -122,7 +124,8 @@ func (m *streamThread) send(req *kmsg.StreamsGroupHeartbeatRequest) string {
 	return text
 }
 
-// checkStaleCommit commits with an earlier epoch for a task of another thread.
+// checkStaleCommit has m commit an offset for the other thread's task, using m's previous member epoch. It
+// checks that the commit is refused.
 func (m *streamThread) checkStaleCommit(other *streamThread) {
 	if other != m && m.epoch > 1 && len(other.active) > 0 {
 		m.h.expect("I28: commit in an earlier epoch", m.h.commitAs(m.id, m.epoch-1, other.active[0]), "STALE_MEMBER_EPOCH")

@@ -112,7 +112,8 @@ func (l *leader) eligible(id int32) bool {
 	return l.m.brokers[id] == partition.Standing{Known: true, Epoch: l.followers[id].brokerEpoch}
 }
 
-// advance checks the high watermark, and the result of an acks=all request.
+// advance lets the partition.Leader advance its high watermark. It compares the result, and the outcome of an
+// acks=all request, with the reference model's.
 func (l *leader) advance() {
 	m, least, before := l.m, l.n.end(), l.n.hw
 	for _, id := range l.reg.Replicas {

@@ -69,7 +69,8 @@ func (m *cluster) expect(what string, got, want any) {
 	}
 }
 
-// fence changes whether a broker outside the ISR may join it.
+// fence does nothing if n is in the ISR. Otherwise it randomly sets or clears the conditions that keep n from
+// joining: being fenced, shutting down, or having lost its directory.
 func (m *cluster) fence(n *replica) {
 	if b := &m.brokers[n.id]; !slices.Contains(m.reg.ISR, n.id) {
 		b.Fenced, b.ShuttingDown, b.DirLost = m.t.OneIn(6, "fenced"), m.t.OneIn(6, "shutting down"), m.t.OneIn(6, "directory failed")
@@ -173,7 +174,8 @@ func (m *cluster) write(n *replica, e entry) {
 	n.log = append(n.log, e)
 }
 
-// fetch sends a follower's Fetch to the leader in its metadata. The response waits in its inbox.
+// fetch sends follower n's Fetch to the node that n believes to be the leader. The response is left in
+// n.inbox.
 func (m *cluster) fetch(n *replica) {
 	if n.leader != nil || n.reg.Leader < 0 || n.inbox != nil {
 		return
@@ -242,7 +244,7 @@ func (m *cluster) decide(p partition.Proposal) (int16, partition.Registration) {
 	return 0, m.reg
 }
 
-// elect elects a member of the ISR, which may be the current leader.
+// elect makes the given replica the leader, if it is in the ISR. Re-electing the current leader is allowed.
 func (m *cluster) elect(to int32) {
 	if !slices.Contains(m.reg.ISR, to) {
 		return
@@ -255,7 +257,8 @@ func (m *cluster) elect(to int32) {
 	m.reg.PartitionEpoch++
 }
 
-// lose restarts a node without the tail of its log, and removes it from the ISR. It skips the last ISR member.
+// lose restarts n without the tail of its log, and removes it from the ISR. It does nothing if n is the only
+// ISR member.
 func (m *cluster) lose(n *replica) {
 	if slices.Contains(m.reg.ISR, n.id) {
 		if len(m.reg.ISR) == 1 {

@@ -12,7 +12,7 @@ var Move = model.Model{
 	Name: "dir-move", Doc: "a future replica replaces its log only with the same records", Run: runMove, Cases: 100,
 }
 
-// batchLog is a log of batches with one offset each: the epoch of each offset from start on.
+// batchLog is a log in which every batch has one offset. epochs[i] is the leader epoch of offset start+i.
 type batchLog struct {
 	start  int64
 	epochs []int32

@@ -160,7 +160,7 @@ func (n *node) storedVoters() []raft.Voter {
 	return nil
 }
 
-// crash loses what was not synced, or a part of it.
+// crash stops the node, and discards a random tail of its unsynced log entries.
 func (n *node) crash() {
 	if n.core == nil {
 		return
@@ -173,8 +173,8 @@ func (n *node) crash() {
 	n.m.t.Reach("crash")
 }
 
-// step handles e and all events that result from it. records is the network message that carries e's fetched
-// records, if it has any.
+// step handles e and all events that result from it. If e is a fetch response with records, the second
+// argument is the network message that carries them.
 func (n *node) step(e raft.Event, records *envelope) {
 	n.queue = append(n.queue, e)
 	for len(n.queue) > 0 && n.core != nil {
@@ -334,7 +334,7 @@ func (n *node) begin(out raft.Effects) {
 	}
 }
 
-// syncLater syncs now, or leaves it to a later step of the model.
+// syncLater randomly either syncs the log now, or leaves it unsynced until a later step of the model.
 func (n *node) syncLater() {
 	if n.m.calm || n.m.rnd.IntN(3) > 0 {
 		n.sync()
@@ -456,7 +456,7 @@ func keysOf(voters []raft.Voter) (out []raft.ReplicaKey) {
 	return out
 }
 
-// ids are the node ids of the voters, for messages.
+// ids returns the node IDs of the voters, for use in failure messages.
 func ids(voters []raft.Voter) []int32 {
 	var out []int32
 	for _, v := range voters {
@@ -465,7 +465,7 @@ func ids(voters []raft.Voter) []int32 {
 	return out
 }
 
-// dynamic reports whether the voters are those of kraft.version 1, which have directories.
+// dynamic reports whether the voters have directory IDs, as they do under kraft.version 1.
 func dynamic(voters []raft.Voter) bool {
 	return len(voters) > 0 && voters[0].Key.Directory != [16]byte{}
 }

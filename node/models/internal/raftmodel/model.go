@@ -169,7 +169,8 @@ func (m *cluster) tick() {
 	}
 }
 
-// work may append on a leader, and may sync its log.
+// work randomly appends a record to n's log and randomly syncs the log. It does nothing unless n is the
+// leader.
 func (m *cluster) work(n *node) {
 	if n.core == nil || n.core.Role() != raft.Leader {
 		return
@@ -227,8 +228,8 @@ func (m *cluster) admin() {
 	leader.step(raft.Request{ID: leader.nextID, Body: body}, nil)
 }
 
-// heal ends the faults and waits until the cluster works: one leader that commits, and all
-// others with its log and its high watermark.
+// heal ends the faults and runs the cluster until it has recovered: one leader commits records, and every
+// other node has the leader's log and high watermark.
 func (m *cluster) heal() {
 	m.calm = true
 	clear(m.cut)

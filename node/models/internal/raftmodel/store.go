@@ -6,7 +6,7 @@ import (
 
 type entry struct {
 	epoch  int32
-	id     int // unique, so that agreement means the same record
+	id     int // unique, so entries with equal IDs are the same record
 	voters []raft.Voter
 }
 

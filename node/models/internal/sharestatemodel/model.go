@@ -123,7 +123,7 @@ func (w *world) Partition(meta.UUID, int32) *meta.Partition {
 	return new(meta.Partition)
 }
 
-// run carries out effects as the host does.
+// run carries out a shard's Effects, as package coord does in a broker.
 func (w *world) run(fx sharestate.Effects) []sharestate.Result {
 	for {
 		w.start = max(w.start, fx.PruneBelow)

@@ -53,7 +53,7 @@ func drawLimits(t *model.T) plan.Limits {
 
 const nowMs = 130
 
-// keeps reports whether a retention has to keep the record at an offset.
+// keeps reports whether the retention limits r require l to keep the record at offset.
 func keeps(r plan.Limits, offset int64, l plan.Log) bool {
 	return (r.Ms < 0 || offset >= nowMs-r.Ms) && (r.Bytes < 0 || l.End-offset-1 < r.Bytes)
 }

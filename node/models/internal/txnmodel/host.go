@@ -12,7 +12,7 @@ import (
 	"seedlog/sim/model"
 )
 
-// host runs a shard as package coord does, and gives the specification the same inputs.
+// host runs a txn.Shard as package coord does, and gives the same inputs to the reference model, [spec].
 type host struct {
 	environment
 	shard  *txn.Shard
@@ -51,8 +51,8 @@ func (h *host) writeMarkers(x *transactionalID) {
 	}
 }
 
-// step gives the shard a command, and calls specify for the expected result. Sometimes appends start to fail,
-// at the same record for the shard and the specification.
+// step gives the shard the command c, and runs the callback, which applies the same command to the reference
+// model. Sometimes it makes appends start to fail, at the same record for both.
 func (h *host) step(x *transactionalID, c txn.Command, specify func()) {
 	accepts, checked := 1000, len(x.log)
 	if h.t.Rand.IntN(7) == 0 {
@@ -117,7 +117,8 @@ func (h *host) wait(ms int64) {
 	}
 }
 
-// failOver loads a new shard with another clock. The log may be compacted, and may lack its last record.
+// failOver replaces the shard with one loaded from the log, as on another broker whose wall clock might
+// differ. Sometimes it first compacts the log or drops its last record.
 func (h *host) failOver() {
 	h.shard = txn.NewShard(h.cfg)
 	h.wallMs += model.Pick(h.t, "clock skew", []int64{0, 0, 0, 50, -50, -5000})
@@ -143,7 +144,7 @@ func (h *host) failOver() {
 	}
 }
 
-// expect compares the text of two values, in which nil and empty lists are equal.
+// expect fails the test unless its last two arguments print the same. Nil and empty lists are therefore equal.
 func (e *environment) expect(what string, got, want any) {
 	if fmt.Sprint(got) != fmt.Sprint(want) {
 		e.t.Fatalf("%s: %+v, want %+v", what, got, want)

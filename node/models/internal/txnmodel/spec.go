@@ -19,9 +19,11 @@ const (
 	completeCommit = kmsg.TransactionStateCompleteCommit
 	completeAbort  = kmsg.TransactionStateCompleteAbort
 
-	// fencingEpoch is used only by markers. No client gets it.
+	// fencingEpoch is the highest producer epoch. It is used only in transaction markers, and is never given to a
+	// client.
 	fencingEpoch = math.MaxInt16
-	// retryMs is the pause before the coordinator repeats a write of its own.
+	// retryMs is the pause before the coordinator retries a failed write that no client requested, such as the
+	// completion of a transaction.
 	retryMs = 200
 	never   = math.MaxInt64
 )
@@ -36,9 +38,10 @@ type stored struct {
 	partitions        map[txn.Partition]bool
 	timeoutMs         int32
 	startMs, updateMs int64
-	// ended is the producer whose transaction was last ended under version 2, until the next one begins.
+	// ended is the producer ID and epoch of the last transaction that ended under transaction protocol version 2.
+	// It is cleared when the next transaction begins.
 	ended txn.Producer
-	// next is the producer that continues after the markers.
+	// next is the producer ID and epoch that take effect once the transaction's markers are written.
 	next txn.Producer
 	// asker is the value of spec.retrier that the record's tagged fields store, or nil.
 	asker *txn.Producer
@@ -131,7 +134,8 @@ func (s *spec) writeOrRetry(next stored) bool {
 	return true
 }
 
-// enter sends the markers of a state, or starts its timer.
+// enter performs the action of the current state. For PrepareCommit and PrepareAbort it sends the markers, and
+// for other states it starts the timer.
 func (s *spec) enter() {
 	switch s.deadlineMs = never; {
 	case !s.exists:
@@ -148,7 +152,7 @@ func (s *spec) enter() {
 	}
 }
 
-// load starts from the first n records.
+// load resets s to the state after its first n records, as a failover does.
 func (s *spec) load(n int) {
 	s.history, s.stored, s.retrier, s.waiting = s.history[:n], stored{}, nobody, nil
 	if n > 0 {
@@ -191,8 +195,9 @@ func (s *spec) owns(r request, p txn.Producer) bool {
 	return false
 }
 
-// usable returns p, or a producer with the ID unused if the transactional ID is new or p's epochs are used up.
-// If it needs unused and that is txn.NoProducerID, it answers r with NeedsID and returns false.
+// usable returns p if its epochs are not used up and the transactional ID exists. Otherwise it returns a
+// producer with the fresh producer ID in the last argument. If a fresh ID is needed but that argument is
+// txn.NoProducerID, it answers r with NeedsID and returns false.
 func (s *spec) usable(r request, p txn.Producer, unused int64) (txn.Producer, bool) {
 	switch {
 	case s.exists && p.Epoch < fencingEpoch:

@@ -19,7 +19,8 @@ import (
 var ErrPending = errors.New("waiting for the object store")
 
 const (
-	// readerGrace is how long a value is kept for the readers that asked for it.
+	// readerGrace is how long a newly loaded value is protected from eviction, so that the readers that missed it
+	// can retry.
 	readerGrace = time.Second
 	// prefetchTTL is how long a prefetched value that nobody has read counts towards the limit in Prefetch.
 	prefetchTTL = 30 * time.Second
@@ -33,7 +34,7 @@ type Limits struct {
 	Bytes int64
 	// Loaders is how many loads may run at once, and Queued is how many may wait to start.
 	Loaders, Queued int
-	// Pause is how long the error of a load is returned before it is tried again.
+	// Pause is how long Get keeps returning the error of a failed load before the load is tried again.
 	Pause time.Duration
 }
 
@@ -57,7 +58,7 @@ type Cache[K comparable, V any] struct {
 	items        map[K]*item[K, V]
 	queue        []*item[K, V]
 	recent       list.List // the items whose load has ended, least recently used first
-	bytes        int64     // the size of recent and of the loads in progress
+	bytes        int64     // the total size of the items in c.recent and of the loads in progress
 	loaders      int
 	unread       []*item[K, V] // prefetched, oldest first
 	unreadBytes  int64
@@ -71,7 +72,8 @@ type item[K comparable, V any] struct {
 	err     error
 	place   *list.Element // nil until the load has ended
 	waiters []Waiter
-	// until is the end of readerGrace, or of the pause after an error.
+	// until is the time before which the item is not evicted: the end of readerGrace, or of Limits.Pause after a
+	// failed load.
 	until clock.Instant
 	// unreadUntil is set while the item counts in unreadBytes.
 	unreadUntil clock.Instant
@@ -152,7 +154,8 @@ func (c *Cache[K, V]) Forget(t *task.T, key K) {
 	c.dropAll(t, gone)
 }
 
-// ForgetIf evicts the values whose keys are no longer needed. unneeded must not call the cache.
+// ForgetIf evicts the values for whose keys the callback returns true. The callback must not call the cache's
+// methods.
 func (c *Cache[K, V]) ForgetIf(t *task.T, unneeded func(K) bool) {
 	var gone []V
 	c.mu.Lock()
@@ -166,7 +169,7 @@ func (c *Cache[K, V]) ForgetIf(t *task.T, unneeded func(K) bool) {
 	c.dropAll(t, gone)
 }
 
-// Shrink evicts values until the cache holds at most bytes, or no more can be evicted.
+// Shrink evicts values until the cache's size is at most the given number of bytes, or no more can be evicted.
 func (c *Cache[K, V]) Shrink(t *task.T, bytes int64) {
 	now := t.Now()
 	c.mu.Lock()
@@ -192,7 +195,7 @@ func (c *Cache[K, V]) find(key K, now clock.Instant) *item[K, V] {
 	return x
 }
 
-// markRead takes an item out of unreadBytes. Under mu.
+// markRead stops counting x in c.unreadBytes. The caller holds c.mu.
 func (c *Cache[K, V]) markRead(x *item[K, V]) {
 	c.unreadBytes -= x.unreadBytes
 	x.unreadBytes, x.unreadUntil = 0, 0
@@ -209,7 +212,8 @@ func (c *Cache[K, V]) enqueue(x *item[K, V], limits Limits) bool {
 	return true
 }
 
-// remove takes an item whose load has ended out of the cache, and appends its value to gone. Under mu.
+// remove takes x, whose load has ended, out of the cache. Unless the load failed, it appends x's value to the
+// given slice. The caller holds c.mu.
 func (c *Cache[K, V]) remove(x *item[K, V], gone []V) []V {
 	delete(c.items, x.key)
 	c.recent.Remove(x.place)
@@ -222,7 +226,8 @@ func (c *Cache[K, V]) remove(x *item[K, V], gone []V) []V {
 	return gone
 }
 
-// evict removes items until the cache holds at most bytes, or no more can be evicted. The caller holds mu.
+// evict removes items until c.bytes <= bytes, or no more can be evicted, and returns their values. The caller
+// holds c.mu.
 func (c *Cache[K, V]) evict(bytes int64, now clock.Instant) (gone []V) {
 	for e := c.recent.Front(); e != nil && c.bytes > bytes; {
 		x := e.Value.(*item[K, V])
@@ -270,7 +275,8 @@ func (c *Cache[K, V]) runLoader(t *task.T) {
 	}
 }
 
-// next waits until the first queued item has room, and takes it. It returns nil to end the loader.
+// next waits until the cache has room for the first queued item, and dequeues that item. It returns nil if the
+// loader task should exit.
 func (c *Cache[K, V]) next(t *task.T) *item[K, V] {
 	for {
 		seen, now, limits := c.freed.Generation(), t.Now(), c.limits()

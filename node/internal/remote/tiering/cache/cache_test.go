@@ -34,7 +34,7 @@ func newWaiter(t *task.T) *waiter {
 	return w
 }
 
-// await reads a value as a consumer does.
+// await calls c.Get until the result is no longer ErrPending, like a consumer that repeats its fetch.
 func await(t *task.T, c *Cache[int, int], key int, s Source[int]) (int, error) {
 	for w := newWaiter(t); ; {
 		seen := w.Generation()

@@ -31,10 +31,10 @@ func (q *Quota) Delay(rate int64, now clock.Instant) time.Duration {
 	return min(time.Duration(mulDiv(min(q.owed-rate, rate), int64(time.Second), rate))+time.Millisecond, time.Second)
 }
 
-// Add counts a transfer.
+// Add adds a transfer's bytes to the debt.
 func (q *Quota) Add(bytes int64) { q.owed += bytes }
 
-// mulDiv is a*b/c for positive numbers, at most math.MaxInt64.
+// mulDiv returns a*b/c for positive arguments, computed without overflow and capped at math.MaxInt64.
 func mulDiv(a, b, c int64) int64 {
 	hi, lo := bits.Mul64(uint64(a), uint64(b))
 	if hi >= uint64(c) {
@@ -44,8 +44,8 @@ func mulDiv(a, b, c int64) int64 {
 	return int64(min(n, math.MaxInt64))
 }
 
-// Backoff returns the pause after consecutive failures. It doubles from first to most, and is then shortened
-// by a random fraction of up to jitterPPM parts per million.
+// Backoff returns the pause after consecutive failures: min(first * 2^(failures-1), most), shortened by a
+// random fraction of up to jitterPPM parts per million.
 func Backoff(first, most time.Duration, failures int, jitterPPM int64, random uint64) time.Duration {
 	pause := retry.Backoff{Min: first, Max: most}.After(failures - 1)
 	return pause - time.Duration(mulDiv(int64(pause), int64(random%uint64(jitterPPM+1)), 1_000_000))

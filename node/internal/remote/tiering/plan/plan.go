@@ -27,7 +27,7 @@ type Log struct {
 	EpochAt func(offset int64) int32
 }
 
-// Limits are an age and a size. A negative one is no limit.
+// Limits holds an age limit in milliseconds and a size limit in bytes. A negative value means unlimited.
 type Limits struct{ Ms, Bytes int64 }
 
 // exceeded reports whether a log's oldest segment is outside the limits. total is the size of the whole log.
@@ -117,8 +117,9 @@ func Unwanted(l Log, local Limits, nowMs int64) []Segment {
 	return l.Segments[:n]
 }
 
-// Evictable returns the offset below which local segments may be removed: the highest End in segments that m
-// covers with the same leader epoch as l. It returns -1 if there is none.
+// Evictable returns the offset below which local segments may be removed. That is the End of the newest given
+// segment whose last offset is in the remote log m, with the same leader epoch as in the local log l. It
+// returns -1 if there is no such segment.
 func Evictable(m *remotelog.Manifest, l Log, segments []Segment) int64 {
 	for i := len(segments) - 1; i >= 0; i-- {
 		if end := segments[i].End; m.Start < end && end <= m.End && l.EpochAt(end-1) == m.EpochAt(end-1) {
@@ -142,8 +143,9 @@ func RestartPoint(m *remotelog.Manifest, leaderLocalStart int64, last bool) (e r
 	return entries[0], true
 }
 
-// Marker returns the marker that ends a producer's open transaction, which began in a remote segment. Only
-// decided transactions are uploaded, so the transaction was committed unless aborted lists it.
+// Marker returns the marker that ends p's open transaction, which began in a remote segment. It is an abort
+// marker if the transaction is in the given list of aborted transactions. Otherwise it is a commit marker,
+// because only decided transactions are uploaded.
 func Marker(p *producer.Entry, aborted []index.Txn) record.EndTxnMarker {
 	m := record.EndTxnMarker{Type: record.Commit, CoordinatorEpoch: max(p.CoordinatorEpoch, 0)}
 	for _, a := range aborted {
