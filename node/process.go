@@ -12,8 +12,8 @@ import (
 	"seedlog/node/quorum"
 )
 
-// services are the parts that every node has, and that both roles build on. The fields are set during
-// startup, before any task that reads them begins.
+// services are the parts that every node has, and that the broker and controller roles build on. The fields
+// are set during startup, before any task that reads them begins.
 type services struct {
 	env       *env
 	security  *security
@@ -25,10 +25,10 @@ type services struct {
 	routers   *routers
 }
 
-// decodeBytesMax bounds the memory of the requests that one role is decoding.
+// decodeBytesMax bounds the memory used to decode requests. The broker and the controller each get this much.
 const decodeBytesMax = 256 << 20
 
-// apiDeps returns the dependencies that the request handlers of both roles share.
+// apiDeps returns the dependencies that the broker's and the controller's request handlers share.
 func (s *services) apiDeps(randStream string) api.Deps {
 	return api.Deps{
 		RT: s.env.RT, Disk: s.env.Disk, NodeID: s.env.cfg.NodeID, ClusterID: s.dirs.identity.ClusterID,
@@ -101,7 +101,8 @@ func (p *process) open(t *task.T) error {
 	return p.security.loadCredentials(t, p.quorum)
 }
 
-// openQuorum recovers the metadata log. The other logs are recovered later, with the topic settings in it.
+// openQuorum recovers the metadata log. The partition logs are recovered later, because they need the topic
+// settings that the metadata log holds.
 func (p *process) openQuorum(t *task.T, cfg quorum.Config) error {
 	e, d := p.env, p.dirs.metadataDir()
 	log, err := d.Open(t, quorum.ClusterMetadata, quorum.ClusterMetadataID(), 0, metadataLogConfig(e.cfg.MetadataLog()))
@@ -120,8 +121,9 @@ func (p *process) openQuorum(t *task.T, cfg quorum.Config) error {
 	return withMetadataRemedy(err)
 }
 
-// createRoles creates the roles and subscribes the metadata listeners, in the order in which they see
-// each change. A broker therefore acts on its replicas before requests see the new image.
+// createRoles creates the broker and controller roles and subscribes the metadata listeners. Listeners see
+// each change in the order of subscription, which is chosen so that a broker updates its replicas before
+// requests see the new image.
 func (p *process) createRoles() {
 	var local *control.Host
 	if p.env.cfg.IsController {

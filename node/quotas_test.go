@@ -67,7 +67,7 @@ func TestConnectionRates(t *testing.T) {
 	r.raw().setDefaultQuota("ip", "connection_creation_rate", 1)
 	for range 100 {
 		w := r.raw()
-		_, _ = w.c.Write(w.frame(kmsg.NewPtrApiVersionsRequest())) // a failure shows in the read
+		_, _ = w.c.Write(w.frame(kmsg.NewPtrApiVersionsRequest())) // if the write fails, so does the read below
 		if _, err := w.receive(); err != nil {
 			return
 		}
@@ -75,8 +75,8 @@ func TestConnectionRates(t *testing.T) {
 	t.Error("no connection was refused at one per second")
 }
 
-// BenchmarkThrottledClient moves 30 seconds' worth of a quota with franz-go, and reports the rates
-// as fractions of the quota.
+// BenchmarkThrottledClient uses franz-go to transfer as many bytes as a quota allows in 30 seconds. It reports
+// the measured rates as fractions of the quota.
 func BenchmarkThrottledClient(b *testing.B) {
 	const quota, recordBytes, seconds = 2_000_000, 1000, 30
 	const records = quota * seconds / recordBytes

@@ -34,8 +34,8 @@ func reassignment(replicas ...int32) *kmsg.AlterPartitionAssignmentsRequest {
 	return req
 }
 
-// A partition moves to other brokers with all its records. Any broker accepts the request, and any other lists
-// the reassignment immediately.
+// A partition moves to other brokers with all its records. Any broker accepts the request, and every other
+// broker reports the reassignment immediately.
 func TestAPartitionMovesToOtherBrokers(t *testing.T) {
 	c := newCluster(t, 3, false, nil)
 	c.start()
@@ -121,7 +121,7 @@ func errorsOf(f kgo.Fetches) (errs []error) {
 	return errs
 }
 
-// createOn creates a topic with one partition on the brokers that are named.
+// createOn creates a topic with one partition, whose replicas are on the given brokers.
 func (c *cluster) createOn(topic string, replicas ...int32) {
 	c.t.Helper()
 	c.await("brokers that are ready", func() bool {

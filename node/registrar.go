@@ -22,8 +22,8 @@ type registrar struct {
 	quorum      *quorum.Host
 	router      *control.Router
 	incarnation meta.UUID
-	// displaced is the current back-off of reclaims: how long to wait before registering again after another
-	// process has registered with this node.id.
+	// displaced is how long registrar.reclaims waits before this process registers again, after another process
+	// has registered with this node.id. It grows each time.
 	displaced time.Duration
 }
 
@@ -35,7 +35,7 @@ func newRegistrar(e *env, q *quorum.Host, router *control.Router) *registrar {
 
 var errDisplaced = errors.New("another process has registered with this node.id: give each node a node.id of its own")
 
-// registerMax bounds one attempt.
+// registerMax is the timeout of one registration attempt.
 const registerMax = 5 * time.Second
 
 // run registers the controller whenever the metadata lacks a registration with r.incarnation. It also starts
@@ -75,8 +75,9 @@ func (r *registrar) run(t *task.T) {
 }
 
 // reclaims reports whether to register again after another process with this node.id has replaced this one's
-// registration. Two running processes must not keep replacing each other's in a tight loop. So reclaims first
-// sleeps, longer on each call, and returns false if the voter set has this node.id with another directory ID.
+// registration. It first sleeps, longer on each call, so that two running processes do not replace each
+// other's registration in a tight loop. It returns false if the voter set has this node.id with another
+// directory ID.
 func (r *registrar) reclaims(t *task.T) bool {
 	r.displaced = retry.Backoff{Min: retryMax, Max: registerMax}.Next(r.displaced)
 	if !t.Sleep(t.Now().Add(r.displaced)) {
@@ -90,7 +91,8 @@ func (r *registrar) reclaims(t *task.T) bool {
 	return !r.quorum.NamesakeVotes()
 }
 
-// register sends one registration. It reports whether it was accepted and the metadata has advanced since.
+// register sends one ControllerRegistration request. It reports whether the request was accepted and this
+// node's metadata image then advanced.
 func (r *registrar) register(t *task.T) bool {
 	req := kmsg.NewPtrControllerRegistrationRequest()
 	req.ControllerID, req.IncarnationID = r.env.cfg.NodeID, r.incarnation

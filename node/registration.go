@@ -38,7 +38,7 @@ func (b *brokerLifecycle) register(t *task.T) error {
 		case err == nil:
 			return nil
 		case errors.Is(err, kerr.UnsupportedVersion) && !t.Sleep(t.Now().Add(b.requestTimeout())):
-			return errStopped // the sleep lets the metadata replay stop the node, with an error that names the unsupported level
+			return errStopped // during the sleep, the metadata replay can stop the node with an error that names the unsupported level
 		case errors.Is(err, ErrRefused) && (!errors.Is(err, kerr.DuplicateBrokerRegistration) || t.Now() >= giveUpAt):
 			return err
 		case !t.Sleep(t.Now().Add(pause)):
@@ -47,8 +47,9 @@ func (b *brokerLifecycle) register(t *task.T) error {
 	}
 }
 
-// tryRegister sends a registration that replaces the one with the epoch predecessor. If the controller
-// names another epoch to replace, tryRegister repeats the request with that epoch.
+// tryRegister sends a BrokerRegistration request. The predecessor argument is the broker epoch of the
+// registration to replace. If the controller names another epoch to replace, tryRegister repeats the request
+// with that epoch.
 func (b *brokerLifecycle) tryRegister(t *task.T, predecessor int64, until clock.Instant) error {
 	req := b.registrationRequest()
 	controller.SetPredecessor(req, predecessor)

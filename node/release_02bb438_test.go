@@ -19,8 +19,8 @@ import (
 	"github.com/twmb/franz-go/pkg/sasl/scram"
 )
 
-// The contents that the archives in secondData and thirdData have in addition to those in releaseData.
-// writeExtendedRelease produces them.
+// These constants describe the data that the archives in secondData and thirdData hold beyond the data of the
+// releaseData archives. writeExtendedRelease writes it.
 const (
 	secondData = "../testdata/release-02bb438" // 0.2.0
 	thirdData  = "../testdata/release-917d19a" // 0.3.0
@@ -31,7 +31,7 @@ const (
 	deletedPrice           = "key-0"
 
 	openTxn          = "open"
-	pendingGroup     = "pending" // the open transaction commits pendingOffset for it
+	pendingGroup     = "pending" // the group for which the open transaction commits pendingOffset
 	pendingOffset    = 7
 	classicGroup     = "classic-members"
 	classicShare     = "assignment of the member"
@@ -41,8 +41,8 @@ const (
 	secondUserSecret = "-secret" // a password is the user's name with this suffix
 )
 
-// ledger lists the transactions in the topic "ledger", and how each ends. Each writes two records that hold
-// its id.
+// ledger lists the transactions in the topic "ledger", and how each ends. Each transaction writes two records
+// that contain its transactional ID.
 var ledger = []struct{ id, end string }{{"first", "commit"}, {"mistake", "abort"}, {"second", "commit"}, {openTxn, ""}}
 
 var secondUsers = map[string]kadm.ScramMechanism{"alice": kadm.ScramSha256, "bob": kadm.ScramSha512}
@@ -77,9 +77,9 @@ func testExtendedRelease(t *testing.T, folder string) {
 		dir, settings = unpackRelease(t, folder, name), secondSettings()
 		written, err := os.ReadFile(filepath.Join(dir, "written-at"))
 		requireNoError(t, err, os.Remove(filepath.Join(dir, "written-at")))
-		settings[wallClock] = string(written) // or the transaction would have timed out
+		settings[wallClock] = string(written) // at the real time, the open transaction would have timed out
 		settings["sasl.enabled.mechanisms"] = "SCRAM-SHA-256,SCRAM-SHA-512"
-		settings["log.cleaner.enable"] = "false" // so that all compaction is the old release's
+		settings["log.cleaner.enable"] = "false" // so that the test sees only what the old release compacted
 		return dir, settings
 	}
 	for _, name := range []string{"single", "single-killed"} {
@@ -128,7 +128,8 @@ func checkSecondRelease(t *testing.T, connect func(...kgo.Opt) *kgo.Client, secu
 	checkLedger(t, connect, true)
 }
 
-// readUntil returns the records of partition 0, without markers, up to and including the offset last.
+// readUntil returns the records of partition 0, without transaction markers, up to and including the given
+// offset.
 func readUntil(t *testing.T, connect func(...kgo.Opt) *kgo.Client, topic string, level kgo.IsolationLevel, last int64) (records []*kgo.Record) {
 	client := connect(kgo.ConsumeTopics(topic), kgo.FetchIsolationLevel(level), kgo.KeepControlRecords(),
 		kgo.MetadataMinAge(50*time.Millisecond), kgo.FetchMaxWait(100*time.Millisecond))
@@ -145,8 +146,8 @@ func readUntil(t *testing.T, connect func(...kgo.Opt) *kgo.Client, topic string,
 	return records
 }
 
-// lastPrice is the offset of the last record of "prices". After the rounds come a tombstone, an aborted
-// record with its marker, and a record that starts the active segment.
+// lastPrice is the offset of the last record in the topic "prices". The price records are followed by a
+// tombstone, an aborted record with its marker, and a record that starts the active segment.
 const lastPrice = priceKeys*priceRounds + 3
 
 func checkPrices(t *testing.T, connect func(...kgo.Opt) *kgo.Client) {
@@ -228,7 +229,8 @@ func commitOpenTxn(t *testing.T, client *kgo.Client) {
 	})
 }
 
-// checkMembers checks that the members of both groups go on without joining again.
+// checkMembers checks that the stored members of the classic group and the consumer group can continue without
+// rejoining.
 func checkMembers(t *testing.T, client *kgo.Client) {
 	classic, err := (&kmsg.DescribeGroupsRequest{Groups: []string{classicGroup}}).RequestWith(timeout(t), client)
 	requireNoError(t, err)

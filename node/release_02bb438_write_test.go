@@ -78,7 +78,7 @@ func beginTxn(t *testing.T, connect func(...kgo.Opt) *kgo.Client, id string, rec
 	return client
 }
 
-// awaitStable waits for the marker that makes partition 0 end at an offset.
+// awaitStable waits until the last stable offset of the topic's partition 0 equals the given offset.
 func awaitStable(t *testing.T, admin *kadm.Client, topic string, end int64) {
 	pollUntil(t, "the marker in "+topic, func() error {
 		if ends, err := admin.ListCommittedOffsets(timeout(t), topic); ends[topic][0].Offset != end {

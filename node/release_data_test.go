@@ -45,7 +45,8 @@ func releaseRecord(topic string, partition int32, offset int64) *kgo.Record {
 	}
 }
 
-// releaseOffsets are the commits of releaseGroups[group] when the partitions end at end.
+// releaseOffsets returns the offsets that releaseGroups[group] commits when the partitions have the given end
+// offset.
 func releaseOffsets(group int, end int64) (offsets kadm.Offsets) {
 	for p := range int32(releasePartitions) {
 		offsets.Add(kadm.Offset{Topic: "orders", Partition: p, At: end - int64(2*group) - int64(p), LeaderEpoch: -1, Metadata: releaseGroups[group]})
@@ -53,9 +54,10 @@ func releaseOffsets(group int, end int64) (offsets kadm.Offsets) {
 	return offsets
 }
 
-// Each test opens the data, checks it, adds to it, restarts and checks again.
+// Each subtest starts nodes on data that the first Seedlog release wrote, checks the data, adds to it,
+// restarts and checks again.
 func TestOpensDataOfTheFirstRelease(t *testing.T) {
-	settings := map[string]string{"offsets.retention.minutes": "52560000"} // the commits must outlive the archives
+	settings := map[string]string{"offsets.retention.minutes": "52560000"} // 100 years, so that the archived offset commits do not expire
 	for _, name := range []string{"single", "single-killed"} {
 		t.Run(name, func(t *testing.T) {
 			dir := unpackRelease(t, releaseData, name)
@@ -78,7 +80,8 @@ func TestOpensDataOfTheFirstRelease(t *testing.T) {
 	})
 }
 
-// clusterOnRelease returns a cluster on the directories of `seedlog dev --port port`.
+// clusterOnRelease returns a cluster that uses the data directories in dir, which "seedlog dev" wrote when it
+// ran with the given --port.
 func clusterOnRelease(t *testing.T, dir string, port int, settings map[string]string) *cluster {
 	c := newCluster(t, 3, false, settings)
 	c.moved = map[string]string{}
@@ -184,7 +187,8 @@ func checkReleaseConfigs(t *testing.T, admin *kadm.Client, otherTopics []string)
 	}
 }
 
-// extendRelease appends the offsets from begin to end to every partition, and commits every group.
+// extendRelease appends the records with offsets [begin, end) to every partition, and commits offsets for
+// every group.
 func extendRelease(t *testing.T, client *kgo.Client, begin, end int64) {
 	var records []*kgo.Record
 	for topic := range releaseTopics {

@@ -46,7 +46,7 @@ func writeRelease(t *testing.T, binary, folder string, port int, settings []stri
 		cmd := exec.CommandContext(t.Context(), binary, append(c.args, "--data-dir", dir,
 			"--set", "offsets.topic.num.partitions=5", "--set", "log.index.size.max.bytes=1024",
 			"--set", "metadata.log.max.record.bytes.between.snapshots=1500")...)
-		cmd.Cancel = func() error { return cmd.Process.Signal(syscall.SIGTERM) } // lets dev stop its nodes
+		cmd.Cancel = func() error { return cmd.Process.Signal(syscall.SIGTERM) } // lets "seedlog dev" stop its nodes
 		requireNoError(t, cmd.Start())
 		fillRelease(t, addr, c.nodes)
 		fillMore(dir, addr, c.nodes)
@@ -100,7 +100,8 @@ func fillRelease(t *testing.T, addr string, nodes int16) {
 }
 
 func packRelease(t *testing.T, dir, to string) {
-	// The ballast is only reserved space. The other files belong to seedlog dev and contain local paths.
+	// Leave these files out of the archive. The ballast files only reserve disk space. The others belong to
+	// "seedlog dev" and contain local paths.
 	for _, pattern := range []string{".ballast*", "node-?/data/.ballast*", "node-?/*.*"} {
 		paths, err := filepath.Glob(filepath.Join(dir, pattern))
 		requireNoError(t, err)

@@ -9,8 +9,8 @@ import (
 	"seedlog/node/quorum"
 )
 
-// routers carry a node's requests to the active controller. They are separate so that heartbeats never
-// queue behind other requests, because a late heartbeat gets the broker fenced.
+// routers carry a node's requests to the active controller. There are three so that heartbeats never queue
+// behind other requests: a late heartbeat gets the broker fenced.
 type routers struct {
 	lifecycle  *control.Router // registrations and heartbeats
 	partitions *control.Router // ISR changes and directory assignments

@@ -12,7 +12,7 @@ var errStopped = errors.New("stopped while starting")
 
 // runState tracks whether a node is starting, serving or stopping. Any task may use it.
 type runState struct {
-	loaded  task.Event  // the first metadata is applied; a broker hosts its partitions
+	loaded  task.Event  // the first metadata image is applied and, on a broker, the partitions are hosted
 	ready   task.Event  // the node serves requests
 	stop    task.Event  // Stop was called, or the node has failed
 	changed task.Signal // raised after every change that startup or shutdown may wait for
@@ -36,7 +36,7 @@ func (s *runState) requestStop() {
 	s.changed.Raise()
 }
 
-// fail stops the node. Run returns the first error passed to fail.
+// fail stops the node with err. If it is called several times, Node.Run returns the first error.
 func (s *runState) fail(err error) {
 	s.mu.Lock()
 	if s.failed == nil {

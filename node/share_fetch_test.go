@@ -18,7 +18,7 @@ import (
 	"seedlog/storage/record"
 )
 
-// workQueue is partition 0 of a topic as the share group "workers" consumes it.
+// workQueue is a test fixture in which the share group "workers" consumes partition 0 of a topic.
 type workQueue struct {
 	*running
 	admin *raw
@@ -144,7 +144,7 @@ func (w *worker) finishFetch(req *kmsg.ShareFetchRequest) *kmsg.ShareFetchRespon
 	return &resp.Topics[0].Partitions[0]
 }
 
-// acquired lists ranges as "first-last:count".
+// acquired formats the ranges of acquired records in p as "firstOffset-lastOffset:deliveryCount".
 func acquired(p *kmsg.ShareFetchResponseTopicPartition) string {
 	var ranges []string
 	for _, a := range p.AcquiredRecords {
@@ -414,7 +414,8 @@ func TestASteadyPartitionDoesNotStarveOneWithALargeBatch(t *testing.T) {
 	t.Error("the large batch was not delivered")
 }
 
-// A group that is deleted and created again can have the state epoch and the start offset of the former one.
+// A group that is deleted and created again can have the same state epoch and start offset as before. The
+// partition leader must still forget the deleted group's progress.
 func TestALeaderForgetsTheProgressOfADeletedGroup(t *testing.T) {
 	for _, repaired := range []bool{false, true} {
 		q := newWorkQueue(t, t.TempDir(), nil)

@@ -81,7 +81,8 @@ func (s *shareGroups) close() {
 	s.deadLetterPeers.Close()
 }
 
-// runJob initializes or deletes share state for the group coordinator of a leader epoch.
+// runJob initializes or deletes share state on behalf of the group coordinator. The epoch is the leader epoch
+// of the coordinator's __consumer_offsets partition.
 func (s *shareGroups) runJob(t *task.T, epoch int32, job group.ShareJob) []sharestate.Result {
 	until, replaced := t.Now().Add(shareStateTimeout), sharestate.Result{Code: coord.CodeNotCoordinator}
 	stamp, ok := s.stampJob(job.Group, epoch)
@@ -104,8 +105,8 @@ func (s *shareGroups) runJob(t *task.T, epoch int32, job group.ShareJob) []share
 	return results
 }
 
-// stampJob returns a stamp that orders a new job of group id after the group's earlier jobs. ok is false if
-// this broker no longer leads the group's partition of __consumer_offsets in epoch.
+// stampJob returns a stamp that orders a new job of the given group after that group's earlier jobs. It
+// returns false if this broker no longer leads the group's partition of __consumer_offsets in the given epoch.
 func (s *shareGroups) stampJob(id string, epoch int32) (stamp sharestate.Stamp, ok bool) {
 	image := s.env.image.Load()
 	p := image.Topic(coord.Topic).Partition(coord.GroupPartition(image, id))
@@ -113,8 +114,9 @@ func (s *shareGroups) stampJob(id string, epoch int32) (stamp sharestate.Stamp, 
 	return stamp, p != nil && p.Leader == s.env.cfg.NodeID && p.LeaderEpoch == epoch
 }
 
-// replaceLostState initializes those of keys for which the share coordinator reports no state. The report may
-// be stale, so it initializes with state epoch 1, the lowest, which leaves any existing state alone.
+// replaceLostState initializes each of the given share partitions for which the share coordinator reports no
+// state. The report may be stale, so the request uses the lowest state epoch, 1, which leaves any existing
+// state alone.
 func (s *shareGroups) replaceLostState(t *task.T, keys []sharestate.Key, stamp sharestate.Stamp, until clock.Instant) {
 	var lost []sharestate.Init
 	for i, r := range s.state.Summarize(t, keys, until) {

@@ -14,8 +14,9 @@ import (
 	"seedlog/storage"
 )
 
-// CheckReady returns nil if the node serves, and otherwise why it does not. A broker stays ready
-// without a controller, because its partitions still work, unless it is isolated.
+// CheckReady returns nil if the node is serving requests, and otherwise an error with the reason. A broker
+// that cannot reach a controller stays ready, because its partitions still work. An isolated broker is not
+// ready.
 func (n *Node) CheckReady() error {
 	switch {
 	case n.env.state.stop.IsSet():

@@ -11,9 +11,9 @@ import (
 	"seedlog/node/quorum"
 )
 
-// InspectTakeover checks a node whose directories Seedlog is taking over from Kafka. It adds to in.Obstacles
-// the dynamic settings that Kafka applies and Seedlog does not. It adds nothing once Seedlog has registered
-// the node, because the suggested fixes need a running Kafka.
+// InspectTakeover checks a node whose directories Seedlog is taking over from Kafka. For each dynamic setting
+// that Kafka applies and Seedlog does not, it appends an error to in.Obstacles. It adds nothing once Seedlog
+// has registered the node, because the fixes that those errors suggest need a running Kafka.
 func InspectTakeover(_ *task.T, _ disk.Disk, in *quorum.Inspection, nodeID int32, _ []string) error {
 	if !in.Image.RegisteredByKafka(nodeID) {
 		return nil
@@ -51,7 +51,8 @@ func refusedSettings(r meta.ConfigResource, set meta.Config) (list []error) {
 	return list
 }
 
-// warnOfRefusedSettings logs the refused values that another controller, such as Kafka's, accepted.
+// warnOfRefusedSettings logs the dynamic settings in d that Seedlog does not apply. Another controller, such
+// as Kafka's, may have accepted them.
 func warnOfRefusedSettings(events event.Sink, d *meta.Delta) {
 	for _, r := range d.Configs {
 		for _, err := range refusedSettings(r, d.To.Config(r.Type, r.Name)) {

@@ -20,7 +20,7 @@ import (
 	"seedlog/node/replica"
 )
 
-// tiered is a cluster with a store and the tiered topic "t" of one partition.
+// tiered is a cluster with an object store and a tiered topic "t" that has one partition.
 type tiered struct {
 	*cluster
 	store *memStore
@@ -75,8 +75,8 @@ func (c *tiered) replica(id int32) *replica.Partition {
 	return nil
 }
 
-// write produces n batches of one record. The topic's first record has the largest timestamp, and the others
-// ascend. All are later than the timestamps of transaction markers.
+// write produces n batches of one record each. The topic's first record has the largest timestamp, and the
+// other records' timestamps ascend. All are later than the timestamps of transaction markers.
 func (c *tiered) write(cl *kgo.Client, n int) (records []*kgo.Record) {
 	c.t.Helper()
 	for range n {
@@ -270,7 +270,8 @@ func TestAnOutageDelaysOnlyRemoteReads(t *testing.T) {
 	c.readBack()
 }
 
-// Kafka 4.4 loses records here: it remembers the old tiered end, and evicts segments without uploading them.
+// No record is lost when tiering is disabled and enabled again. Kafka 4.4 fails this: it remembers the old end
+// of the uploaded records, and deletes local segments without uploading them.
 func TestTieringIsDisabledAndEnabledAgain(t *testing.T) {
 	c := newTiered(t, 1, nil, 1)
 	c.produce(30)
@@ -325,7 +326,8 @@ func TestANewFollowerStartsFromTheStore(t *testing.T) {
 	}
 }
 
-// The transaction's marker is lost with the files, and only the store knows its outcome.
+// A leader that has lost its local files continues from the log in the object store. The lost files include a
+// transaction's marker, so only the store knows that transaction's outcome.
 func TestALeaderWithoutItsFilesContinuesTheRemoteLog(t *testing.T) {
 	for _, outcome := range []kgo.TransactionEndTry{kgo.TryCommit, kgo.TryAbort} {
 		t.Run(fmt.Sprint(outcome), func(t *testing.T) {
@@ -418,7 +420,7 @@ func TestLostFilesOfATieredLogComeBackFromTheStore(t *testing.T) {
 }
 
 func TestSegmentsThatAreLostWithTheEpochsComeBackFromTheStore(t *testing.T) {
-	// A segment has 7 records. The leader epoch changes at offset 38, and the store ends at 56.
+	// A segment has 7 records. The leader epoch changes at offset 38, and the uploaded records end at offset 56.
 	for _, lost := range [][]int64{{35}, {49}, {35, 42}} {
 		t.Run(fmt.Sprint(lost), func(t *testing.T) {
 			c := newTiered(t, 1, nil, 1)

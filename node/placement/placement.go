@@ -54,20 +54,20 @@ func MissingRacks(brokers []Broker) (ids []int32) {
 	return ids
 }
 
-// Partition is the current assignment of a partition. Those of one topic should be adjacent, so that
-// the plan can spread each topic.
+// Partition is the current assignment of a partition. The partitions of one topic should be adjacent in the
+// input of [Compute], so that the plan can spread each topic over the brokers.
 type Partition struct {
 	Topic string
 	Index int32
 	// Replicas are distinct, and the preferred leader is the first. There is at least one.
 	Replicas []int32
-	// Lagging replicas are the first to go when the replication factor is lowered.
+	// Lagging lists the replicas to remove first when the replication factor is lowered.
 	Lagging []int32
 	// Factor is the wanted number of replicas; 0 keeps the current number.
 	Factor int
 	// Bytes is the size of one replica, or 0 if it is unknown.
 	Bytes int64
-	// Fixed partitions count toward the load of their brokers, and do not change.
+	// Fixed forbids the plan to change this partition. Its replicas still count toward their brokers' load.
 	Fixed bool
 }
 
@@ -79,9 +79,9 @@ func (p Partition) PausesWhileCopied(minISR int) bool { return len(p.Replicas) <
 
 // Options say how much a plan may copy.
 type Options struct {
-	// Balance permits copying replicas only to even out racks and brokers. Without it, a plan copies just the
-	// replicas needed to reach the replication factors and empty the leaving brokers, and improves the balance
-	// only by where it puts those.
+	// Balance permits copies whose sole purpose is to even out racks and brokers. Without it, a plan copies just
+	// the replicas needed to reach the replication factors and empty the leaving brokers, and improves the balance
+	// only by choosing where those copies go.
 	Balance bool
 	// SlackBytes is the tolerated difference between two brokers' total bytes. No replica is copied to reduce a
 	// difference this small.
@@ -102,7 +102,7 @@ func (m Move) Removed() []int32 { return without(m.Replicas, m.Target) }
 
 // Plan is the result of [Compute].
 type Plan struct {
-	// Moves are in the order of the partitions.
+	// Moves has one entry for each partition that changes, in the order in which they were passed to Compute.
 	Moves []Move
 	// Short lists the partitions for which too few brokers remain to reach the replication factor. They keep
 	// replicas on leaving brokers rather than lose them.

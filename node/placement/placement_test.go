@@ -9,7 +9,7 @@ import (
 	"pgregory.net/rapid"
 )
 
-// apply returns the partitions after a plan.
+// apply returns a copy of partitions with the plan's moves carried out.
 func apply(partitions []Partition, plan Plan) []Partition {
 	out, moves := slices.Clone(partitions), plan.Moves
 	for i, p := range out {

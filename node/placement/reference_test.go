@@ -31,7 +31,7 @@ func (r *reference) connect(from, to int, cost int64) {
 	r.arcs = append(r.arcs, arc{from, to, 1, cost}, arc{to, from, 0, -cost})
 }
 
-// squared connects two nodes so that a flow of n costs n*n*unit.
+// squared connects two nodes with parallel arcs, priced so that a flow of n costs n*n*unit.
 func (r *reference) squared(from, to, most int, unit int64) {
 	for n := range most {
 		r.connect(from, to, int64(2*n+1)*unit)

@@ -60,8 +60,8 @@ func (l *layout) grow(p, factor int) {
 	}
 }
 
-// vacancy returns the least loaded open broker in the racks that have the fewest of the partition's
-// replicas, or -1 if every open broker has one.
+// vacancy chooses the broker for a new replica of partition p: the least loaded open broker in the racks that
+// have the fewest replicas of p. It returns -1 if every open broker already holds p.
 func (l *layout) vacancy(p int) int32 {
 	best, fewest := int32(-1), len(l.now[p])
 	for _, rack := range l.racks {

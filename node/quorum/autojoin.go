@@ -38,7 +38,7 @@ type joiner struct {
 	requestTimeout time.Duration
 
 	client    *peer.Client
-	silent    int    // checks in a row that found the voter with this node's ID silent
+	silent    int    // consecutive checks that showed no recent fetch from the voter with this node's ID
 	lastError string // the last error that was reported
 }
 

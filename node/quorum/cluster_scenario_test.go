@@ -68,7 +68,7 @@ func TestAnIsolatedLeaderResignsAndItsTailIsCut(t *testing.T) {
 	}
 }
 
-// A leader that shuts down hands over before any timeout expires.
+// A leader that shuts down hands over its leadership before any timeout expires.
 func TestALeaderThatStopsHandsOver(t *testing.T) {
 	c := newCluster(t, 4, 3, sched.Calm())
 	c.up(3)
@@ -408,7 +408,7 @@ func TestMisaddressedRequestsAreRejected(t *testing.T) {
 	}
 }
 
-// raise asks a member to raise kraft.version, as its controller does.
+// raise calls Host.RaiseVersion on m to raise kraft.version to 1. If dry is set, the call only validates.
 func raise(t *testing.T, c *cluster, m *member, dry bool) (code int16, why string, err error) {
 	t.Helper()
 	c.runOn(m, func(tk *task.T, h *quorum.Host) { code, why, err = h.RaiseVersion(tk, m.inc.term, 1, dry) })

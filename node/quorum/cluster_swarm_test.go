@@ -12,9 +12,10 @@ import (
 	"seedlog/sim/simnet"
 )
 
-// TestNoHistoryOfFaultsSplitsTheQuorum runs quorums through crashes, power losses, partitions,
-// half-open connections and pauses, and heals them: all members agree on every committed
-// offset, an epoch has one leader, nothing that was acknowledged is lost (I9, I31, I35).
+// TestNoHistoryOfFaultsSplitsTheQuorum runs quorums through crashes, power losses, network partitions,
+// half-open connections and pauses, and then ends the faults. All members must agree at every committed
+// offset, each epoch must have at most one leader, and every acknowledged record must survive (invariants I9,
+// I31 and I35).
 func TestNoHistoryOfFaultsSplitsTheQuorum(t *testing.T) {
 	full := os.Getenv("SEEDLOG_FULL") != ""
 	seeds := uint64(4)
@@ -128,7 +129,7 @@ func (c *cluster) raiseAndVerify() {
 }
 
 // fault injects one random fault or voter change. A majority of the initial voters always keeps its disks, so
-// no committed record may be lost.
+// every committed record must survive.
 func (c *cluster) fault(r *rand.Rand, voters int) {
 	m := c.members[r.IntN(len(c.members))]
 	if r.IntN(3) == 0 {

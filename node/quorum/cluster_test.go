@@ -49,7 +49,7 @@ type cluster struct {
 	sent    int
 	counts  map[string]int // events by name
 	onVote  func(voter int32)
-	calm    bool // faults are over
+	calm    bool // set once the test has stopped injecting faults
 }
 
 // member is one machine.
@@ -61,7 +61,7 @@ type member struct {
 	dir      meta.UUID
 	observer bool
 	silent   bool // the member appends nothing while it leads
-	slow     bool // the member's listener blocks
+	slow     bool // while set, the member's metadata listener blocks
 	port     int
 	cluster  string
 	seen     int64 // the offset of the newest image published, across restarts
@@ -153,7 +153,7 @@ func (c *cluster) do(name string, fn func(t *task.T, rt *sched.Runtime) error) {
 	}
 }
 
-// until runs the simulation until done returns true, and fails the test if that takes longer than within.
+// until runs the simulation until done returns true. It fails the test if the time limit passes first.
 func (c *cluster) until(what string, within time.Duration, done func() bool) {
 	c.Helper()
 	deadline := c.s.Now().Add(within)
@@ -339,7 +339,7 @@ func (inc *incarnation) Emit(e event.Event) {
 	}
 }
 
-// noteVote checks that a node votes for one candidate of an epoch, across its restarts.
+// noteVote checks that voter votes for at most one candidate in each epoch, even across restarts.
 func (c *cluster) noteVote(n raft.Note, voter int32) {
 	at := [2]int32{n.Epoch, voter}
 	before, voted := c.votes[at]
@@ -394,7 +394,7 @@ func (inc *incarnation) MetadataChanged(t *task.T, d *meta.Delta) {
 	c.images[d.To.Offset] = d.To
 }
 
-// write appends values while the node leads, one after the other.
+// write appends test values to the log during each term in which this node is the leader.
 func (inc *incarnation) write(t *task.T) {
 	past := int32(-1)
 	for {
@@ -407,7 +407,7 @@ func (inc *incarnation) write(t *task.T) {
 	}
 }
 
-// lead appends until the term ends.
+// lead appends test values to the log until the term ends.
 func (inc *incarnation) lead(t *task.T, term quorum.Term) {
 	c, next := inc.m.c, term.NextOffset
 	if start := c.starts[term.Epoch]; term.Image.Offset < start {
@@ -456,7 +456,7 @@ func (inc *incarnation) lead(t *task.T, term quorum.Term) {
 	}
 }
 
-// kill ends the process, by power loss or as kill -9 does.
+// kill ends the member's process as "kill -9" does. If power is set, the machine also loses power.
 func (m *member) kill(power bool) {
 	inc := m.inc
 	m.inc = nil

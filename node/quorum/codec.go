@@ -9,8 +9,8 @@ import (
 	"seedlog/node/raft"
 )
 
-// codec converts the core's outgoing messages to Kafka requests, and their responses to replies for the core.
-// It has no state of its own. Each API's conversions are in an rpc_*.go file.
+// codec converts the Raft core's outgoing messages to Kafka requests, and Kafka responses to raft.Reply
+// values. It has no state of its own. Each API's conversions are in an rpc_*.go file.
 type codec struct {
 	self     *localNode
 	tagFetch func(*kmsg.Tags) // Env.TagFetch
@@ -27,7 +27,7 @@ const (
 	apiVersionsVersion   = 4
 )
 
-// encode converts a message of the core to a request. limit supplies the size limit of a Fetch.
+// encode converts the Raft message s to a Kafka request. A Fetch request takes its maximum size from limit.
 func (c *codec) encode(s *raft.Send, limit *sharedLimit) kmsg.Request {
 	switch m := s.Body.(type) {
 	case raft.Vote:
@@ -48,7 +48,7 @@ func (c *codec) encode(s *raft.Send, limit *sharedLimit) kmsg.Request {
 	panic(fmt.Sprintf("quorum: a %T is not sent to members", s.Body))
 }
 
-// decode converts a response to a reply for the core. For a Fetch it also returns a copy of the records.
+// decode converts a Kafka response to a raft.Reply. For a Fetch it also returns a copy of the records.
 func (c *codec) decode(resp kmsg.Response) (raft.Reply, []byte, error) {
 	if err := refusedGeneration(resp); err != nil {
 		return raft.Reply{}, nil, err
@@ -70,7 +70,8 @@ func (c *codec) decode(resp kmsg.Response) (raft.Reply, []byte, error) {
 	return raft.Reply{}, nil, fmt.Errorf("quorum: unexpected response type %T", resp)
 }
 
-// metadataPartition returns a message's only partition, or nil unless that is the metadata partition.
+// metadataPartition returns a message's entry for the metadata partition. It returns nil if the message lacks
+// that entry or lists any other partition.
 func metadataPartition[T, P any](topics []T, of func(*T) (name string, partitions []P), index func(*P) int32) *P {
 	if len(topics) != 1 {
 		return nil

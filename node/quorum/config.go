@@ -54,7 +54,7 @@ type Config struct {
 	SnapshotBytes int64    // metadata.log.max.record.bytes.between.snapshots
 	// SnapshotInterval is metadata.log.max.snapshot.interval.ms; with 0, only SnapshotBytes counts.
 	SnapshotInterval time.Duration
-	// Retention keeps older snapshots and their log. With nil, the newest two stay.
+	// Retention limits how much of the older snapshots and log is kept. If nil, the newest two snapshots stay.
 	Retention *Retention
 	// FetchMaxBytes and FetchSnapshotMaxBytes limit the size of the leader's responses; 0 is 1 MiB.
 	FetchMaxBytes, FetchSnapshotMaxBytes int32
@@ -71,15 +71,16 @@ type Config struct {
 	// Features are the feature levels that this node supports; nil means all that the build supports. The Host
 	// fails if any other level is finalized.
 	Features meta.Levels
-	// EnforcesACLs is true if the node has an authorizer. Otherwise it does not start on metadata with ACLs.
+	// EnforcesACLs is true if the node has an authorizer. A node without one refuses to start if the metadata
+	// contains ACLs.
 	EnforcesACLs bool
 	// Listener is the name of the listener through which the members reach each other: the
 	// first of controller.listener.names.
 	Listener string
 	// Endpoints are this node's advertised controller listeners.
 	Endpoints []raft.Endpoint
-	// Guessed is true if the host names in Endpoints were not configured. If the voter set lists this node with
-	// the same ports, its host names are used instead.
+	// Guessed is true if the host names in Endpoints were not configured. In that case, if the voter set lists
+	// this node with the same ports, the Host uses the host names from the voter set.
 	Guessed bool
 
 	// These are controller.quorum.{election.timeout, election.backoff.max, fetch.timeout, request.timeout,

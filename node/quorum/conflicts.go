@@ -55,7 +55,7 @@ func (e historyDiverged) Fields(f *event.Fields) {
 	f.Str("remedy", divergedRemedy)
 }
 
-// cloneRefused reports that a second process of a running node was told to exit.
+// cloneRefused reports that a second process with the identity of a running node was told to exit.
 type cloneRefused struct {
 	id   int32
 	addr string

@@ -62,10 +62,10 @@ func (d *deletions) load(t *task.T, r *replayer) error {
 	return nil
 }
 
-// save updates metadir.DeletedFile before the leader's snapshot id, whose content is image, replaces the log.
-// The file lists the topics that are in r.image or the local log but not in image, and the deleted topics that
-// some listener has yet to hear of. Any of these topics may have directories on this node, even from before a
-// restart.
+// save updates metadir.DeletedFile before a snapshot from the leader replaces the log. The arguments id and
+// image describe that snapshot. The file lists the topics that are in r.image or the local log but not in the
+// snapshot, and the deleted topics that some listener has yet to hear of. Any of these topics may have
+// directories on this node, even from before a restart.
 func (d *deletions) save(t *task.T, id raft.SnapshotID, image *meta.Image, r *replayer, p *publisher) error {
 	if p.published.Load() >= d.end-1 {
 		d.topics = nil

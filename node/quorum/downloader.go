@@ -38,8 +38,8 @@ type downloader struct {
 	target  *raft.Install // compared by pointer, so that a repeated target is a new download
 }
 
-// download is the result of fetching a snapshot. Unless err is set, the file at part is complete, verified and
-// durable.
+// download is the result of fetching a snapshot. Its field part is the path of the temporary file, which is
+// complete, verified and durable unless err is set.
 type download struct {
 	target   *raft.Install
 	part     string
@@ -68,7 +68,7 @@ func (dl *downloader) currentTarget() *raft.Install {
 }
 
 // run starts a download whenever the target changes, until t's group stops. Each download has its own task, so
-// that one from a dead leader does not delay the next.
+// that a download that is stuck on a dead leader does not delay the next.
 func (dl *downloader) run(t *task.T) {
 	var target *raft.Install
 	var client *peer.Client
@@ -97,7 +97,7 @@ func (dl *downloader) run(t *task.T) {
 	}
 }
 
-// download fetches a snapshot into its part file and verifies it.
+// download fetches the snapshot d.target into the temporary file d.part, and verifies it.
 func (dl *downloader) download(t *task.T, c *peer.Client, d *download) {
 	if d.err = dl.fetchChunks(t, c, d.target, d.part); d.err == nil {
 		d.snapshot, d.err = metadir.ReadSnapshot(t, dl.disk, d.part)
@@ -116,7 +116,7 @@ func (dl *downloader) partPath(target *raft.Install, number int) string {
 	return fmt.Sprintf("%s.%d%s", metadir.SnapshotPath(dl.path, target.ID), number, metadir.PartSuffix)
 }
 
-// fetchChunks copies the leader's snapshot to the file part, and syncs it.
+// fetchChunks copies the leader's snapshot to the given temporary file, and syncs the file.
 func (dl *downloader) fetchChunks(t *task.T, c *peer.Client, target *raft.Install, part string) (err error) {
 	f, err := dl.disk.Open(t, part, disk.Create)
 	if err != nil {
@@ -144,7 +144,7 @@ func (dl *downloader) fetchChunks(t *task.T, c *peer.Client, target *raft.Instal
 	return f.Sync(t)
 }
 
-// fetchChunk requests the chunk at a position, and retries if there is no response.
+// fetchChunk requests the snapshot's chunk at the given byte position, and retries if there is no response.
 func (dl *downloader) fetchChunk(t *task.T, c *peer.Client, target *raft.Install, at int64) (p chunk, err error) {
 	backoff := retry.Backoff{Min: 20 * time.Millisecond, Max: time.Second}
 	for try := range chunkTries {
@@ -165,7 +165,7 @@ func (dl *downloader) fetchChunk(t *task.T, c *peer.Client, target *raft.Install
 	return p, err
 }
 
-// discard removes a part file, if there is one.
+// discard removes a download's temporary file, if it exists.
 func (dl *downloader) discard(t *task.T, part string) error {
 	err := dl.disk.Remove(t, part)
 	if errors.Is(err, disk.ErrNotExist) {

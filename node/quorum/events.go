@@ -28,8 +28,8 @@ func (e LeaderElected) Fields(f *event.Fields) {
 	f.Int("offset", e.Offset)
 }
 
-// SnapshotWritten reports that the records below Offset were written to a snapshot and the log was cleaned.
-// Err is set if either step failed.
+// SnapshotWritten reports that the records below Offset were written to a snapshot, and that old snapshots and
+// log segments were then deleted as far as retention allows. Err is set if either step failed.
 type SnapshotWritten struct {
 	Offset int64
 	Epoch  int32
@@ -56,8 +56,8 @@ func (e SnapshotWritten) Fields(f *event.Fields) {
 	f.Err(e.Err)
 }
 
-// Failed reports that this node has left the quorum because of Err. It is not logged as an error, because the
-// node logs the same error when it exits.
+// Failed reports that this node has left the quorum because of Err. The event is not logged at the error
+// level, because the node logs the same error when it exits.
 type Failed struct{ Err error }
 
 // Name implements event.Event.

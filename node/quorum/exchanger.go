@@ -12,8 +12,8 @@ import (
 	"seedlog/node/raft"
 )
 
-// exchanger performs one round trip to another member, and turns the outcome into an event for the core. Its
-// fields never change, and all senders share it.
+// exchanger performs round trips to other quorum members, and turns each outcome into an event for the Raft
+// core. Its fields never change, and all sender tasks share it.
 type exchanger struct {
 	codec          *codec
 	dialer         dialer
@@ -26,7 +26,7 @@ type exchanger struct {
 	fastFailover   bool
 }
 
-// memberConn is a sender's connection.
+// memberConn is a sender task's connection to another quorum member.
 type memberConn struct {
 	client    *peer.Client
 	lastError string // the text of the last BadAnswer that was logged
@@ -84,7 +84,8 @@ func (x *exchanger) roundTrip(t *task.T, c *memberConn, addr string, s *raft.Sen
 	return in, nil
 }
 
-// reportBadResponse counts every bad response toward the node's health, but logs a repeated error only once.
+// reportBadResponse reports every bad response to the node's health monitor, but logs a repeated error only
+// once.
 func (x *exchanger) reportBadResponse(c *memberConn, addr string, err error) {
 	stuck.Repeat(x.events, BadAnswer{Peer: addr, Err: err})
 	if text := err.Error(); text != c.lastError {

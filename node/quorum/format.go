@@ -1,6 +1,7 @@
 package quorum
 
-// This file is the public API of formatting and of snapshot files. See internal/offline and internal/metadir.
+// This file is the public API for formatting log directories and reading snapshot files. The implementation is
+// in internal/offline and internal/metadir.
 
 import (
 	"maps"
@@ -47,7 +48,7 @@ type FormatSpec struct {
 	Initial []record.Voter
 	// Records are the cluster's bootstrap records; nil means meta.BootstrapRecords.
 	Records []meta.Record
-	// IgnoreFormatted leaves directories alone that are formatted already.
+	// IgnoreFormatted makes Format skip directories that are already formatted, instead of failing.
 	IgnoreFormatted bool
 }
 
@@ -78,7 +79,7 @@ func (s FormatSpec) internal() offline.FormatSpec {
 	}
 }
 
-// Found is the result of Load, by directory.
+// Found is the result of Load. Its maps are keyed by directory path.
 type Found struct {
 	IDs        map[string]Identity
 	Missing    []string         // directories without meta.properties

@@ -212,8 +212,8 @@ func TestFormatWithInitialVoters(t *testing.T) {
 	}
 }
 
-// For a static quorum or a joining node, Format writes no voter set. kraft.version is then 0 until the log
-// raises it.
+// For a static quorum or a joining node, Format writes no voter set. The kraft.version level is then 0 until a
+// record in the metadata log raises it.
 func TestFormatWithoutVoters(t *testing.T) {
 	onDisk(t, func(tk *task.T, d *simdisk.Mount) {
 		spec := formatSpec()

@@ -34,8 +34,8 @@ const (
 	generationTag = 0x5eed
 )
 
-// generationError means that a member of this cluster rejected a request because it has applied another
-// recovery plan.
+// generationError means that a member of this cluster rejected a request because that member has applied a
+// recovery plan that is not this node's.
 type generationError struct{ generation int32 }
 
 func (e generationError) Error() string {
@@ -59,8 +59,8 @@ func (n *localNode) wireClusterID() *string {
 	return &id
 }
 
-// checkGeneration returns the error code for a request from another cluster or generation, or 0. If only the
-// generation differs, it adds this node's generation to the response's tags.
+// checkGeneration returns an error code if a request's clusterID is from another cluster or generation, and 0
+// otherwise. If only the generation differs, it adds this node's generation to the response's tags.
 func (n *localNode) checkGeneration(clusterID *string, tags *kmsg.Tags) int16 {
 	if clusterID == nil || *clusterID == *n.wireClusterID() {
 		return 0
@@ -85,7 +85,8 @@ func supersededError(logPath string, generation int32) error {
 		ErrSuperseded, generation, logPath, metadir.SupersededFile)
 }
 
-// checkSuperseded returns ErrSuperseded if the marker file in logPath holds a later generation than current.
+// checkSuperseded returns ErrSuperseded if metadir.SupersededFile in logPath holds a generation later than the
+// given one.
 func checkSuperseded(t *task.T, d disk.Disk, logPath string, current int32) error {
 	path := logPath + "/" + metadir.SupersededFile
 	b, err := metadir.ReadFile(t, d, path)

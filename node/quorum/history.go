@@ -12,7 +12,7 @@ import (
 )
 
 // history tracks which metadata this node knows to be committed, across restarts. Only the Raft loop extends
-// it. Any task may call current and required.
+// it. Any task may call history.current and history.required.
 type history struct {
 	log   Log
 	path  string // the metadata log's folder
@@ -21,7 +21,7 @@ type history struct {
 
 	// Only the Raft loop uses these fields.
 	generation int32           // the number of quorum recoveries that the log has been through
-	end        int64           // all offsets of the log below end are committed
+	end        int64           // the log is committed below this offset
 	epoch      int32           // the latest epoch for which stamp was called
 	offered    lineage.History // the leader's history, from the Fetch response that named a snapshot
 }
@@ -65,7 +65,7 @@ func endOf(h lineage.History) raft.EpochEnd {
 // lacking reports whether the log lacks records that this node once knew to be committed.
 func (h *history) lacking() bool { return h.end < h.required().EndOffset }
 
-// commit records that the log is committed below end.
+// commit notes that the log is committed below the given end offset.
 func (h *history) commit(t *task.T, end int64) error {
 	if end <= h.end {
 		return nil

@@ -46,8 +46,8 @@ func (f *historyFiles) read(t *task.T) (lineage.History, error) {
 
 func (f *historyFiles) reportFailure(dir string, err error) { emit(f.events, historyFailed{dir, err}) }
 
-// request schedules a write of the files, unless one that covers end is already scheduled. Only the Raft loop
-// calls it.
+// request schedules a write of the history files, unless a write that covers the given end offset is already
+// scheduled. Only the Raft loop calls it.
 func (f *historyFiles) request(end int64) {
 	if end > f.wanted.Load() {
 		f.wanted.Store(end)
@@ -55,9 +55,9 @@ func (f *historyFiles) request(end int64) {
 	}
 }
 
-// awaitTopics returns at once unless d creates a topic. Then it waits until the metadata directory's history
-// file records d as committed, or the write has failed. A replica's folder must not be created before the file
-// shows its topic to be committed.
+// awaitTopics waits, if d creates a topic, until the metadata directory's history file records d as committed
+// or the write has failed. A replica's folder must not be created before the file shows its topic to be
+// committed.
 func (f *historyFiles) awaitTopics(t *task.T, d *meta.Delta) {
 	if !slices.ContainsFunc(d.Topics, func(c meta.TopicDelta) bool { return c.Old == nil }) {
 		return

@@ -32,8 +32,8 @@ var (
 	ErrLost = errors.New("metadata log is incomplete")
 )
 
-// Host is a voter or an observer of the metadata quorum. Its methods are safe for concurrent use, unless they
-// must be called before Run.
+// Host is a voter or an observer of the metadata quorum. Its methods are safe for concurrent use, except those
+// that must be called before Run.
 type Host struct {
 	self      *localNode
 	bootstrap []meta.Record
@@ -63,8 +63,8 @@ func (h *Host) Err() error { return h.term.failure() }
 // candidate again. Resign does not wait for a new leader.
 func (h *Host) Resign(t *task.T) { h.inbox.post(inbound{event: raft.Resign{}}) }
 
-// AutoJoin asks the leader to add this controller as a voter, once per fetch timeout while it is not one. It
-// returns when t's group stops.
+// AutoJoin asks the leader to add this controller as a voter, and repeats the request once per fetch timeout
+// for as long as the controller is not a voter. It returns when t's group stops.
 func (h *Host) AutoJoin(t *task.T) {
 	j := h.joiner
 	j.run(t)
@@ -115,7 +115,8 @@ func (h *Host) Leader() (id, epoch int32) {
 // whose committed metadata contradicts this node's counts as unknown.
 func (h *Host) LeaderAddr() (id, epoch int32, addr string) { return h.filter.trustedLeader() }
 
-// Leads reports whether this node is the leader. Comparing IDs is not enough, because a misconfigured node may have the same ID.
+// Leads reports whether this node is the leader. Comparing its ID with the result of [Host.Leader] is not
+// enough, because a misconfigured node may have the same ID.
 func (h *Host) Leads() bool { return h.view.leads() }
 
 // WithoutLeader explains to an operator why this node has no contact with a leader, by listing the voters and
@@ -128,8 +129,8 @@ func (h *Host) OtherVoters() []int32 { return h.view.otherVoters() }
 // NamesakeVotes reports whether the voter set has an entry with this node's ID but a different directory ID.
 func (h *Host) NamesakeVotes() bool { return h.view.hasVoterWithOtherDirectory() }
 
-// AwaitTerm waits until this node is the leader in an epoch greater than past, and has replayed the records of
-// all earlier epochs.
+// AwaitTerm waits until this node is the leader in an epoch later than the given one, and has replayed the
+// records of all earlier epochs.
 func (h *Host) AwaitTerm(t *task.T, past int32) (Term, error) { return h.term.awaitTerm(t, past) }
 
 // Append queues records as one batch at offset base, if this node still leads in epoch, and returns the
@@ -157,8 +158,8 @@ func (h *Host) HighWatermark() int64 { return h.term.highWatermark() }
 
 // RaiseVersion finalizes a level of kraft.version, and appends the voter set if the log has none yet
 // (KIP-853). With validateOnly it only checks the request. It returns once the records are in this node's log,
-// below NextOffset. A rejection is returned as a Kafka error code and message. Outside the term of epoch, it
-// does nothing and returns ErrNotLeader.
+// below NextOffset. A rejection is returned as a Kafka error code and message. Unless this node has a current
+// Term with the given epoch, it does nothing and returns ErrNotLeader.
 func (h *Host) RaiseVersion(t *task.T, epoch int32, level int16, validateOnly bool) (code int16, why string, err error) {
 	return h.server.raiseVersion(t, epoch, level, validateOnly)
 }

@@ -17,7 +17,7 @@ type inbox struct {
 	work *task.Signal // wakes the loop
 	room *task.Signal // raised when a full queue is emptied, and when the inbox closes
 
-	mu     *task.Mutex // the shared mutex; guards the fields below
+	mu     *task.Mutex // shared with termState, view and publisher; guards the fields below
 	queue  []inbound
 	closed bool // the loop has exited
 }
@@ -44,7 +44,7 @@ type call struct {
 	records []byte
 }
 
-// query is a function that reads the core between two steps.
+// query holds a function that the Raft loop runs between two steps of the raft.Core, to read the core's state.
 type query struct {
 	read func(c *raft.Core, now clock.Instant)
 	done task.Event
@@ -62,8 +62,8 @@ func (b *inbox) request(t *task.T, body raft.Message, maxBytes int32) (raft.Repl
 	return c.reply, c.records, true
 }
 
-// inspect runs read in the Raft loop, with the core and its current time. It returns false if the node is
-// stopping.
+// inspect has the Raft loop call the given function with the core and the core's current time, and waits for
+// that call. It returns false if the node is stopping.
 func (b *inbox) inspect(t *task.T, read func(c *raft.Core, now clock.Instant)) bool {
 	q := &query{read: read}
 	q.done.Init(b.rt, "quorum.query")
@@ -116,7 +116,8 @@ func (b *inbox) take() []inbound {
 	return in
 }
 
-// closeLocked rejects all later messages, and returns the queued ones for reject.
+// closeLocked makes the inbox refuse all later messages. It returns the queued ones, which the caller must
+// pass to b.reject.
 func (b *inbox) closeLocked() []inbound {
 	unhandled := b.queue
 	b.queue, b.closed = nil, true

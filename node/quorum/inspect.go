@@ -97,7 +97,7 @@ func (in *Inspection) CheckLogDirs(t *task.T, d disk.Disk, metadataLogDir string
 	const restore = "no other voter has a copy: check log.dirs and metadata.log.dir, or put the log back"
 	path, committed := metadataLogDir+"/"+metadir.LogFolder, known.Last().To
 	if fetching, err := metadir.IsCatchingUp(t, d, path); err != nil || fetching && len(cfg.Bootstrap) > 0 {
-		return err // a partly fetched log is accepted, because its remainder may name more voters
+		return err // accept a partly fetched log, because the records still to be fetched may name more voters
 	}
 	switch {
 	case in.end.EndOffset == 0 && (committed > 0 || in.Image.RestoreID() == "" && offline.HoldsPartitions(t, d, logDirs)):

@@ -23,9 +23,9 @@ var ErrMisfit = errors.New("this node cannot join the metadata quorum")
 // After the node restarts on a new address, the other members report the old one until the next election.
 const duplicateTimeouts = 3
 
-// joinGuard stops a node that does not belong in the quorum: it has another cluster ID, its node ID is taken,
-// or the quorum was recovered without it. The senders pass responses to the guard, and the Raft loop checks
-// for a failure after each turn.
+// joinGuard stops a node that does not belong in the quorum: the node has another cluster ID, its node ID is
+// taken, or the quorum was recovered without it. The sender tasks pass responses to the guard, and the Raft
+// loop checks for a failure after each iteration.
 type joinGuard struct {
 	self         *localNode
 	disk         disk.Disk
@@ -39,13 +39,13 @@ type joinGuard struct {
 	mu         *task.Mutex   // guards the fields below
 	err        error         // never changes once set
 	duplicate  string        // the address of a reported leader that has this node's ID, or ""
-	since      clock.Instant // when duplicate was first reported
+	since      clock.Instant // when that address was first reported
 	superseded bool          // a later generation of the quorum has rejected this node
 }
 
-// checkClusterID stops a node that has not joined yet if err, from the controller at addr, is
-// INCONSISTENT_CLUSTER_ID. A node that has applied a quorum recovery is exempt, because voters of its own
-// cluster return that error until they apply the recovery too.
+// checkClusterID examines err, which the controller at addr returned. If it is INCONSISTENT_CLUSTER_ID and
+// this node has not joined yet, the node stops. A node that has applied a quorum recovery is exempt, because
+// voters of its own cluster return that error until they apply the recovery too.
 func (g *joinGuard) checkClusterID(addr string, err error) {
 	if g.joined() || g.self.recovery().ID != "" || !errors.Is(err, kerr.InconsistentClusterID) {
 		return
@@ -76,8 +76,7 @@ func (g *joinGuard) checkLeaderID(t *task.T, r *raft.Reply) {
 }
 
 // checkRecovery stops this node if err shows that the quorum was recovered without it. It writes
-// metadir.SupersededFile, which keeps the node from starting again even if it cannot reach the new quorum
-// then.
+// metadir.SupersededFile, so that the node refuses to restart even when the new quorum is unreachable.
 func (g *joinGuard) checkRecovery(t *task.T, err error) {
 	var later generationError
 	if !errors.As(err, &later) || later.generation <= g.self.recovery().Generation {
@@ -103,7 +102,7 @@ func (g *joinGuard) fail(err error) {
 	g.work.Raise()
 }
 
-// failure returns the error that was passed to fail, or nil.
+// failure returns the first error that was passed to g.fail, or nil.
 func (g *joinGuard) failure() error {
 	g.mu.Lock()
 	defer g.mu.Unlock()

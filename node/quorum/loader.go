@@ -119,8 +119,9 @@ func (l *loader) load(t *task.T) (n logSummary, err error) {
 	return n, err
 }
 
-// alignLog restarts the log at the end of the newest snapshot if the two disagree. That happens if the log
-// lost its tail, or if the node crashed while it installed a leader's snapshot.
+// alignLog empties the log and restarts it at the newest snapshot's end offset, if the log ends before that
+// offset or has a different epoch there. That happens if the log lost its tail, or if the node crashed while
+// it installed a leader's snapshot.
 func (l *loader) alignLog(t *task.T, committed int64) error {
 	start, end, next := l.log.LogStartOffset(), l.log.LogEndOffset(), l.replay.next
 	if start > next {

@@ -11,7 +11,8 @@ import (
 	"seedlog/node/raft"
 )
 
-// localNode is this node's identity in the quorum. Only lastRecovery changes after Open, so any task may read it without a lock.
+// localNode is this node's identity in the quorum. Any task may read it without a lock, because the only field
+// that changes after Open is the atomic lastRecovery.
 type localNode struct {
 	key       raft.ReplicaKey
 	clusterID string

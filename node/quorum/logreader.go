@@ -11,8 +11,8 @@ import (
 // readMax is the default number of bytes in one read of the log.
 const readMax = 1 << 20
 
-// logReader reads and verifies the batches of the metadata log. It reuses one buffer, so only the Raft loop
-// may use it once that runs.
+// logReader reads and verifies the batches of the metadata log. It reuses one buffer, so once the Raft loop
+// has started, no other task may use it.
 type logReader struct {
 	log            Log
 	path           string
@@ -32,8 +32,8 @@ func (r *logReader) readToEnd(t *task.T, from int64, visit func(*record.Header, 
 	return nil
 }
 
-// readSome visits the batches in [from, to) that fit in one read, and at least one. It returns the offset
-// after the last.
+// readSome visits as many of the batches in [from, to) as fit in one read, but always at least one. It returns
+// the offset that follows the last batch visited.
 func (r *logReader) readSome(t *task.T, from, to int64, bound storage.Bound, visit func(*record.Header, []byte) error) (int64, error) {
 	max := r.replayMaxBytes
 	if max <= 0 {

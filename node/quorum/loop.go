@@ -31,7 +31,7 @@ type raftLoop struct {
 	diskCalls    *watchdog.DiskCalls
 	fetchTimeout time.Duration
 
-	shared    *task.Mutex // the mutex of the next four parts
+	shared    *task.Mutex // guards the inbox, termState, view and publisher below
 	inbox     *inbox
 	term      *termState
 	view      *view
@@ -193,7 +193,7 @@ func (l *raftLoop) assertStep(t *task.T, e raft.Event, effects *raft.Effects) {
 	if invariant, err := l.assertions.After(l.core, e, effects, l.now); err != nil {
 		task.Violated(rt, invariant, "metadata quorum: %v", err)
 	}
-	// Only this task writes the term, so it reads it without the lock.
+	// Only this task writes l.term.current, so reading it here needs no lock.
 	if term := l.term.current; term != nil && term.Image.Epoch != term.Epoch {
 		task.Violated(rt, "I31", "the controller of epoch %d starts from metadata of epoch %d", term.Epoch, term.Image.Epoch)
 	}
@@ -203,7 +203,7 @@ func (l *raftLoop) assertStep(t *task.T, e raft.Event, effects *raft.Effects) {
 // state that a crash could undo.
 func (l *raftLoop) apply(t *task.T, e *raft.Effects) error {
 	defer l.diskCalls.Begin(t).End()
-	if e.Resigned { // first, so that a slow disk does not keep the old controller responding
+	if e.Resigned { // handled first, so that a deposed controller stops responding even if the disk is slow
 		l.resigned()
 	}
 	if e.Persist != nil {
@@ -307,8 +307,8 @@ func (l *raftLoop) respond(t *task.T, a raft.Answer) error {
 	return nil
 }
 
-// readForFetch adds the records from offset on to a Fetch response. The loop reads them itself, because the
-// log could be truncated and refilled by another leader before a different task read them.
+// readForFetch adds the records that start at offset to the Fetch response in c. The loop reads them itself,
+// because the log could be truncated and refilled by another leader before a different task read them.
 func (l *raftLoop) readForFetch(t *task.T, offset int64, c *call) error {
 	if offset >= l.log.LogEndOffset() || offset < l.log.LogStartOffset() {
 		return nil

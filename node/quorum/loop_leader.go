@@ -19,7 +19,7 @@ func (l *raftLoop) leads() bool {
 }
 
 // beginEpoch appends the LeaderChange record with which a new leader starts its epoch. If the log's voter set
-// is missing or out of date, the same batch holds the current one.
+// is missing or out of date, it writes the current voter set in the same batch.
 func (l *raftLoop) beginEpoch(t *task.T, b *raft.Begin) error {
 	// Version 0 of the record is what every reader of kraft.version 0 and 1 expects.
 	change := record.LeaderChangeValue{LeaderID: l.self.key.ID}
@@ -47,7 +47,7 @@ func (l *raftLoop) resigned() {
 	emit(l.events, LeaderResigned{NodeID: l.self.key.ID, Epoch: l.core.Epoch()})
 }
 
-// write appends ops and syncs them with one sync.
+// write appends the batches in ops to the log, and then syncs the log once.
 func (l *raftLoop) write(t *task.T, ops []appendOp) error {
 	for len(ops) > 0 {
 		epoch, base := ops[0].epoch, ops[0].base
@@ -110,8 +110,8 @@ func (l *raftLoop) appendControl(t *task.T, epoch int32, base int64, values []re
 	return l.write(t, []appendOp{{epoch, base, batch}})
 }
 
-// reportControl queues the core's event for an appended control record. Voter sets and kraft.version take
-// effect in the core before they are committed.
+// reportControl queues an event that informs the Raft core of an appended control record. Voter sets and
+// kraft.version take effect in the core before they are committed.
 func (l *raftLoop) reportControl(offset int64, v record.ControlValue) error {
 	switch v := v.(type) {
 	case record.KRaftVersionValue:

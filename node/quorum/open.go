@@ -9,7 +9,7 @@ import (
 	"seedlog/node/raft"
 )
 
-// The lock-order classes of the parts' mutexes and signals.
+// These are the lock-order class names of the mutexes and signals in a Host.
 const (
 	lockClass   = "quorum.Host"
 	signalClass = "quorum.Host.signal"
@@ -27,8 +27,9 @@ func Open(t *task.T, env Env, cfg Config, log Log, path string) (*Host, error) {
 	timeouts := raft.Config{FetchTimeout: cfg.FetchTimeout, RequestTimeout: cfg.RequestTimeout}.WithDefaults()
 	cfg.FetchTimeout, cfg.RequestTimeout = timeouts.FetchTimeout, timeouts.RequestTimeout
 
-	// A process that was killed between a rename and its sync leaves a vote or a snapshot whose name is only in
-	// the page cache. Sync the names before relying on them, so that a power loss cannot undo them.
+	// A process that was killed between a rename and the directory sync may have left a quorum-state or snapshot
+	// file whose directory entry is not durable. Sync the directory before relying on those files, so that a power
+	// loss cannot undo a vote or remove a snapshot.
 	if err := env.Disk.SyncDir(t, path); err != nil {
 		return nil, fmt.Errorf("syncing the names in %s: %w", path, err)
 	}
@@ -40,7 +41,8 @@ func Open(t *task.T, env Env, cfg Config, log Log, path string) (*Host, error) {
 	return assemble(t, &env, &cfg, l, core), nil
 }
 
-// assemble creates the parts of a Host around the loaded state. Each part depends only on earlier ones.
+// assemble creates the parts of a Host around the loaded state. Each part depends only on parts created before
+// it.
 func assemble(t *task.T, env *Env, cfg *Config, l *loader, core *raft.Core) *Host {
 	mutex := func() *task.Mutex { return task.NewMutex(env.RT, lockClass) }
 	signal := func() *task.Signal { return task.NewSignal(env.RT, signalClass) }

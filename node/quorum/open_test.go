@@ -105,9 +105,9 @@ func TestOpenRestartsALogThatDisagreesWithTheSnapshot(t *testing.T) {
 	}
 }
 
-// A process that is killed between a rename and the directory's sync leaves a name that exists only in the
-// page cache. The next process must sync it before acting on it. Otherwise a later power loss undoes a vote,
-// and the node votes twice (I9).
+// A process that is killed between a rename and the directory sync leaves a directory entry that is not
+// durable. The next process must sync the directory before it acts on the file. Otherwise a later power loss
+// undoes a vote, and the node votes twice (invariant I9).
 func TestOpenSyncsTheFilesThatItReads(t *testing.T) {
 	disk := simdisk.New(simdisk.Config{Rand: func(string) *rand.Rand { return rand.New(rand.NewPCG(1, 1)) }})
 	err := sched.Main(1, func(tk *task.T) {

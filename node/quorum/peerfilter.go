@@ -21,9 +21,9 @@ var (
 	errDuplicateID  = errors.New("another process may still run with this node.id")
 )
 
-// peerFilter keeps two kinds of messages from the core, because Raft is not safe with either: messages from
-// nodes whose committed metadata contradicts this node's, and messages from a second process of the same
-// replica. It recognizes them by the processInfo in each message. Senders and request handlers use it
+// peerFilter stops two kinds of messages from reaching the Raft core, because Raft is not safe with either:
+// messages from nodes whose committed metadata contradicts this node's, and messages from a second process of
+// the same replica. It recognizes them by the processInfo in each message. Senders and request handlers use it
 // concurrently.
 type peerFilter struct {
 	self           *localNode
@@ -83,8 +83,8 @@ func (f *peerFilter) sign(t *task.T, req kmsg.Request) kmsg.Request {
 	return req
 }
 
-// admit returns the error code for a request that the core must not see, or 0. It attaches this process's
-// processInfo to the response.
+// admit returns 0 if a request may be passed to the Raft core, and otherwise the error code that rejects it.
+// It attaches this process's processInfo to the response.
 func (f *peerFilter) admit(t *task.T, req, resp *kmsg.Tags) int16 {
 	from, ok := processOf(req)
 	if !ok {
@@ -131,8 +131,9 @@ func (f *peerFilter) classify(t *task.T, from *processInfo) (objection, ticket) 
 	return noObjection, next
 }
 
-// refresh updates the history in a Fetch response, since it may have grown during the long poll. A replica
-// that needs a snapshot gets the whole history rather than a summary.
+// refresh updates the history in a Fetch response's tags, since the history may have grown during the long
+// poll. It attaches a summary, or the whole history if all is true, as it is for a replica that needs a
+// snapshot.
 func (f *peerFilter) refresh(resp *kmsg.Tags, all bool) {
 	if self, ok := processOf(resp); ok {
 		if self.history = f.history.current(); !all {
@@ -142,7 +143,8 @@ func (f *peerFilter) refresh(resp *kmsg.Tags, all bool) {
 	}
 }
 
-// accept returns the sender of a response, or an error if the core must not see it.
+// accept returns the processInfo of the process that sent resp, or an error if the Raft core must not see
+// resp.
 func (f *peerFilter) accept(t *task.T, addr string, resp kmsg.Response) (processInfo, error) {
 	from, ok := processOf(tagsOf(resp))
 	known := f.history.current()
@@ -183,7 +185,7 @@ func (f *peerFilter) reportCommit(from *processInfo) {
 	}
 }
 
-// hasDiverged reports whether the controller at addr has committed different metadata.
+// hasDiverged reports whether the controller at addr has committed metadata that contradicts this node's.
 func (f *peerFilter) hasDiverged(addr string) bool {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -209,7 +211,7 @@ func (f *peerFilter) checkOwnAddress(t *task.T) {
 		client.Close()
 	})
 	self, until := f.ownInfo(t), t.Now().Add(f.requestTimeout)
-	for responses := 0; responses < 2; { // the second request returns the ticket of the first
+	for responses := 0; responses < 2; { // the second request echoes the ticket from the first response
 		req := f.codec.fetchRequest(raft.Fetch{Replica: f.self.key, HighWatermark: -1}, 1)
 		self.attach(tagsOf(req))
 		resp, err := f.dialer.do(t, client, addr, req, until)

@@ -8,7 +8,7 @@ import (
 	"seedlog/node/meta"
 )
 
-// Listener sees every committed change, in order.
+// Listener receives every committed metadata change, in order.
 type Listener interface {
 	// MetadataChanged is called in the publisher's task and may block it. The quorum keeps running meanwhile, and
 	// later deltas queue up. The first delta holds all metadata: its From is the empty image.
@@ -35,7 +35,7 @@ type publisher struct {
 	queued    task.Signal // raised when deltas grows
 	delivered task.Signal // raised when published advances
 
-	mu     *task.Mutex // the shared mutex; guards deltas
+	mu     *task.Mutex // shared with inbox, termState and view; guards deltas
 	deltas []*meta.Delta
 }
 

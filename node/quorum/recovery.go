@@ -25,7 +25,7 @@ type StoppedNode struct {
 	LogDirs        []string
 	MetadataLogDir string
 	Broker         bool
-	// Endpoints are a controller's advertised listeners. A host is empty if the settings name none.
+	// Endpoints are a controller's advertised listeners. An endpoint's Host is empty if none is configured.
 	Endpoints    []raft.Endpoint
 	StaticVoters []raft.Voter
 }
@@ -62,7 +62,8 @@ type NodeExport struct {
 	RecoveryID string `json:"recoveryId,omitempty"`
 	// History identifies the metadata that the node knew to be committed. Earlier releases export none.
 	History []byte `json:"history,omitempty"`
-	// Snapshot holds all that is in the node's log, committed or not, and the voters. It is nil without metadata.
+	// Snapshot holds the voters and all metadata in the node's log, committed or not. It is nil if the node has no
+	// metadata.
 	Snapshot []byte `json:"snapshot"`
 }
 
@@ -77,9 +78,10 @@ type RecoverySpec struct {
 	Exports []*NodeExport
 	// Lost must list exactly the voters and brokers without an export, so that none is forgotten.
 	Lost []int32
-	// Voters are those of the new quorum. By default they are the surviving voters, or else all surviving controllers.
+	// Voters lists the new quorum's voters. The default is the surviving voters or, if there are none, all
+	// surviving controllers.
 	Voters []int32
-	// Force plans a recovery although the old quorum could still elect a leader.
+	// Force allows a recovery even if the old quorum could still elect a leader.
 	Force   bool
 	Entropy func([]byte)
 }
@@ -95,7 +97,8 @@ type RecoveryPlan struct {
 	Lost      []int32    `json:"lost"`
 	// FormerAddresses are where the lost nodes and the moved voters listened. Nothing should listen there now.
 	FormerAddresses []string `json:"formerAddresses"`
-	// Unavailable partitions have no surviving replica. OutOfSync ones have none that was in sync or eligible.
+	// Unavailable lists the partitions without a surviving replica. OutOfSync lists those whose surviving replicas
+	// were all outside the ISR and ELR.
 	Unavailable []string `json:"unavailable"`
 	OutOfSync   []string `json:"outOfSync"`
 	// Tiered is true if the new quorum takes over the old quorum's object store.
@@ -125,7 +128,7 @@ func PlanRecovery(spec RecoverySpec) (*RecoveryPlan, error) {
 
 // ApplyOptions modify ApplyRecovery.
 type ApplyOptions struct {
-	// Force overrides ErrUnplanned.
+	// Force applies the plan even if ApplyRecovery would otherwise fail with ErrUnplanned.
 	Force bool
 	// DryRun runs the checks and changes nothing. It reports ErrUnplanned only in Applied.Unplanned.
 	DryRun bool
@@ -135,7 +138,7 @@ type ApplyOptions struct {
 
 // Applied is the result of ApplyRecovery.
 type Applied struct {
-	// Backup is the copy of the old metadata log. It is empty after a dry run, or if there was no log.
+	// Backup is the path of the old metadata log's copy. It is empty after a dry run, or if there was no log.
 	Backup string
 	// Unplanned is nil, or the ErrUnplanned that Force overrides.
 	Unplanned error

@@ -11,7 +11,7 @@ import (
 )
 
 // replayer turns committed records into a metadata image. It belongs to the Raft loop's task. The image holds
-// exactly the records below next, all of which are committed.
+// exactly the records below the offset replayer.next, all of which are committed.
 type replayer struct {
 	self         *localNode
 	reader       *logReader

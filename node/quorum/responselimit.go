@@ -22,8 +22,8 @@ type responseLimit struct {
 	outstanding bool // the last request has no response yet
 }
 
-// next returns the limit for the next request. It is an eighth of the previous limit if that request got no
-// response.
+// next returns the byte limit for the next request. If the previous request got no response, the limit first
+// shrinks to an eighth, but stops at about responseMinBytes.
 func (l *responseLimit) next(most int32) int32 {
 	for n := 0; l.outstanding && n < 3 && most>>l.halvings > responseMinBytes; n++ {
 		l.halvings++
@@ -32,7 +32,8 @@ func (l *responseLimit) next(most int32) int32 {
 	return most >> l.halvings
 }
 
-// responded doubles the limit if the response used at most a quarter of the timeout.
+// responded notes a response. If it took at most a quarter of the timeout, the limit doubles, up to the
+// maximum.
 func (l *responseLimit) responded(took, timeout time.Duration) {
 	if l.outstanding = false; took <= timeout/4 {
 		l.halvings = max(l.halvings-1, 0)

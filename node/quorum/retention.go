@@ -11,9 +11,9 @@ type Retention struct {
 	Bytes, Ms int64
 }
 
-// expired returns the number n of snapshots, oldest first, that exceed the limits in r. The caller removes
-// snapshots[:n] and the log below snapshots[n]. The newest two always stay. files lists the metadata log's
-// directory.
+// expired returns how many of the oldest snapshots exceed the limits in r. The caller removes snapshots[:n]
+// and the log below snapshots[n]. The newest two always stay. The files argument is the listing of the
+// metadata log's directory.
 func (r Retention) expired(snapshots []raft.SnapshotID, files []disk.Info, nowMs int64) (n int) {
 	for ; n < len(snapshots)-2; n++ {
 		var bytes, ageMs int64

@@ -16,7 +16,7 @@ type server struct {
 	snapshots *snapshotStore
 }
 
-// fetchMaxBytes is the most that a leader sends in one response, except for a larger batch.
+// fetchMaxBytes limits the size of a leader's response. A single batch that is larger is still sent whole.
 const fetchMaxBytes = 8 << 20
 
 // checkRequest returns the top-level error code for a member's request, or 0. It rejects requests from another

@@ -46,7 +46,7 @@ func (st *snapshotStore) newest() (raft.SnapshotID, bool) {
 	return raft.SnapshotID{}, false
 }
 
-// add lists a snapshot whose file is durable, and returns the older snapshots.
+// add registers a snapshot whose file is already durable, and returns the snapshots older than it.
 func (st *snapshotStore) add(id raft.SnapshotID) (older []raft.SnapshotID) {
 	st.mu.Lock()
 	defer st.mu.Unlock()

@@ -31,8 +31,8 @@ type snapshotter struct {
 	retention        *Retention
 	diskFull         func() bool // Env.DiskFull
 
-	due  *task.Signal // raised when next is set
-	mu   *task.Mutex  // guards next
+	due  *task.Signal // raised when a snapshot is requested
+	mu   *task.Mutex  // guards the field below
 	next *dueSnapshot
 }
 
@@ -121,7 +121,7 @@ func (sn *snapshotter) write(t *task.T, id raft.SnapshotID, s *dueSnapshot) (byt
 	return len(b), checkpoint.Replace(t, sn.disk, metadir.SnapshotPath(sn.path, id), b)
 }
 
-// clean applies retention after the snapshot id was written. It first deletes the log below the oldest
+// clean applies retention after the given snapshot was written. It first deletes the log below the oldest
 // retained snapshot, and then the older snapshots. So the log always starts at or below the end of a snapshot,
 // and a member that lags a little can catch up from the log. It also rolls the log, so that a later call can
 // delete the current segment.

@@ -89,7 +89,8 @@ func tagged(tags *kmsg.Tags, tag uint32) (value []byte, found bool) {
 	return value, found
 }
 
-// tagsOf returns the tagged fields of a request or a response between members, and empty ones for any other.
+// tagsOf returns the tagged fields of a quorum request or response. For any other message it returns empty
+// tags.
 func tagsOf(message any) *kmsg.Tags {
 	switch m := message.(type) {
 	case *kmsg.VoteRequest:

@@ -27,12 +27,13 @@ type appendOp struct {
 // termState connects the active controller to the Raft loop. The controller queues batches and waits for their
 // commit. The loop begins and ends terms, takes the batches and reports commits.
 //
-// The pending batches belong to the current term, and have consecutive offsets that end at next. There are none outside a term.
+// The pending batches belong to the current term, and have consecutive offsets up to termState.next. No batch
+// is pending outside a term.
 type termState struct {
 	work    *task.Signal // wakes the loop
 	changed *task.Signal // raised when current, committedTo or err changes
 
-	mu          *task.Mutex // the shared mutex; guards the fields below
+	mu          *task.Mutex // shared with inbox, view and publisher; guards the fields below
 	current     *Term       // nil outside a term
 	pending     []appendOp
 	next        int64 // the base offset that the next batch must have
@@ -157,8 +158,9 @@ func (s *termState) takePending() []appendOp {
 	return ops
 }
 
-// reserve allocates offsets for n control records, starting at base. It also takes the pending batches, which
-// the caller must write first. The controller's next Append then fails with ErrMoved.
+// reserve allocates offsets for n control records, and returns the first as base. It also removes and returns
+// the pending batches, which the caller must write first. The controller's next Append then fails with
+// ErrMoved.
 func (s *termState) reserve(n int, log Log) (pending []appendOp, base int64) {
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -34,7 +34,7 @@ type transport struct {
 type sender struct {
 	conn  *memberConn
 	key   raft.ReplicaKey // the key in transport.senders, or raft.NoReplica for a fetcher
-	ready task.Signal     // raised when next or closed changes
+	ready task.Signal     // raised when a request is queued or the sender is closed
 
 	// transport.mu guards these fields.
 	next   *raft.Send

@@ -20,12 +20,12 @@ type view struct {
 	logStatus   task.Int64 // the core's latest logStatus
 	downloading task.Int64 // 1 while a leader's snapshot is being downloaded
 
-	mu          *task.Mutex // the shared mutex; guards the fields below
+	mu          *task.Mutex // shared with inbox, termState and publisher; guards the fields below
 	leader      raft.Follow
 	leading     bool // the leader is this node, not another node with the same ID
 	voterSet    []raft.Voter
 	contact     contact
-	rotation    int    // the position of leader discovery in the list of servers
+	rotation    int    // selects the server that anyAddress returns next
 	lastFetched string // the address of the last Fetch request
 }
 

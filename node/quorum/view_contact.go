@@ -30,7 +30,8 @@ func (c *contact) forget(addr string) {
 	c.failures = slices.DeleteFunc(c.failures, func(f contactFailure) bool { return f.addr == addr })
 }
 
-// reached records a response from addr. leads is true if only the leader could have sent it.
+// reached records a response from addr. The leads argument is true if only the leader could have sent that
+// response.
 func (w *view) reached(t *task.T, addr string, leads bool) {
 	now := t.Now()
 	w.mu.Lock()

@@ -8,22 +8,22 @@ import (
 	"seedlog/clock"
 )
 
-// Assertions watches the steps of one Core for violations of Raft's rules. The simulator
-// evaluates it. The zero value is ready for use.
+// Assertions watches the steps of one Core for violations of Raft's rules. The checks run only in simulation.
+// The zero value is ready for use.
 type Assertions struct {
 	state         ElectionState
 	highWatermark int64
-	// since is when the node became leader or the voters last changed. fetched holds the time of each replica's
-	// last request to the leader.
+	// The field since holds the time when the node became leader or the voters last changed. The map fetched holds
+	// the time of each replica's last request to the leader.
 	since   clock.Instant
 	voters  int64
 	fetched map[int32]clock.Instant
-	// confirmed are the replicas that have fetched since the present change of the voters was requested.
+	// confirmed lists the replicas that have fetched since the current voter change was requested.
 	confirmed []ReplicaKey
 }
 
-// After checks a step before its effects are carried out. It returns the violated invariant and
-// the reason, or a nil error.
+// After checks a step that c has just taken, before the host performs its effects. It returns the violated
+// invariant's ID and the reason, or a nil error.
 func (a *Assertions) After(c *Core, e Event, out *Effects, now clock.Instant) (invariant string, err error) {
 	was, committed := a.state, a.highWatermark
 	a.state, a.highWatermark = c.state, c.highWatermark
@@ -94,7 +94,7 @@ func (a *Assertions) assertMajority(c *Core, m Message, begins bool, now clock.I
 	if set := c.lastSet().Offset; begins || set != a.voters || a.fetched == nil {
 		a.since, a.voters, a.fetched = now, set, map[int32]clock.Instant{}
 	}
-	previous := a.fetched[c.cfg.Self.ID] // the time of the previous step; the process may have been paused since
+	previous := a.fetched[c.cfg.Self.ID] // this node's own entry holds the time of its previous step, which reveals a pause
 	a.fetched[c.cfg.Self.ID] = now
 	if now.Sub(previous) > 2*c.cfg.FetchTimeout {
 		a.since = now

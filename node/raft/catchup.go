@@ -54,10 +54,10 @@ func (c *Core) hasAllCommitted(end EpochEnd, now clock.Instant) bool {
 // elected then.
 func (c *Core) LacksCommitted(now clock.Instant) bool { return !c.hasAllCommitted(c.logEnd(), now) }
 
-// CatchingUp reports whether Config.CatchingUp still holds.
+// CatchingUp reports whether the node started with Config.CatchingUp and has not caught up yet.
 func (c *Core) CatchingUp() bool { return c.catchingUp }
 
-// endCatchUp makes this node a full voter.
+// endCatchUp clears the catching-up state, so that this node's votes and fetches count normally again.
 func (c *Core) endCatchUp(s *step) {
 	if c.catchingUp {
 		c.catchingUp, s.out.CaughtUp = false, true
@@ -65,9 +65,9 @@ func (c *Core) endCatchUp(s *step) {
 }
 
 // conclusive reports whether a group of voters is large enough to know every vote and commit of any earlier
-// majority. voters is the group's size, and catchingUp is how many of its members may have lost state. The
-// other members must be at least half of the voter set, so that they overlap every majority, or else the group
-// must be the whole voter set.
+// majority. The arguments are the group's size and the number of its members that may have lost state. Either
+// the members with intact state must make up at least half of the voter set, so that they overlap every
+// majority, or the group must be the whole voter set.
 func (c *Core) conclusive(voters, catchingUp int) bool {
 	n := len(c.Voters())
 	return voters-catchingUp >= n-n/2 || voters >= n
@@ -83,8 +83,8 @@ func (c *Core) elected(s *step) bool {
 }
 
 // markProvisional turns r.Granted into r.Provisional if this node is catching up. A vote for a candidate with
-// an empty log stays granted, because that election starts a new cluster. Unless it is a pre-vote, it also
-// ends the catch-up.
+// an empty log stays granted, because that election starts a new cluster. Such a vote also ends this node's
+// catch-up, unless it is a pre-vote.
 func (c *Core) markProvisional(r *Reply, m Vote, s *step) {
 	switch {
 	case !r.Granted || !c.catchingUp:

@@ -13,8 +13,8 @@ type Log interface {
 	// End returns the log end offset and the epoch of the last record. For an empty log, the epoch is that of the
 	// preceding snapshot, or 0 without one.
 	End() (offset int64, epoch int32)
-	// EpochEnd returns the largest epoch ≤ epoch that has records in the log or the preceding snapshot, with its
-	// end offset. ok is false if there is no such epoch.
+	// EpochEnd returns the latest epoch, at or below the given one, that has records in the log or the preceding
+	// snapshot, together with its end offset. It returns false if there is no such epoch.
 	EpochEnd(epoch int32) (end EpochEnd, ok bool)
 	// Snapshot returns the newest snapshot; ok is false if there is none. The snapshot that formatting writes at
 	// offset 0 does not count.
@@ -36,8 +36,8 @@ type Config struct {
 	State ElectionState
 	Log   Log
 	// Voters are the voter sets in the snapshot and the log after it, oldest first. Static voters, with Offset -1,
-	// come first even if the log has voter sets, because those may be truncated. Levels are the levels of
-	// kraft.version from the same sources, oldest first. KRaftVersion is the level before the first of them.
+	// come first even if the log has voter sets, because the log's sets may be truncated. Levels are the levels of
+	// kraft.version in the snapshot and the log, oldest first. KRaftVersion is the level before Levels[0].
 	Voters       []VoterSet
 	Levels       []Level
 	KRaftVersion int16
@@ -49,7 +49,8 @@ type Config struct {
 	// Required is the end of the records that were known to be committed, even if the log has lost them. The node
 	// does not vote for a candidate whose log ends earlier.
 	Required EpochEnd
-	// CatchingUp is true if the node may have lost records or votes. It applies until Effects.CaughtUp.
+	// CatchingUp is true if the node may have lost records or votes. It applies until a step sets
+	// Effects.CaughtUp.
 	CatchingUp bool
 
 	ElectionTimeout    time.Duration // controller.quorum.election.timeout.ms

@@ -10,16 +10,16 @@ type Effects struct {
 	// Resigned is true if the node stopped leading. The host must append nothing more in that epoch, and earlier
 	// appends must be synced before it continues.
 	Resigned bool
-	// Truncate, if set, is the offset to which the host durably truncates the log. It then passes Synced.
-	// Core.Voters already excludes the truncated voter sets.
+	// Truncate, if set, is the offset to which the host durably truncates the log. The host then passes Synced to
+	// Core.Step. Core.Voters already excludes the truncated voter sets.
 	Truncate *int64
 	// Append tells the host to append and sync the records of this step's Response. They must be whole batches
 	// with valid checksums that start at the log's end and have no epoch above Core.Epoch. The host then passes
 	// KRaftVersionChanged and VotersChanged for their control records, in order, followed by Synced. If the
 	// records are invalid, it passes AppendFailed instead.
 	Append bool
-	// Install, if set, is a snapshot that the host downloads in the background and installs durably. It then
-	// passes SnapshotInstalled or SnapshotFailed. A later Install replaces an unfinished one.
+	// Install, if set, is a snapshot that the host downloads in the background and installs durably. The host then
+	// passes SnapshotInstalled or SnapshotFailed to Core.Step. A later Install replaces an unfinished one.
 	Install *Install
 	// CancelInstall tells the host to abandon the current download.
 	CancelInstall bool
@@ -28,8 +28,8 @@ type Effects struct {
 	// Begin is set if the node became the leader. The host appends a LeaderChange record and any Begin.Change in
 	// one batch, and syncs it. It then passes VotersChanged for the change, and Synced.
 	Begin *Begin
-	// Change, if set, is a voter set that the host appends in a control batch. It then passes VotersChanged and
-	// Synced.
+	// Change, if set, is a voter set that the host appends in a control batch. The host then passes VotersChanged
+	// and Synced to Core.Step.
 	Change *Change
 	// HighWatermark is the new high watermark, or -1 if it has not changed.
 	HighWatermark int64
@@ -50,7 +50,8 @@ type Follow struct {
 	Endpoints       []Endpoint
 }
 
-// Begin describes the start of this node's leadership. Granting are the voters that elected it.
+// Begin describes the start of this node's leadership. The Granting field lists the voters that elected the
+// node.
 type Begin struct {
 	Epoch            int32
 	Voters, Granting []ReplicaKey
@@ -120,8 +121,8 @@ const (
 	Removed
 	// Diverged means that the log is truncated to Offset.
 	Diverged
-	// TruncationRefused means that the node ignored a truncation or a snapshot from the leader Replica. It would
-	// have removed committed records, or its Offset was invalid.
+	// TruncationRefused means that the node ignored a truncation or a snapshot from the leader, because it would
+	// have removed committed records or its offset was invalid. Note.Replica is the leader.
 	TruncationRefused
 	// VoterAdded, VoterRemoved and VoterUpdated mean that the leader has appended that change.
 	VoterAdded

@@ -39,8 +39,8 @@ func (c *Core) lostPreVote(s *step) {
 	}
 }
 
-// becomeCandidate starts the election of the next epoch. The node's own vote is durable before it requests
-// others.
+// becomeCandidate starts the election of the next epoch. The node persists its vote for itself before it
+// requests the other voters' votes.
 func (c *Core) becomeCandidate(s *step) {
 	c.leaveRole(s)
 	c.role = Candidate
@@ -139,8 +139,8 @@ func (c *Core) upToDate(m Vote) bool {
 	return cmp.Or(cmp.Compare(m.LastEpoch, epoch), cmp.Compare(m.EndOffset, end)) >= 0
 }
 
-// grantsPreVote reports whether this node's role lets it grant a pre-vote. Only the leader, or a node that
-// hears from one, rejects it.
+// grantsPreVote reports whether this node's role lets it grant a pre-vote. Only the leader and a follower that
+// hears from the leader reject pre-votes.
 func (c *Core) grantsPreVote() bool {
 	return c.role != Leader && (c.role != Follower || !c.fetch.heard)
 }

@@ -22,8 +22,8 @@ type VotersChanged struct {
 	Voters []Voter
 }
 
-// KRaftVersionChanged reports that a level of kraft.version was appended at Offset. The host passes it like
-// VotersChanged, and before the VotersChanged of the same batch.
+// KRaftVersionChanged reports that a level of kraft.version was appended at Offset. The host passes it before
+// the VotersChanged of the same batch, and before the Synced that covers the record.
 type KRaftVersionChanged struct {
 	Offset  int64
 	Version int16

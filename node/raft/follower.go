@@ -66,8 +66,8 @@ func (c *Core) fetchFailed(s *step) {
 	c.fetch.failures++
 }
 
-// onFetchResponse handles a Fetch response. It uses the content only if the sender is the leader, which the
-// node may have learned from this same response.
+// onFetchResponse handles a Fetch response. It first takes note of the epoch and leader that the response
+// names, and uses the rest only if the response came from the current leader.
 func (c *Core) onFetchResponse(r Reply, s *step) {
 	c.fetch.seq = 0
 	moved := c.observe(r.Epoch, r.LeaderID, r.Endpoints, s)

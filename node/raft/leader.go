@@ -9,7 +9,7 @@ import (
 
 // leaderState is the state that exists only while this node is the leader.
 type leaderState struct {
-	// epochStart is the offset of the epoch's first record. end is the durable end of the leader's own log.
+	// These are the offset of the epoch's first record, and the durable end of the leader's own log.
 	epochStart, end int64
 	replicas        []replica
 	// quorumDeadline is when the leader resigns unless a majority has fetched. fetched lists the voters that have
@@ -23,8 +23,8 @@ type leaderState struct {
 	rejoins      []rejoin
 }
 
-// becomeLeader makes an elected candidate the leader. The persisted state omits the vote, which being the
-// leader implies.
+// becomeLeader makes an elected candidate the leader. The persisted state omits the vote, because a leader has
+// always voted for itself.
 func (c *Core) becomeLeader(s *step) {
 	granting := c.granted
 	c.endCatchUp(s)
@@ -139,7 +139,7 @@ func (c *Core) advanceHighWatermark(s *step) {
 }
 
 // majorityEnd returns the highest offset that a majority of the voters has reached, given their log end
-// offsets. It sorts ends.
+// offsets. It sorts its argument in place.
 func majorityEnd(ends []int64) int64 {
 	if len(ends) == 0 {
 		return 0

@@ -21,7 +21,8 @@ func (c *Core) proposeVoters(voters []Voter, s *step) {
 	c.confirmVoter(c.cfg.Self, s)
 }
 
-// confirmVoter counts a replica as alive, and appends the proposed voters once a majority is.
+// confirmVoter counts replica k as alive, and appends the proposed voter set once a majority of that set is
+// alive.
 func (c *Core) confirmVoter(k ReplicaKey, s *step) {
 	ch := c.lead.change
 	if ch == nil || ch.proposed == nil || ch.submitted {

@@ -34,7 +34,8 @@ type change struct {
 	// is appended.
 	submitted bool
 	offset    int64
-	// responded is true once the response has been sent. The change still blocks others until it is committed.
+	// responded is true once the response has been sent. This change still blocks other voter changes until it is
+	// committed.
 	responded bool
 }
 
@@ -80,7 +81,8 @@ func (c *Core) respondText(id uint64, code int16, text string, s *step) {
 	c.respond(id, r, s)
 }
 
-// onAddVoter validates an AddVoter request and sends ApiVersions to the new voter. onJoinerResponse continues.
+// onAddVoter validates an AddVoter request and sends ApiVersions to the new voter. The change continues in
+// onJoinerResponse when that voter responds.
 func (c *Core) onAddVoter(id uint64, m AddVoter, s *step) {
 	k := m.Voter.Key
 	if k.ID < 0 || k.Directory == [16]byte{} || len(m.Voter.Endpoints) == 0 {

@@ -8,7 +8,7 @@ type Message interface{ message() }
 
 // Vote (key 52) requests a vote or a pre-vote.
 type Vote struct {
-	Epoch     int32 // the candidate's epoch, which a pre-vote has not incremented yet
+	Epoch     int32 // the candidate's epoch; in a pre-vote it has not been incremented yet
 	Candidate ReplicaKey
 	// Voter is the addressee. Its ID is None in version 0, which lacks the field.
 	Voter ReplicaKey
@@ -57,8 +57,8 @@ type FetchSnapshot struct {
 	Position int64
 }
 
-// AddVoter (key 80) asks the leader to add a voter. Voter lacks the range of kraft.version, which the leader
-// requests from the node itself.
+// AddVoter (key 80) asks the leader to add a voter. The Voter field lacks the supported range of
+// kraft.version, which the leader gets from the new voter with an ApiVersions request.
 type AddVoter struct {
 	Voter Voter
 	// Timeout is how long the requester waits.
@@ -111,7 +111,7 @@ type Reply struct {
 	Endpoints       []Endpoint
 	// Granted is true if the vote or pre-vote was granted.
 	Granted bool
-	// Provisional replaces Granted if the voter is catching up.
+	// Provisional is set instead of Granted if the voter may have lost records or votes; see Config.CatchingUp.
 	Provisional bool
 	// These fields belong to a Fetch response, for voters, observers and clients alike. At most one of Diverging
 	// and Snapshot is set. If neither is, the response carries records from the fetch offset on. HighWatermark is

@@ -9,10 +9,10 @@ import (
 	"seedlog/clock"
 )
 
-// Core is the state machine of one node.
+// Core is one node's Raft state machine.
 type Core struct {
 	cfg   Config
-	role  Role // never Observer, which Role derives from Follower
+	role  Role // never Observer; Core.Role reports that for a Follower that is not a voter
 	state ElectionState
 	// stopping is set by the Resign event, and failed by the Failed event. Either keeps the node from starting
 	// elections.
@@ -37,7 +37,7 @@ type Core struct {
 	// elections counts the consecutive elections that this node has lost.
 	elections         int
 	granted, rejected []ReplicaKey
-	// provisional counts the granted votes of other voters that are catching up.
+	// provisional counts the votes that this node has received from other voters that are catching up.
 	provisional int
 	catchingUp  bool
 	reported    commitReport
@@ -186,7 +186,7 @@ func (c *Core) onSynced(e Synced, s *step) {
 	}
 	if c.fetch.appending {
 		c.fetch.appending = false
-		// A truncation inside a batch removes all of it, which may be more than the core has asked for.
+		// The host truncates whole batches, so it may have removed more records than the core asked for.
 		if end, _ := c.cfg.Log.End(); c.levels[len(c.levels)-1].Offset >= end {
 			c.truncateVoters(end, s)
 		}

@@ -48,8 +48,8 @@ func (c *Core) replica(k ReplicaKey) *replica {
 	return nil
 }
 
-// replicaFetched records the valid Fetch m, which shows that the sender's log is durable below m.Offset. from
-// is the sender's directory ID.
+// replicaFetched records the valid Fetch m, which shows that the sender's log is durable below m.Offset. The
+// second argument is the sender's directory ID.
 func (c *Core) replicaFetched(m Fetch, from [16]byte, s *step) {
 	if m.Replica.ID < 0 {
 		return
@@ -75,7 +75,8 @@ func (c *Core) replicaFetched(m Fetch, from [16]byte, s *step) {
 	}
 }
 
-// forgetObservers drops the expired observers or, at the limit, the one that has been silent for longest.
+// forgetObservers drops the expired observers. If the leader tracks observersMax replicas, it instead drops
+// the observer that has been silent for longest.
 func (c *Core) forgetObservers(s *step) {
 	l := c.lead
 	if len(l.replicas) < observersMax {

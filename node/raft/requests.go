@@ -130,7 +130,8 @@ func (c *Core) onVoterResponse(a *voterRequest, r Reply, s *step) {
 			c.retryRequest(a, s)
 			return
 		}
-		// Repeat BeginQuorumEpoch only if the voter does not fetch: heardFrom postpones it.
+		// Schedule another BeginQuorumEpoch. It is sent only if the voter does not fetch, because each Fetch postpones
+		// it; see heardFrom.
 		a.seq, a.failures, a.due = 0, 0, s.now.Add(c.cfg.FetchTimeout/2)
 	case Resigned:
 		if r.Code != 0 {

@@ -57,7 +57,7 @@ func keysOf(voters []Voter) (out []ReplicaKey) {
 	return out
 }
 
-// ids are the node ids of the voters, for messages.
+// ids returns the voters' node IDs, for printing.
 func ids(voters []Voter) []int32 {
 	var out []int32
 	for _, v := range voters {

@@ -47,7 +47,7 @@ func (a args) ints(key string) (out []int64) {
 	return out
 }
 
-// get is the i-th number of a key, or def.
+// get returns the i-th number in the comma-separated value of key, or def if there is none.
 func (a args) get(key string, i int, def int64) int64 {
 	if n := a.ints(key); i < len(n) {
 		return n[i]
@@ -143,7 +143,7 @@ func (st *transcript) play(line string) error {
 		st.step(Failed{})
 	case "describe":
 		st.describe()
-	case "voters": // the voter set is the last record below at=
+	case "voters": // the voter set's offset is the "at" argument minus 1
 		if level := a.get("level", 0, -1); level >= 0 {
 			st.step(KRaftVersionChanged{a.get("at", 0, 0) - 1, int16(level)})
 		}

@@ -12,7 +12,7 @@ import (
 // changed.
 func (c *Core) observe(epoch, leader int32, endpoints []Endpoint, s *step) bool {
 	if leader < 0 || leader == c.cfg.Self.ID {
-		leader = None // only this node knows whether it still leads
+		leader = None // ignore a report that this node leads: it knows that better than any other node
 	}
 	switch {
 	case epoch > c.state.Epoch && leader != None:
@@ -24,7 +24,7 @@ func (c *Core) observe(epoch, leader int32, endpoints []Endpoint, s *step) bool 
 	case c.state.LeaderID != None && c.state.LeaderID != leader:
 		return false // an epoch has only one leader, so the report is wrong
 	case c.role == Prospective && c.state.LeaderID == leader:
-		return false // continue the pre-vote: other nodes may still report the leader that timed out here
+		return false // continue the pre-vote: other nodes may still report the leader that this node gave up on
 	case c.role == Follower:
 		if len(endpoints) > 0 && !slices.Equal(endpoints, c.leaderEndpoints) {
 			c.leaderEndpoints = endpoints

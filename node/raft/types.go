@@ -88,16 +88,16 @@ func NoElection() ElectionState {
 type Role uint8
 
 const (
-	// Unattached knows no leader. It may have voted for a candidate.
+	// An Unattached node knows no leader. It may have voted for a candidate.
 	Unattached Role = iota
 	// Follower is a voter that fetches from a known leader.
 	Follower
-	// Prospective requests pre-votes (KIP-996).
+	// A Prospective node is requesting pre-votes (KIP-996).
 	Prospective
-	// Candidate requests votes.
+	// A Candidate node is requesting votes.
 	Candidate
 	Leader
-	// Resigned was the leader of the current epoch, and has stepped down or restarted.
+	// A Resigned node was the leader of the current epoch, and has stepped down or restarted.
 	Resigned
 	// Observer is a follower that is not a voter.
 	Observer

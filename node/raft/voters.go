@@ -12,7 +12,7 @@ func (c *Core) Voters() []Voter { return c.lastSet().Voters }
 
 func (c *Core) lastSet() VoterSet { return c.sets[len(c.sets)-1] }
 
-// VotersAt returns the voters of a log or snapshot that ends at end.
+// VotersAt returns the voters of a log or snapshot with the given end offset.
 func (c *Core) VotersAt(end int64) []Voter {
 	i := len(c.sets) - 1
 	for i > 0 && c.sets[i].Offset >= end {
@@ -24,7 +24,7 @@ func (c *Core) VotersAt(end int64) []Voter {
 // KRaftVersion returns the latest level of kraft.version in the log, committed or not.
 func (c *Core) KRaftVersion() int16 { return c.levels[len(c.levels)-1].Version }
 
-// KRaftVersionAt returns the level of kraft.version of a log or snapshot that ends at end.
+// KRaftVersionAt returns the kraft.version level of a log or snapshot with the given end offset.
 func (c *Core) KRaftVersionAt(end int64) int16 {
 	i := len(c.levels) - 1
 	for i > 0 && c.levels[i].Offset >= end {
@@ -38,7 +38,7 @@ func (c *Core) IsVoter() bool { return c.cfg.CanVote && c.voter(c.cfg.Self) != n
 
 // canCampaign reports whether this node may start an election. A removed voter may do so, without counting its
 // own vote, until it knows that its removal is committed. Otherwise elections could deadlock: voters that lack
-// the removal record may need this node's vote, and it refuses them because their logs are shorter.
+// the removal record may need the removed voter's vote, which it withholds because their logs are shorter.
 func (c *Core) canCampaign() bool {
 	if c.stopping || c.failed || !c.cfg.CanVote || c.state.Epoch == math.MaxInt32 {
 		return false

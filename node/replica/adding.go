@@ -7,7 +7,7 @@ import (
 )
 
 // admitFetched returns storage.ErrFull if a reassignment is adding the replica and n more bytes would take
-// disk space that producers need. Established followers may use that space.
+// disk space that producers need. All other followers are allowed to use that space.
 func (p *Partition) admitFetched(t *task.T, n int) error {
 	if !p.beingAdded(p.env.self) {
 		return nil

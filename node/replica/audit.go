@@ -24,13 +24,12 @@ type auditor struct {
 
 // audited is what the auditor remembers about a partition.
 type audited struct {
-	// settings are derived from broker and overrides.
+	// The first two fields are derived from the last two: the broker's configuration and the topic's overrides.
 	settings  storage.Config
 	minInSync int
 	broker    *config.Config
 	overrides meta.Config
-	// epoch is the last partition epoch seen. before is the time of the last audit before that epoch was first
-	// seen.
+	// These are the last partition epoch seen, and the time of the last audit that had not seen that epoch yet.
 	epoch  int32
 	before clock.Instant
 }
@@ -54,14 +53,14 @@ func (a *auditor) audit() {
 }
 
 // DelayedAudited is passed to task.Report after an audit. Waiting counts the delayed operations, once for each
-// list that they watch. Deferred counts those that were ready but waited for a sync task that was gathering
-// appends.
+// list that they watch. Deferred counts those that were ready but not yet woken, because their partition's
+// sync task was waiting for more appends.
 type DelayedAudited struct{ Waiting, Deferred int }
 
-// delayedOperations asserts that no operation waits although it is ready.
+// delayedOperations asserts that no delayed operation is still waiting when it is ready to complete.
 func (a *auditor) delayedOperations() {
-	// Exempt the operations of a partition whose sync task is gathering appends. If another task syncs the log
-	// meanwhile, they are woken only when the gathering ends.
+	// Exempt the operations of a partition whose sync task is waiting for more appends before it syncs. If another
+	// task syncs the log meanwhile, those operations are woken only when that wait ends.
 	deferred := map[*Delayed]bool{}
 	for _, p := range a.partitions() {
 		if p.gatherTarget > 0 {
@@ -109,8 +108,8 @@ func (a *auditor) partition(p *Partition) {
 		if p.log.LatestEpoch() != state.LeaderEpoch {
 			p.assert("I12", fmt.Errorf("the leader of epoch %d has not recorded its start", state.LeaderEpoch))
 		}
-		// Two causes may advance the high watermark late: the passing of time, and a sync by another task while the
-		// partition's sync task waits up to gatherMax for more producers.
+		// The high watermark may legitimately lag in two cases: if only the passing of time allows it to advance, or
+		// if another task synced the log while the partition's sync task waits up to gatherMax for more producers.
 		trial, w := *p.leader, p.surroundings()
 		w.Now = want.before
 		if hw, moves := trial.AdvanceHighWatermark(p.ownEnd(), want.minInSync, w); moves && p.gatherTarget == 0 {

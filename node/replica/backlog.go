@@ -9,7 +9,8 @@ import (
 	"seedlog/node/meta"
 )
 
-// backlogBatch is the most new logs that a metadata change creates synchronously.
+// backlogBatch is the maximum number of logs that are created while a metadata change is applied. A change
+// that needs more puts them in the backlog.
 const backlogBatch = 32
 
 // backlog queues the new replicas of a metadata change that adds many at once. Their logs are created in the
@@ -45,9 +46,9 @@ func newBacklog(rt task.Runtime, self int32) *backlog {
 
 func (b *backlog) batchSize() int { return task.Knob(b.rt, "backlog-batch", 1, backlogBatch) }
 
-// postpone queues the new replicas in work if there are more than b.batchSize(), and returns the assignments
-// to apply now. It also leaves out replicas that were queued earlier, which get the newest metadata when their
-// logs are created.
+// postpone returns those of the given assignments that must be applied now. If they include more than
+// b.batchSize() new replicas, it queues those instead. It also leaves out replicas that were queued earlier,
+// which get the newest metadata when their logs are created.
 func (b *backlog) postpone(work []assignment) []assignment {
 	assignedHere := func(a assignment) bool { return slices.Contains(a.state().Replicas, b.self) }
 	// Internal topics are never postponed: the coordinators need their logs while handling this same metadata
@@ -94,7 +95,8 @@ func (b *backlog) close() {
 	b.closed = true
 }
 
-// takeBatch examines the next n replicas of the first turn, and returns those that still need a log.
+// takeBatch examines the next batch of replicas of the topic at the head of the queue. It returns those that
+// still need a log, and the number that it examined.
 func (b *backlog) takeBatch(image *meta.Image) (work []assignment, n int) {
 	most := b.batchSize()
 	b.mu.Lock()
@@ -121,7 +123,8 @@ func (b *backlog) finishBatch(n int) {
 	b.changed.Raise()
 }
 
-// rotate drops n replicas from the first turn and moves its remainder to the end of the queue.
+// rotate drops n replicas of the topic at the head of the queue, and moves that topic's remaining replicas to
+// the back.
 func (b *backlog) rotate(n int) {
 	first := b.turns[0]
 	b.turns = b.turns[1:]

@@ -19,7 +19,7 @@ func (s *standings) Standing(id int32) partition.Standing {
 	return partition.Standing{Known: true, Fenced: b.Fenced, ShuttingDown: b.InControlledShutdown, DirLost: s.state.DirLost(b), Epoch: b.Epoch}
 }
 
-// racks implements partition.Racks for the brokers that have an endpoint on a listener.
+// racks implements partition.Racks. It knows only the brokers that have an endpoint for racks.listener.
 type racks struct {
 	image    *meta.Image
 	listener string

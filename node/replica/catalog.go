@@ -31,7 +31,7 @@ type catalog struct {
 	futures    map[Key]*storage.Log // future logs loaded at startup
 	chooser    dirChooser
 
-	moves task.Int64 // see everMoved
+	moves task.Int64 // nonzero once a replica's move between log directories was requested or found
 }
 
 func newCatalog(rt task.Runtime) *catalog {
@@ -109,7 +109,8 @@ func (c *catalog) remove(k Key) *Partition {
 	return p
 }
 
-// unlistRemoved drops all removed replicas from the list, copying it only once.
+// unlistRemoved drops all removed replicas from c.list. It is separate from c.remove so that the list is
+// copied only once for many removals.
 func (c *catalog) unlistRemoved() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -119,7 +120,8 @@ func (c *catalog) unlistRemoved() {
 	}
 }
 
-// setFailure records why a replica has no usable log, unless it is hosted. It returns the previous reason.
+// setFailure records err as the reason why a replica has no usable log, and returns the previous reason. It
+// records nothing if the replica is hosted.
 func (c *catalog) setFailure(k Key, err error) (previous error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -176,7 +178,8 @@ func (c *catalog) adopt(dirs []Dir, skip []string) {
 }
 
 // claim returns all that the catalog has for an assignment: the hosted partition, the loaded logs and the
-// future log. Each may be nil. The caller becomes the owner of logs, but not of future.
+// future log. Each may be nil. The caller becomes the owner of the loaded logs, but the catalog keeps the
+// future log.
 func (c *catalog) claim(a assignment) (p *Partition, logs []*storage.Log, future *storage.Log) {
 	k := a.key()
 	c.mu.Lock()
@@ -189,14 +192,15 @@ func (c *catalog) claim(a assignment) (p *Partition, logs []*storage.Log, future
 	return p, logs, c.futures[k]
 }
 
-// claimByName removes and returns the unclaimed logs with a folder name, whatever their topic ID.
+// claimByName removes and returns the unclaimed logs whose topic name and partition match n, whatever their
+// topic ID.
 func (c *catalog) claimByName(n partitionName) []*storage.Log {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return c.unclaimed.takeByName(n)
 }
 
-// claimLog claims one log, and reports whether it was unclaimed.
+// claimLog removes l from the unclaimed logs, and reports whether it was among them.
 func (c *catalog) claimLog(l *storage.Log) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()

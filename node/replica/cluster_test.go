@@ -105,7 +105,7 @@ func check(err error) {
 	}
 }
 
-// start boots a broker on its directory, with the metadata as of now.
+// start boots a broker on its log directory, with the latest committed metadata.
 func (c *cluster) start(id int32) {
 	path := fmt.Sprint("/data/", id)
 	env := storage.Env{RT: c.tk.Runtime(), Disk: c.disk, Rand: c.s.Stream(path)}
@@ -185,7 +185,7 @@ func (c *cluster) part(id int32, k Key) *Partition {
 	return must(c.brokers[id].m.Partition(k))
 }
 
-// oneRecord is a batch as a producer sends it.
+// oneRecord returns a batch with one record, as a producer would send it.
 func oneRecord() []byte {
 	return must(record.AppendBatch(nil, record.NewOptions(0), nil, record.Record{Value: []byte("v")}))
 }

@@ -23,7 +23,8 @@ func isDeferred(err error) bool {
 	return errors.Is(err, storage.ErrFull) || errors.Is(err, storage.ErrExists)
 }
 
-// createDeferred creates deferred logs as soon as that is possible.
+// createDeferred periodically retries creating the logs whose creation failed for a temporary reason, until
+// t's group stops.
 func (r *reconciler) createDeferred(t *task.T) {
 	for t.Sleep(t.Now().Add(createRetryInterval)) {
 		keys := slices.SortedFunc(maps.Keys(r.catalog.failures()), Key.Compare)
@@ -58,7 +59,8 @@ func (r *reconciler) createBacklog(t *task.T) {
 	}
 }
 
-// finishBacklog creates the remaining logs before shutdown. Otherwise the next start would treat them as lost.
+// finishBacklog creates the remaining logs before shutdown. Otherwise the broker would treat them as lost when
+// it restarts.
 func (r *reconciler) finishBacklog(t *task.T) {
 	r.backlog.close()
 	for r.createBatch(t) {

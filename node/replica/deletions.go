@@ -23,7 +23,7 @@ type Deletion struct {
 	Partition   *Partition
 	LeaderEpoch int32
 	LogStart    int64
-	// Err is set by RecordDeletions. It is ErrNotLeader or the controller's error.
+	// Err is set if RecordDeletions fails for this partition. It is ErrNotLeader or the controller's error.
 	Err error
 }
 

@@ -29,9 +29,9 @@ func (c *dirChooser) prefer(n partitionName, d *storage.Dir) bool {
 	return true
 }
 
-// choose returns the preferred directory, or else the assigned one, or else the one with the fewest
-// partitions. It counts the new log at once, because logs are created concurrently. at is this broker's
-// index in the partition's replicas.
+// choose returns the directory for a new log: the preferred one, or else the one that the metadata assigns, or
+// else the one with the fewest partitions. It adds the log to c.counts at once, because logs are created
+// concurrently. The last argument is this broker's index in the partition's replicas.
 func (c *dirChooser) choose(dirs []Dir, cfg *config.Config, a assignment, at int) (*storage.Dir, error) {
 	var best *storage.Dir
 	fewest := 0
@@ -56,7 +56,7 @@ func (c *dirChooser) choose(dirs []Dir, cfg *config.Config, a assignment, at int
 			n += 1 << 29
 		}
 		if cfg.Cordoned(d.Dir.Path()) {
-			n += 1 << 30 // still a last resort, because the replica is already assigned to this broker
+			n += 1 << 30 // a cordoned directory is used as a last resort, because the replica is already assigned here
 		}
 		if best == nil || n < fewest {
 			best, fewest = d.Dir, n

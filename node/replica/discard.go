@@ -62,7 +62,7 @@ func (o *logOpener) dropFuture(t *task.T, k Key) {
 	}
 }
 
-// dropFutures deletes the loaded future logs that belong to no replica here.
+// dropFutures deletes the loaded future logs that belong to none of this broker's replicas.
 func (o *logOpener) dropFutures(t *task.T) {
 	if !o.catalog.everMoved() {
 		return
@@ -91,8 +91,8 @@ func removalReason(image *meta.Image, k Key, broker int32) destroy.Reason {
 	return destroy.TopicDeleted{Recorded: image.TopicByID(k.Topic) == nil}
 }
 
-// deleteLog deletes l if destroy.Check accepts why as a reason to destroy all its records. Otherwise it
-// renames l's folder with the suffix -stray.
+// deleteLog deletes l if destroy.Check agrees that the given reason justifies destroying all its records.
+// Otherwise it renames l's folder with the suffix "-stray".
 func deleteLog(t *task.T, l *storage.Log, why destroy.Reason) error {
 	o := l.Offsets()
 	if l.Unloaded() {

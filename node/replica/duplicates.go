@@ -52,9 +52,9 @@ func (o *logOpener) chooseNewest(t *task.T, logs []*storage.Log, state *meta.Par
 	return best
 }
 
-// forgetStrayStarts rewrites the log start checkpoint of each directory in which chooseNewest has renamed
-// folders to -stray. That drops their entries, which would otherwise apply to any folder that an operator
-// later puts there under the original name.
+// forgetStrayStarts rewrites the log start checkpoint of each directory in which chooseNewest has given
+// folders the suffix "-stray". That drops those folders' entries, which would otherwise apply to any folder
+// that an operator later puts there under the original name.
 func (o *logOpener) forgetStrayStarts(t *task.T) {
 	o.mu.Lock()
 	dirs := o.strayed
@@ -76,9 +76,9 @@ func (o *logOpener) summarize(l *storage.Log, state *meta.Partition) partition.H
 	return h
 }
 
-// checkSuperseded returns storage.ErrOffline if the metadata assigns the replica to a directory other than
-// log's, and that directory may be offline. log may then be the leftover of a finished move, and lack all
-// records written since.
+// checkSuperseded returns storage.ErrOffline if the metadata assigns the replica to a directory that does not
+// hold the given log and may be offline. The given log could then be the leftover of a finished move, and lack
+// all records written since.
 func (o *logOpener) checkSuperseded(state *meta.Partition, log *storage.Log) error {
 	assigned, known := state.Dir(o.env.self)
 	if !known || meta.ReservedUUID(assigned) {
@@ -109,8 +109,8 @@ func (o *logOpener) reportRelocated(state *meta.Partition, log *storage.Log) {
 	}
 }
 
-// replicaConflict reports that a replica has two folders, and that the unused one may have records that
-// the other lacks. It is renamed to -stray.
+// replicaConflict reports that a replica has two folders, and that the unused one may have records that the
+// other lacks. The unused folder is renamed with the suffix "-stray".
 type replicaConflict struct {
 	topic       string
 	partition   int32
@@ -126,8 +126,8 @@ func (e replicaConflict) Fields(f *event.Fields) {
 	f.Str("stray", e.stray)
 }
 
-// replicaRelocated reports that the log directory of a sole replica is gone, and that a folder in another
-// one is used. Any records from its end offset on are lost.
+// replicaRelocated reports that the log directory of a partition's only replica is gone, and that the broker
+// uses a copy that it found in another log directory. Any records beyond the copy's end offset are lost.
 type replicaRelocated struct {
 	topic     string
 	partition int32

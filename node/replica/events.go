@@ -19,7 +19,7 @@ type ISRChanged struct {
 	Partition      int32
 	LeaderEpoch    int32
 	PartitionEpoch int32
-	Left, Joined   int // numbers of brokers
+	Left, Joined   int // how many brokers left and joined the ISR
 	ISR            []int32
 }
 
@@ -99,8 +99,8 @@ func (e LogDiverged) Fields(f *event.Fields) {
 	f.Int("to", e.To)
 }
 
-// LogRestarted reports that a follower's log end was outside its leader's log. The log was restarted or
-// truncated at To.
+// LogRestarted reports that a follower's log end offset was outside the leader's offset range. The follower's
+// log was truncated, or emptied and restarted, so that it now ends at offset To.
 type LogRestarted struct {
 	Topic     string
 	Partition int32

@@ -39,8 +39,9 @@ func (p cleanable) RecordExpiry(t *task.T) bool {
 // ExpiredBelow implements repairer.Replica.
 func (p repairable) ExpiredBelow() int64 { return p.removals().ExpiredBelow }
 
-// restartIfOutdated empties the follower's log if batches skip offsets below ExpiredBelow. A skipped offset
-// may have held the tombstone or transaction marker for a record that this log still has.
+// restartIfOutdated empties the follower's log if the fetched batches skip offsets below
+// meta.Removals.ExpiredBelow. A skipped offset may have held the tombstone or transaction marker for a record
+// that this log still has.
 //
 // Such gaps are harmless if the whole log was fetched from the current leader (x.fromStart). That is because
 // the leader removes a value at least one compaction pass before its tombstone, and starts no expiry while
@@ -81,7 +82,7 @@ func hasGap(batches []byte, next, below int64) bool {
 	for next < below {
 		offset, size, magic, err := record.Peek(batches)
 		if err != nil || size > len(batches) {
-			return false // the rest is not appended
+			return false // an incomplete or invalid batch is not appended, so it leaves no gap
 		}
 		h := record.Header{BaseOffset: offset, Count: 1}
 		if magic == record.MagicV2 {

@@ -32,7 +32,8 @@ func Failures(m *Manager) iter.Seq[event.Event] {
 	}
 }
 
-// failure returns nil if the replica works, or if its whole log directory is offline.
+// failure returns an event that describes the replica's failure. It returns nil if the replica works, or if
+// its whole log directory is offline.
 func (p *Partition) failure() event.Event {
 	if err := p.log.Err(); err != nil {
 		if errors.Is(err, storage.ErrClosed) || p.log.Dir().Err() != nil {

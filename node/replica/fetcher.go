@@ -36,7 +36,7 @@ type fetcher struct {
 	parts  map[Key]*followed
 	dirty  []Key  // added, dropped or changed since the last request
 	remote Remote // nil while there is nothing to fetch
-	// dialed is the source's broker epoch at the time remote was created.
+	// dialed is the source broker's epoch at the time when fetcher.remote was created.
 	dialed int64
 	closed bool
 
@@ -63,13 +63,14 @@ type followed struct {
 	// fromStart is set if the log was empty at some time in this epoch; see restartIfOutdated.
 	fromStart bool
 
-	// noHistoryAt keeps a futile query for producer state from being repeated. It is the query's offset plus 1 if
-	// the leader had no complete state there, and initially 0.
+	// noHistoryAt keeps a futile query for producer state from being repeated. If the leader had no complete
+	// producer state at the queried offset, noHistoryAt is that offset plus 1. It is initially 0.
 	noHistoryAt  int64
 	subscription Subscription
 }
 
-// Changed implements Subscriber. The next request subscribes again.
+// Changed implements Subscriber. It marks the partition as dirty and ends the subscription, which the fetcher
+// renews when it builds its next request.
 func (x *followed) Changed() (keep bool) {
 	x.f.mu.Lock()
 	x.f.dirty = append(x.f.dirty, x.p.key)
@@ -122,7 +123,8 @@ func (f *fetcher) find(k Key) *followed {
 	return f.parts[k]
 }
 
-// due lists, in order, the partitions that the next request must visit: all, if it begins a session.
+// due returns the sorted partitions that must be examined to build the next request. For a request that begins
+// a fetch session, these are all of the fetcher's partitions.
 func (f *fetcher) due() []Key {
 	f.mu.Lock()
 	keys := append(f.revisit, f.dirty...)
@@ -135,9 +137,9 @@ func (f *fetcher) due() []Key {
 	return slices.Compact(keys)
 }
 
-// wake makes the task read the metadata again. If the source broker has registered again, wake aborts the
-// request in progress: after a power loss nothing resets that connection, and all partitions would wait for
-// replica.socket.timeout.ms.
+// wake makes the fetcher's task read the metadata again. If the source broker has registered again, wake
+// aborts the request in progress. A broker that lost power never resets its old connections, so all partitions
+// would otherwise wait for replica.socket.timeout.ms.
 func (f *fetcher) wake() {
 	var stale Remote
 	source := f.env.image.Load().Broker(f.source.broker)
@@ -389,8 +391,8 @@ func (f *fetcher) resolveFailure() {
 	}
 }
 
-// pause returns the back-off after one or more consecutive failures. It reaches replica.fetch.backoff.ms at
-// the fifth.
+// pause returns the back-off after the given number of consecutive failures. The back-off doubles each time,
+// and reaches replica.fetch.backoff.ms at the fifth failure.
 func (f *fetcher) pause(failures int) time.Duration {
 	most := millis(int64(f.env.config().ReplicaFetchBackoffMs))
 	return retry.Backoff{Min: most / 16, Max: most}.After(failures - 1)
@@ -423,7 +425,7 @@ func checksStart(p *kmsg.FetchResponseTopicPartition) (sent bool) {
 func (f *fetcher) scheduleNext(t *task.T, x *followed, step partition.Step, err error, code int16) partition.Step {
 	cause := err
 	if (errors.Is(err, storage.ErrCorrupt) || errors.Is(err, storage.ErrFull)) && !errors.Is(err, storage.ErrOffline) {
-		step, err = partition.RetryLater, nil // a truncation waits for a repair, or for space
+		step, err = partition.RetryLater, nil // a truncation can succeed later, once the log is repaired or space is freed
 	}
 	switch {
 	case err != nil:
@@ -462,12 +464,13 @@ func (f *fetcher) giveUp(x *followed, err error) {
 	f.env.emit(x.p.refusal(0, err))
 }
 
-// abandon stops fetching a partition. It counts as failing until add or drop replaces x.
+// abandon stops fetching a partition. The node's health reports the partition as failing until f.add replaces
+// x or f.drop removes it.
 func (f *fetcher) abandon(x *followed, why FetchRefused) {
 	x.abandoned = true
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	if f.parts[x.p.key] == x && !errors.Is(why.Err, storage.ErrOffline) { // Failures reports an offline log
+	if f.parts[x.p.key] == x && !errors.Is(why.Err, storage.ErrOffline) { // the function Failures already reports an offline log
 		stuck.Hold(f.env.events, why)
 	}
 }
@@ -476,7 +479,7 @@ func (p *Partition) refusal(code int16, err error) FetchRefused {
 	return FetchRefused{Topic: p.topic, Partition: p.key.Partition, Code: code, Err: err}
 }
 
-// The timestamps that ask ListOffsets for the ends of a log.
+// These special timestamps ask ListOffsets for the end and the start of a log.
 const (
 	latestTimestamp   = -1
 	earliestTimestamp = -2

@@ -29,7 +29,8 @@ type source struct {
 
 func (s source) String() string { return fmt.Sprintf("fetcher-%d-of-broker-%d", s.index, s.broker) }
 
-// sourceOf spreads the partitions that a broker leads over its fetchers.
+// sourceOf picks the fetcher for partition k. It hashes k, to spread one leader's partitions over the given
+// number of fetchers.
 func sourceOf(leader int32, k Key, fetchers int32) source {
 	h := uint32(k.Partition)
 	for _, b := range k.Topic {
@@ -38,8 +39,8 @@ func sourceOf(leader int32, k Key, fetchers int32) source {
 	return source{leader, int32(h % uint32(max(fetchers, 1)))}
 }
 
-// fetcherPool owns the fetchers and assigns each follower to one of them, Partition.fetchedBy. A fetcher
-// starts when it is first needed, and runs until the broker stops.
+// fetcherPool owns the fetchers and assigns each follower to one of them, which it stores in
+// Partition.fetchedBy. A fetcher starts when it is first needed, and runs until the broker stops.
 type fetcherPool struct {
 	env       *brokerEnv
 	perBroker int32 // num.replica.fetchers; under reconciler.gate

@@ -7,8 +7,8 @@ import (
 // fetchSession is a follower's side of an incremental fetch session (KIP-227), in which a request lists only
 // the partitions that changed. It is not safe for concurrent use.
 //
-//	epoch 0   a full request, which closes session id and opens a new one
-//	epoch n   the next request of session id
+// With epoch 0, the next request is a full one, which closes the current session and opens a new one. With any
+// other epoch, the request continues the session.
 type fetchSession struct {
 	id, epoch int32
 	sent      map[Key]sessionPartition // the partitions in the leader's copy of the session
@@ -42,7 +42,7 @@ func (s *fetchSession) advance(id int32) {
 	s.id = id
 }
 
-// begin starts a request that names no partition.
+// begin sets the session ID and epoch in req, and clears its partition lists.
 func (s *fetchSession) begin(req *kmsg.FetchRequest) {
 	if s.sent == nil {
 		s.sent = map[Key]sessionPartition{}

@@ -30,8 +30,9 @@ type position struct {
 	logStart  int64
 }
 
-// position returns where the follower fetches next in the epoch. With flush.messages=1 it syncs the log first,
-// because the leader may commit all records below the fetch offset.
+// position returns the position of the follower's next fetch, or errStaleFetch if it does not follow in the
+// given leader epoch. With flush.messages=1 it syncs the log first, because the leader may commit all records
+// below the fetch offset.
 func (p *Partition) position(t *task.T, epoch int32) (position, error) {
 	if !p.follows(epoch) {
 		return position{}, errStaleFetch
@@ -59,8 +60,8 @@ func (p *Partition) follows(epoch int32) bool {
 	return !p.closed && p.leader == nil && p.reg.LeaderEpoch == epoch
 }
 
-// applyResponse applies the leader's response to a fetch from position asked. It holds the role gate, so
-// records fetched in one epoch are never appended in another. It returns errStaleFetch or the log's error.
+// applyResponse applies the leader's response to a fetch from the given position. It holds p.role, so records
+// fetched in one epoch are never appended in another. Any error is errStaleFetch or comes from the log.
 func (p *Partition) applyResponse(t *task.T, epoch int32, asked position, a partition.Answer, batches []byte) (partition.Step, error) {
 	p.role.Enter(t)
 	defer p.role.Leave(t)
@@ -167,9 +168,9 @@ func (p *Partition) appendFetched(t *task.T, epoch int32, local partition.Replic
 	return partition.Append, nil
 }
 
-// appendUnaligned handles batches whose append failed, with the error why, because they do not begin at the
-// log end. If partition.AfterMisfit allows, it empties the log, restarts it at a new offset and appends them.
-// Otherwise it returns that error.
+// appendUnaligned handles batches whose append failed because they do not begin at the log end. If
+// partition.AfterMisfit allows, it empties the log, restarts it at a new offset and appends them. Otherwise it
+// returns its last argument, the error of the failed append.
 func (p *Partition) appendUnaligned(t *task.T, epoch int32, local partition.Replica, leaderStart int64, batches []byte, why error) (storage.AppendInfo, error) {
 	h, err := record.ParseHeader(batches)
 	if err != nil {
@@ -213,8 +214,8 @@ func (p *Partition) applyLeaderOffsets(t *task.T, epoch int32, asked position, l
 // behind reports whether the log ends below the leader's last known high watermark.
 func (p *Partition) behind() bool { return p.log.LogEndOffset() < p.leaderHW.Load() }
 
-// Serves returns the leader epoch if a consumer may read from this replica. With anyReplica a follower serves
-// too, up to its own high watermark (KIP-392). It fails like LeaderEpoch.
+// Serves returns the leader epoch if a consumer may read from this replica. If anyReplica is true, a follower
+// serves too, up to its own high watermark (KIP-392). The errors are those of [Partition.LeaderEpoch].
 func (p *Partition) Serves(currentEpoch int32, anyReplica bool) (epoch int32, leads bool, err error) {
 	if err := p.log.Err(); err != nil {
 		return -1, false, err

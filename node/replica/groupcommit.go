@@ -6,8 +6,8 @@ import (
 	"seedlog/clock/task"
 )
 
-// syncTail syncs a leader's unsynced records if flush.messages=1. They were fetched as a follower or appended
-// under other settings, and no later append may come to trigger their sync.
+// syncTail schedules a sync of a leader's unsynced records if flush.messages=1. Such records were fetched as a
+// follower or appended under other settings, and there might be no later append to trigger their sync.
 func (p *Partition) syncTail(t *task.T) {
 	p.mu.Lock()
 	leads := p.leader != nil
@@ -17,8 +17,8 @@ func (p *Partition) syncTail(t *task.T) {
 	}
 }
 
-// syncSoon requests a background sync of all records below offset. Concurrent requests share one sync. To wait
-// for it, watch Committed.
+// syncSoon requests a background sync of all records below offset. Concurrent requests share one sync. An
+// operation that waits for the sync should watch p.Committed.
 func (p *Partition) syncSoon(t *task.T, offset int64) {
 	now := t.Now()
 	p.mu.Lock()
@@ -76,7 +76,7 @@ func (p *Partition) sync(t *task.T) {
 	}
 }
 
-// syncTo syncs the log for writes that wait for it.
+// syncTo syncs the log up to offset. The watchdog times the call, because writes are waiting for it.
 func (p *Partition) syncTo(t *task.T, offset int64) error {
 	defer p.env.diskCalls.Begin(t).End()
 	return p.log.SyncTo(t, offset)
@@ -93,15 +93,16 @@ func (p *Partition) synced() {
 const gatherMax = 5 * time.Millisecond
 
 // planGather returns how many producers the next sync waits for, and for how long at most. The arguments
-// describe the previous sync: served is the number of requests that it covered, took its duration, waiting the
-// number of requests that arrived during it, and back the time from its start to the last arrival.
+// describe the previous sync: "served" is the number of requests that it covered, "waiting" is the number that
+// arrived during it, "took" is its duration, and "back" is the time from its start to the last arrival.
 //
-// Requests thus arrive about back/waiting apart. If all served+waiting producers can arrive within took at
-// that rate, one sync for all of them is fastest. Otherwise the disk is fast enough to alternate between two
-// groups of producers, appending for one while syncing for the other. The wait is then at most
-// took*(served-waiting)/served, so that the disk and the CPUs do not idle for a few latecomers.
+// Requests thus arrive at intervals of about back/waiting. If at that rate all served+waiting producers can
+// arrive in less time than a sync takes, one sync for all of them is fastest. Otherwise the disk is fast
+// enough to alternate between two groups of producers, appending for one while syncing for the other. The wait
+// is then at most took*(served-waiting)/served, so that the disk and the CPUs do not idle for a few
+// latecomers.
 func planGather(served, waiting int, took, back time.Duration) (producers int, patience time.Duration) {
-	if waiting == 0 || served == 0 { // served is 0 after a truncation of synced records
+	if waiting == 0 || served == 0 { // the previous sync may have served no request if synced records were truncated
 		return served, took
 	}
 	if all := served + waiting; back*time.Duration(all) < took*time.Duration(waiting) {
@@ -110,8 +111,8 @@ func planGather(served, waiting int, took, back time.Duration) (producers int, p
 	return served, took * time.Duration(max(served-waiting, 0)) / time.Duration(served)
 }
 
-// gather waits, for at most patience, until the given number of producers have requested a sync. A single
-// producer never waits.
+// gather waits until the given number of producers have requested a sync, or the given time has passed. It
+// returns at once if that number is below 2.
 func (p *Partition) gather(t *task.T, producers int, patience time.Duration) {
 	p.mu.Lock()
 	defer p.mu.Unlock()

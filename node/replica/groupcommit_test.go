@@ -49,7 +49,8 @@ func TestASyncWaitsForThePreviousSyncsProducers(t *testing.T) {
 	})
 }
 
-// On a slow disk a sync waits for all producers. On a fast disk its wait shrinks as more are already waiting.
+// On a slow disk a sync waits for all producers. On a fast disk, the more producers are already waiting, the
+// less time it waits for the rest.
 func TestPlanGather(t *testing.T) {
 	const ms = time.Millisecond
 	for _, c := range []struct {

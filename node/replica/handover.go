@@ -7,8 +7,8 @@ import (
 	"seedlog/node/event"
 )
 
-// handOverInterval is the minimum time between two hand-overs of a partition by this broker. It keeps
-// leadership from circling when all replicas have the same problem.
+// handOverInterval is the minimum time between two requests by this broker to give up a partition's
+// leadership. It keeps the leadership from passing rapidly among replicas that all have the same problem.
 const handOverInterval = time.Minute
 
 // handOver asks the controller to let another in-sync replica lead, if this broker leads.

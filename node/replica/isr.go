@@ -71,7 +71,7 @@ func (k *isrKeeper) take() []*Partition {
 	return queue
 }
 
-// run proposes until t's group stops.
+// run sends ISR proposals to the controller until t's group stops.
 func (k *isrKeeper) run(t *task.T) {
 	checkAt := t.Now().Add(k.checkInterval())
 	var again []*Partition
@@ -82,7 +82,7 @@ func (k *isrKeeper) run(t *task.T) {
 		if now := t.Now(); now >= checkAt || task.Buggify(k.env.rt, "early-isr-check") {
 			batch, checkAt = k.ledWithISR(), now.Add(k.checkInterval())
 			for _, p := range batch {
-				p.advanceHighWatermark() // a lagging replica outside the ISR no longer holds it back
+				p.advanceHighWatermark() // a replica outside the ISR stops holding back the high watermark once it lags too long
 			}
 		}
 		if len(batch) == 0 {
@@ -121,8 +121,8 @@ type proposed struct {
 	proposal partition.Proposal
 }
 
-// union appends the partitions of more that are not in batch. A partition that was listed twice could put two
-// proposals into one request, if newer metadata arrived between them.
+// union appends to the first list those partitions of the second that it lacks. A partition that was listed
+// twice could put two proposals into one request, if newer metadata arrived between them.
 func union(batch, more []*Partition) []*Partition {
 	listed := make(map[*Partition]bool, len(batch))
 	for _, p := range batch {
@@ -210,7 +210,8 @@ func indexResults(r *kmsg.AlterPartitionResponse) map[Key]*kmsg.AlterPartitionRe
 	return results
 }
 
-// resultOf decodes a partition's result, which is nil if the response lacks it.
+// resultOf returns the error code and state from a partition's AlterPartition result x. If the response lacks
+// the partition, x is nil and the code is codeUnsettled.
 func resultOf(x *kmsg.AlterPartitionResponseTopicPartition) (int16, partition.Registration) {
 	if x == nil {
 		return codeUnsettled, partition.Registration{}

@@ -2,11 +2,11 @@ package replica
 
 import "seedlog/node/internal/rpc/logreport"
 
-// logReporter describes the logs of leaderless partitions, so that the controller can elect the best one.
-// Only the heartbeat task uses it.
+// logReporter describes this broker's logs of leaderless partitions, so that the controller can elect the
+// replica with the best log. Only the heartbeat task uses it.
 type logReporter struct {
 	catalog    *catalog
-	unreported []Key // the rest of the current cycle
+	unreported []Key // the leaderless partitions that the current pass has yet to report
 }
 
 // next implements Manager.LogReports.

@@ -27,8 +27,8 @@ func (p *Partition) ReplicaBound() storage.Bound {
 	return storage.ToLogEnd
 }
 
-// CheckFollower returns an error unless this broker leads and broker id has a replica. currentEpoch is the
-// leader epoch in the follower's request, or -1.
+// CheckFollower returns an error unless this broker leads and the broker with the given ID has a replica.
+// currentEpoch is the leader epoch in the follower's request, or -1.
 func (p *Partition) CheckFollower(id, currentEpoch int32) error {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -81,8 +81,9 @@ func (p *Partition) InSync(follower int32) bool {
 	return p.leader != nil && p.leader.InSync(follower)
 }
 
-// LowWatermark returns the lowest log start offset among live replicas, which DeleteRecords waits for. From
-// this call on, a follower must reach the current log start to join the ISR. It fails like LeaderEpoch.
+// LowWatermark returns the lowest log start offset among live replicas. DeleteRecords waits for this value to
+// reach the requested offset. As a side effect, a follower must from now on reach the current log start to
+// join the ISR. The errors are those of [Partition.LeaderEpoch].
 func (p *Partition) LowWatermark() (int64, error) {
 	if err := p.log.Err(); err != nil {
 		return -1, err
@@ -176,7 +177,7 @@ func (p *Partition) applyProposalResult(t *task.T, to partition.Proposal, code i
 		p.env.emit(ISRProposalFailed{Topic: p.topic, Partition: p.key.Partition, Code: code, Verdict: verdict})
 	}
 	// The ISR may now be below min.insync.replicas, and a removed or rejected replica no longer holds the
-	// watermarks back. Check now, because no further fetch or append may arrive.
+	// watermarks back. Check now, because there might be no further fetch or append to trigger a check.
 	if !p.advanceHighWatermark() {
 		p.notifyWaiters()
 	}

@@ -46,8 +46,8 @@ func (x *followed) planLogStart(t *task.T, p *kmsg.FetchResponseTopicPartition) 
 	return x.p.log.PlanLeaderStart(t, a.LogStart)
 }
 
-// applyLogStart raises the log's start to the checkpointed offset in stored, even if the leader has changed
-// since the fetch. That is safe because the old leader had committed all records below that offset.
+// applyLogStart raises the log start to the offset that has just been checkpointed, even if the leader has
+// changed since the fetch. That is safe because the old leader had committed all records below that offset.
 func (x *followed) applyLogStart(t *task.T, stored storage.StoredStart) {
 	x.p.role.Enter(t)
 	defer x.p.role.Leave(t)

@@ -457,8 +457,8 @@ func TestOnlySyncedRecordsAreCommittedWhereEveryMessageIsFlushed(t *testing.T) {
 	})
 }
 
-// A leader syncs its log when it is elected with flush.messages=1, and when that setting is enabled. No later
-// append may come to trigger the sync.
+// A leader syncs its log when it is elected with flush.messages=1, and when that setting is enabled. There
+// might be no later append to trigger the sync.
 func TestALeaderSyncsItsUnsyncedTail(t *testing.T) {
 	for _, leading := range []bool{true, false} {
 		onDisk(t, t.TempDir(), meta.Empty(), func(h *host) {

@@ -15,9 +15,9 @@ import (
 var errMissing = errors.New("the partition's folder or its last segments are missing")
 
 // checkMissing decides whether a replica whose log was not found at startup may get an empty one. It returns
-// errMissing if the controller could still elect the replica in the belief that it has its records. That
-// includes an out-of-sync replica with an assigned directory, which an unclean election could choose. For a
-// partition's only replica, it emits a warning and returns nil.
+// errMissing if the controller could still elect the replica in the belief that the replica has its records.
+// That includes an out-of-sync replica with an assigned directory, which an unclean election could choose. For
+// a partition's only replica, checkMissing emits a warning and returns nil.
 func (o *logOpener) checkMissing(a assignment, state *meta.Partition) error {
 	if a.atStart && len(state.Replicas) == 1 {
 		o.env.emit(replicaMissing{a.topic.Name, a.index})
@@ -40,7 +40,7 @@ func (o *logOpener) checkShortened(t *task.T, a assignment, state *meta.Partitio
 	if err := o.checkMissing(a, state); err != nil {
 		return err
 	}
-	_ = log.AcceptLostTail(t) // after a failure, either the directory is offline or the next checkpoint records this
+	_ = log.AcceptLostTail(t) // if this fails, either the directory is offline or the next checkpoint records the shorter log
 	return nil
 }
 
@@ -49,7 +49,8 @@ func (e *brokerEnv) expectsRecords(state *meta.Partition) bool {
 	return slices.Contains(state.ISR, e.self) || slices.Contains(state.ELR, e.self) || slices.Contains(state.LastKnownELR, e.self)
 }
 
-// assignedDirLost reports whether the metadata places this broker's replica in a directory that it lacks.
+// assignedDirLost reports whether the metadata places this broker's replica in a log directory that the broker
+// does not have.
 func (e *brokerEnv) assignedDirLost(state *meta.Partition) bool {
 	dir, known := state.Dir(e.self)
 	return known && (dir == meta.DirLost || !meta.ReservedUUID(dir) && !slices.ContainsFunc(e.dirs, func(d Dir) bool { return d.ID == dir }))
@@ -67,7 +68,8 @@ func (p *Partition) replacesLost(state *meta.Partition) bool {
 	return o.LogEnd == o.LogStart
 }
 
-// fetchedFromLeader reports the directory of a replacement log after its first fetch; see replacesLost.
+// fetchedFromLeader is called after a fetch. If the log replaces a lost one, the first call has its directory
+// reported to the controller; see replacesLost.
 func (p *Partition) fetchedFromLeader() {
 	if p.replaced.Load() == 1 {
 		p.replaced.Store(0)

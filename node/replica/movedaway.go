@@ -6,10 +6,10 @@ import (
 	"seedlog/node/meta"
 )
 
-// movedAway reports whether a log found at startup is safe to delete, because a finished reassignment has
-// moved partition k off broker. lastEpoch is the log's latest leader epoch. In any doubt it returns false, and
-// the log is kept as a stray: unlike the log of a running follower, it has not been compared with the
-// leader's, and may hold records that no other replica has.
+// movedAway reports whether a finished reassignment has moved partition k off the given broker, so that a log
+// found at startup is safe to delete. lastEpoch is the log's latest leader epoch. If in doubt, movedAway
+// returns false and the log is kept as a stray. Unlike the log of a running follower, it has not been compared
+// with the leader's, and may hold records that no other replica has.
 func movedAway(image *meta.Image, k Key, broker, lastEpoch int32) bool {
 	p := image.Partition(k.Topic, k.Partition)
 	switch {
@@ -18,7 +18,7 @@ func movedAway(image *meta.Image, k Key, broker, lastEpoch int32) bool {
 	case image.Recovery().ID != "", image.RestoreID() != "", lastEpoch >= p.LeaderEpoch:
 		return false // the metadata may be older than the log
 	case p.UncleanEpoch > max(lastEpoch, 0):
-		return false // the other replicas may lack some of its records
+		return false // after an unclean election, the other replicas may lack some of this log's records
 	}
 	return p.Leader != meta.NoLeader && len(p.ISR) == len(p.Replicas) && len(p.Replicas) > 1
 }

@@ -17,7 +17,8 @@ const (
 	MoveDone
 	// MoveCancelled means that the future log was deleted.
 	MoveCancelled
-	// MoveLeftTwo means that a crash left the replica in two directories. The log in To is used.
+	// MoveLeftTwo means that a crash left the replica in two directories. The log in the directory ReplicaMove.To
+	// is used.
 	MoveLeftTwo
 )
 

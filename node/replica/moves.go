@@ -87,8 +87,8 @@ func (m *dirMoves) moveTo(t *task.T, topic string, index int32, path string) err
 
 func trimSlash(path string) string { return strings.TrimRight(path, "/") }
 
-// byName returns a hosted partition. It fails like catalog.lookup, or with ErrNoReplica if only other brokers
-// host the partition.
+// byName returns the hosted partition with the given topic name and index. It returns ErrNoReplica if only
+// other brokers host the partition. Its other errors are those of catalog.lookup.
 func (m *dirMoves) byName(topic string, index int32) (*Partition, error) {
 	known := m.env.image.Load().Topic(topic)
 	if known == nil || known.Partition(index) == nil {

@@ -12,7 +12,7 @@ import (
 	"seedlog/storage"
 )
 
-// placedTopic is topicOf with the replica in a directory.
+// placedTopic is like topicOf, and also assigns the replica to the log directory with ID dir.
 func placedTopic(name string, id byte, dir meta.UUID) []meta.Body {
 	bodies := topicOf(name, id, 0)
 	bodies[1].(*meta.PartitionRecord).Directories = []meta.UUID{dir}
@@ -107,13 +107,13 @@ func TestAMoveIsTakenBack(t *testing.T) {
 		if h.m.FutureOf(p) == nil {
 			t.Error("the copy went before the controller knew")
 		}
-		// A response to the earlier report does not finish the cancellation.
+		// The controller's response to the earlier report of the target directory does not finish the cancellation.
 		h.m.PlaceTold(p.Key(), meta.UUID{2})
 		h.tk.Sleep(h.tk.Now().Add(50 * time.Millisecond))
 		if h.m.FutureOf(p) == nil {
 			t.Error("the copy went when the controller knew that the replica was to be there")
 		}
-		// The earlier report reaches the metadata now, and must still be reverted.
+		// The metadata now assigns the replica to the target directory. The broker must still revert that.
 		change := meta.NewPartitionChange(meta.UUID{7}, 0)
 		change.Directories = []meta.UUID{{2}}
 		h.apply(change)
@@ -255,7 +255,7 @@ func TestOfTwoLogsOfAReplicaTheLongerIsTaken(t *testing.T) {
 }
 
 // A follower that restarts its log at the leader's log start does not checkpoint that offset. A tiered log
-// needs the checkpoint.
+// needs the checkpoint, so enabling tiering must write it.
 func TestEnablingTieringStoresTheLogStart(t *testing.T) {
 	paths := [2]string{t.TempDir(), t.TempDir()}
 	image, _ := withRecords(t, meta.Empty(), placedTopic("a", 7, meta.UUID{1})...)
@@ -304,8 +304,8 @@ func TestALeftoverFolderIsNotServed(t *testing.T) {
 	})
 }
 
-// A sole replica was recreated while its directory was absent. The first folder has records that the second
-// lacks.
+// A partition's only replica was recreated while its log directory was absent. The original folder has records
+// that the new one lacks, so it must not be deleted.
 func TestAFolderWithRecordsOfItsOwnIsKept(t *testing.T) {
 	paths := [2]string{t.TempDir(), t.TempDir()}
 	image, _ := withRecords(t, meta.Empty(), placedTopic("a", 7, meta.UUID{1})...)
@@ -329,8 +329,8 @@ func TestAFolderWithRecordsOfItsOwnIsKept(t *testing.T) {
 	})
 }
 
-// An impossible move returns the reason. A replica that does not exist yet is later created in the requested
-// directory.
+// MoveTo returns an error that explains why a move is impossible. A replica that does not exist yet is later
+// created in the requested directory.
 func TestInvalidMovesAreRejected(t *testing.T) {
 	paths := [2]string{t.TempDir(), t.TempDir()}
 	withDirs(t, paths, "", meta.Empty(), func(h *host) {
@@ -373,8 +373,9 @@ func TestInvalidMovesAreRejected(t *testing.T) {
 	})
 }
 
-// If the target directory fails, the replica stays in the source, which is reported to the controller. If the
-// source fails, the replica is offline and the future log does not replace it.
+// If a move's target directory fails, the replica stays in the source directory, and the broker reports that
+// directory to the controller. If the source fails, the replica is offline and the future log does not replace
+// it.
 func TestADirectoryThatFailsEndsTheMove(t *testing.T) {
 	for failing := range 2 {
 		paths := [2]string{t.TempDir(), t.TempDir()}

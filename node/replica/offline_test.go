@@ -17,7 +17,8 @@ import (
 	"seedlog/storage"
 )
 
-// withDirs runs fn with a manager on two directories. The one whose path is broken is offline from the start.
+// withDirs runs fn with a Manager on two log directories. If the argument "broken" equals one of the paths,
+// that directory is offline from the start.
 func withDirs(t *testing.T, paths [2]string, broken string, image *meta.Image, fn func(h *host)) {
 	t.Helper()
 	rt := live.New(live.Options{})
@@ -94,8 +95,9 @@ func TestAPartitionOfAnOfflineDirectoryIsNotCreatedElsewhere(t *testing.T) {
 	})
 }
 
-// A replica that its online directory lacks is reported as missing, so that it is fetched again. The only
-// copy of a partition is not created, because its folder may have been moved to the offline directory.
+// A replica that is not found in its assigned, online directory is reported as missing, so that it is fetched
+// again. But a partition's only replica gets no new log, because its folder may have been moved to the offline
+// directory.
 func TestASoleReplicaIsNotCreatedWhileADirectoryIsOffline(t *testing.T) {
 	paths := [2]string{t.TempDir(), t.TempDir()}
 	bodies := topicOf("a", 7, 0)
@@ -166,7 +168,8 @@ func TestAPartitionIsCreatedElsewhereWhenItsDirectoryFailsMeanwhile(t *testing.T
 	})
 }
 
-// Another directory is used if the first fails while an older topic's folder of the same name is set aside.
+// Before a log is created, an older topic's folder of the same name is set aside. If the log directory fails
+// during that step, the log is created in another directory.
 func TestAPartitionIsCreatedElsewhereWhenTheOldOneCannotBePutAside(t *testing.T) {
 	paths := [2]string{t.TempDir(), t.TempDir()}
 	old, _ := withRecords(t, meta.Empty(), topicOf("a", 7, 0)...)

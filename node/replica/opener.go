@@ -29,7 +29,8 @@ func newLogOpener(env *brokerEnv, c *catalog) *logOpener {
 	return o
 }
 
-// reuse prepares a loaded log for service. If the log may lack records, it is withheld instead.
+// reuse prepares a loaded log for service. If the log may lack records, reuse returns an error and keeps the
+// log out of service; see catalog.withhold.
 func (o *logOpener) reuse(t *task.T, a assignment, log *storage.Log, cfg storage.Config) error {
 	state := a.state()
 	log.SetConfig(cfg)
@@ -107,9 +108,11 @@ func (o *logOpener) clearName(t *task.T, n partitionName) error {
 	return nil
 }
 
-// mayBeOffline returns an error if a log that was not loaded may be in an offline directory. An empty
-// replacement would be mistaken for the complete log. A replica that is assigned to an online directory may be
-// recreated and fetched, unless it is the sole replica: an operator may have moved its folder.
+// mayBeOffline returns an error if a log that was not loaded might be in an offline directory, because an
+// empty replacement would be mistaken for the complete log. It returns nil for a replica that is assigned to
+// an online directory, which can be recreated and fetched. A partition's only replica does not get that
+// exemption, because an operator might have moved its folder. The last argument is this broker's index in
+// state.Replicas.
 func (o *logOpener) mayBeOffline(state *meta.Partition, at int) error {
 	var offline error
 	for _, d := range o.env.dirs {

@@ -41,7 +41,7 @@ func (k Key) hash() uint32 { return binary.BigEndian.Uint32(k.Topic[12:]) + uint
 
 // Partition is this broker's replica of one partition.
 //
-// Lock order: the gate in moves, role, Watchers, mu, then the log's locks.
+// Locks are taken in this order: the gate inside p.moves, p.role, a Watchers lock, p.mu, and the log's locks.
 type Partition struct {
 	key   Key
 	topic string
@@ -60,7 +60,7 @@ type Partition struct {
 	// role serializes a follower's log writes with role changes. Leader appends do not take it; see
 	// storage.Log.Fence.
 	role           task.Gate
-	lastTruncation truncation // under role
+	lastTruncation truncation // guarded by p.role
 	leaderHW       task.Int64 // the high watermark in the leader's last response
 	fetchedBy      *fetcher   // under fetcherPool.mu
 	isrQueued      bool       // under isrKeeper.mu
@@ -79,7 +79,7 @@ type Partition struct {
 	wantSync        int64                  // the offset up to which a sync was requested
 	syncRequests    int                    // calls of syncSoon since the last sync began
 	lastSyncRequest clock.Instant          // when syncSoon was last called
-	gatherTarget    int                    // the value of syncRequests that ends gather; 0 outside gather
+	gatherTarget    int                    // p.gather waits until syncRequests reaches this; 0 if it is not waiting
 	history         historySearch
 	syncer          *task.T // the task that waits in gather
 
@@ -154,8 +154,8 @@ func (p *Partition) Leads(epoch int32) bool {
 	return !p.closed && p.leader != nil && p.leader.LeaderEpoch() == epoch
 }
 
-// BehindEpochStart reports that the high watermark has not reached the start of this
-// leader's epoch: how much is committed is not known yet (KIP-207).
+// BehindEpochStart reports whether this broker leads and its high watermark is below the start of its leader
+// epoch. The leader then does not know yet how much is committed (KIP-207).
 func (p *Partition) BehindEpochStart() bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -181,7 +181,7 @@ func (p *Partition) AppendIn(t *task.T, ownEpoch int32, batches []byte, origin s
 }
 
 // AppendTxn is like AppendIn for one transactional batch or marker. It fails unless the producer's state in
-// the log satisfies check.
+// the log satisfies the given TxnCheck.
 func (p *Partition) AppendTxn(t *task.T, ownEpoch int32, batch []byte, origin storage.Origin, allISR bool, check producer.TxnCheck) (storage.AppendInfo, error) {
 	info, _, err := p.appendChecked(t, ownEpoch, batch, origin, allISR, &check)
 	if errors.Is(err, partition.ErrFencedLeaderEpoch) { // the epoch is the broker's own, not a client's
@@ -208,7 +208,7 @@ func (p *Partition) appendChecked(t *task.T, ownEpoch int32, batches []byte, ori
 		p.log.NoteRefused(epoch, batches)
 	}
 	if errors.Is(err, ErrNotLeader) {
-		// A damaged log never becomes leader. Report the damage to the client instead.
+		// A replica with a damaged log never becomes leader. Report the damage to the client rather than ErrNotLeader.
 		err = cmp.Or(p.log.Err(), err)
 	}
 	if err != nil {
@@ -312,8 +312,9 @@ func (p *Partition) notifyWaiters() {
 // Synced reports whether everything below offset is durable.
 func (p *Partition) Synced(offset int64) bool { return p.log.SyncedEnd() >= offset }
 
-// CommittedTo reports the outcome of an acks=all append that was written in epoch and ends at required. done
-// is false while the append must wait. Otherwise a nil error means that it is committed.
+// CommittedTo reports the outcome of an acks=all append, given its end offset and the leader epoch in which it
+// was written. It returns false while the append must still wait. If it returns true and a nil error, the
+// append is committed.
 func (p *Partition) CommittedTo(required int64, epoch int32) (done bool, err error) {
 	if err := p.log.Err(); err != nil {
 		return true, err

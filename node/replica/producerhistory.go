@@ -16,14 +16,15 @@ import (
 )
 
 // A replica that lacks the producer state of earlier records (storage.ProducerHistory) cannot recognize a
-// retried batch, and would store it twice. Such a follower requests the state from its leader before it
-// fetches, and so before it joins the ISR. Such a leader requests it from the other ISR members before it
-// appends a producer's batch.
+// retried batch, and would store it twice. A follower that lacks the state requests it from its leader before
+// it fetches, and so before it joins the ISR. A leader that lacks the state requests it from the other ISR
+// members before it appends a producer's batch.
 
 const (
-	// historyQueries is how many partitions a follower asks about between two fetches.
+	// historyQueries is the maximum number of partitions whose producer state a fetcher requests between two
+	// fetches.
 	historyQueries = 128
-	// historyTimeout is how long a Produce request waits for one follower.
+	// historyTimeout is how long a Produce request waits for one follower to send its producer state.
 	historyTimeout = 2 * time.Second
 )
 

@@ -36,7 +36,7 @@ const (
 	delayedWaiting
 )
 
-// watchNode is a Delayed on one list.
+// watchNode is the entry of a Delayed in one Watchers list.
 type watchNode struct {
 	d    *Delayed
 	list *Watchers
@@ -65,7 +65,7 @@ func (w *Watchers) Init(rt task.Runtime) { w.mu.Init(rt, "replica.Watchers") }
 // Lock order: Watchers before a shard, and Watchers before any lock that Ready takes.
 type Purgatory struct {
 	shards   *task.Shards[purgatoryShard]
-	assigned task.Int64 // counts the Delayed that were given a shard
+	assigned task.Int64 // how many Delayed values have been given a shard
 }
 
 // purgatoryShard has the states and deadlines of some operations, and a task that expires them.
@@ -98,7 +98,8 @@ func (p *Purgatory) Len() (n int) {
 	return n
 }
 
-// Watch lets op wait on the lists until the deadline. It may complete before Watch returns.
+// Watch makes op wait on the lists until it is ready or the deadline passes. The operation may complete before
+// Watch returns.
 func (p *Purgatory) Watch(d *Delayed, op Operation, until clock.Instant, lists ...*Watchers) {
 	if d.shard == nil {
 		d.shard = p.shards.Of(uint32(p.assigned.Add(1)))
@@ -199,7 +200,8 @@ func (p *Purgatory) Check(w *Watchers) {
 	}
 }
 
-// collect fills ready with the list's ready operations, and reports whether there may be more.
+// collect stores w's ready operations and their generations in the given slices. It returns their number, and
+// whether the slices filled up before it had seen the whole list.
 func (p *Purgatory) collect(w *Watchers, ready []*Delayed, generations []uint64) (n int, more bool) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -280,7 +282,7 @@ func (p *purgatoryShard) run(t *task.T) {
 	}
 }
 
-// expire claims one operation whose time is up.
+// expire removes one operation whose deadline has passed and returns it for completion, or returns nil.
 func (p *purgatoryShard) expire(t *task.T) *Delayed {
 	now := t.Now()
 	p.mu.Lock()

@@ -61,8 +61,8 @@ func (r *reconciler) apply(t *task.T, d *meta.Delta) {
 			continue
 		}
 		for _, index := range topic.Changed() {
-			// The first image after startup lists every replica as new. Do not mark those as fresh: they may already have
-			// a log in an offline directory.
+			// The first image after startup lists every replica as new. Do not set assignment.fresh for those: they may
+			// already have a log in an offline directory.
 			before := topic.Old.Partition(index)
 			fresh := d.From.Offset >= 0 && (before == nil || !slices.Contains(before.Replicas, r.env.self))
 			work = append(work, assignment{topic: topic.New, index: index, fresh: fresh, atStart: d.From.Offset < 0})
@@ -101,7 +101,7 @@ func (r *reconciler) registered(image *meta.Image) bool {
 }
 
 // postponedLeaders returns the partitions that waited for this broker's registration before leading, if d
-// contains that registration. It omits partitions that d changes, which are assigned anyway.
+// contains that registration. It omits partitions that d changes, because the caller handles those anyway.
 func (r *reconciler) postponedLeaders(d *meta.Delta) (work []assignment) {
 	if r.registered(d.From) || !r.registered(d.To) {
 		return nil
@@ -129,7 +129,7 @@ func (a assignment) key() Key               { return Key{a.topic.ID, a.index} }
 func (a assignment) name() partitionName    { return partitionName{a.topic.Name, a.index} }
 func (a assignment) state() *meta.Partition { return a.topic.Partitions[a.index] }
 
-// Assigning a partition waits for the disk, so large changes are spread over several tasks.
+// reconciler.assign waits for the disk, so a change of many partitions is spread over several tasks.
 const (
 	assignTasks = 8
 	assignAlone = 4 // up to this many are assigned by the calling task
@@ -231,7 +231,8 @@ func (r *reconciler) deleteTopic(t *task.T, topic *meta.Topic) {
 	r.catalog.forgetPreferredDirs(topic)
 }
 
-// remove closes a replica and deletes its log. It stays listed until unlistRemoved.
+// remove closes a replica and deletes its log. The replica stays in the result of catalog.all until
+// catalog.unlistRemoved is called.
 func (r *reconciler) remove(t *task.T, k Key) {
 	why := removalReason(r.env.image.Load(), k, r.env.self)
 	p := r.catalog.remove(k)
@@ -258,7 +259,7 @@ func (r *reconciler) reload(t *task.T, p *Partition) error {
 	if err := p.log.Reload(t); err != nil || p.isClosed() {
 		return err
 	}
-	r.fetchers.assign(p, partition.Registration{Leader: meta.NoLeader}) // its fetcher has given up
+	r.fetchers.assign(p, partition.Registration{Leader: meta.NoLeader}) // detach p from its fetcher, which gave up on the damaged log
 	image := r.env.image.Load()
 	r.assign(t, image, assignment{topic: image.TopicByID(p.key.Topic), index: p.key.Partition})
 	r.moves.wake()
@@ -273,7 +274,8 @@ func (r *reconciler) remoteRecovered(t *task.T, p *Partition, leaderEpoch int32,
 	r.resumeElection(t, p)
 }
 
-// resumeElection assigns a replica again if it waits for the object store. The caller holds gate.
+// resumeElection calls r.assign again for a replica that was elected leader but has been waiting to recover
+// from the object store. The caller holds r.gate.
 func (r *reconciler) resumeElection(t *task.T, p *Partition) {
 	if role := p.tieringRole(); role.Recovers && !role.Gone {
 		image := r.env.image.Load()

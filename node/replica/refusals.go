@@ -12,9 +12,10 @@ func (p *Partition) NoteRefused(batch []byte) {
 	p.log.NoteRefused(epoch, batch)
 }
 
-// deferGap returns the error for a batch that was rejected with gap, an out-of-order sequence error. If the
-// producer may still resend the missing earlier batch, the result is the retriable producer.ErrUnconfirmed
-// instead of gap. A partition with one replica keeps gap, as Kafka does.
+// deferGap chooses the error for a batch that the log rejected with the given out-of-order sequence error. If
+// the producer may still resend the missing earlier batch, it returns the retriable producer.ErrUnconfirmed.
+// Otherwise it returns the original error. A partition with one replica always gets the original error, as in
+// Kafka.
 func (p *Partition) deferGap(epoch int32, batch []byte, gap error) error {
 	p.mu.Lock()
 	if _, err := p.leaderEpoch(epoch); err != nil {

@@ -52,7 +52,8 @@ func TestUnreplicatedRecordsAreCutWhenTheirLeaderComesBack(t *testing.T) {
 	})
 }
 
-// A fetcher that has lost a partition to another one may still hold a response for it.
+// After a partition has moved to another fetcher, the old fetcher may still hold a response for it. A
+// diverging epoch in that response must not truncate the records that were fetched since.
 func TestALateDivergenceCutsNothingFromALogThatWasFilledAgain(t *testing.T) {
 	inCluster(t, 2, nil, func(c *cluster) {
 		k := c.create(7, 1, 2)
@@ -126,8 +127,8 @@ func TestEqualLengthsWithDifferentRecordsAreToldApart(t *testing.T) {
 	})
 }
 
-// KIP-279: two fast failovers with writes between, so that the follower has an epoch that the
-// leader has not. One round of truncation is not enough.
+// KIP-279: after two fast failovers with writes in between, the follower has an epoch that the leader lacks.
+// One round of truncation is not enough.
 func TestTwoFastFailovers(t *testing.T) {
 	inCluster(t, 3, nil, func(c *cluster) {
 		k := c.create(7, 1, 2, 3)
@@ -137,13 +138,13 @@ func TestTwoFastFailovers(t *testing.T) {
 		for id := int32(1); id <= 3; id++ {
 			c.isolated[id] = true
 		}
-		c.produce(1, k, 2) // epoch 0: 3, 4, on 1 alone
+		c.produce(1, k, 2) // epoch 0: offsets 3 and 4, only on broker 1
 		c.elect(k, 2, 2, 3)
 		c.publish(2)
-		c.produce(2, k, 4) // epoch 1: 3..6, on 2 alone
+		c.produce(2, k, 4) // epoch 1: offsets 3 to 6, only on broker 2
 		c.elect(k, 3, 3)
 		c.publish(3)
-		c.produce(3, k, 1) // epoch 2: 3, on 3
+		c.produce(3, k, 1) // epoch 2: offset 3, on broker 3
 		c.publish()
 		clear(c.isolated)
 		c.caughtUp(k, 3, 1, 2)
@@ -155,7 +156,8 @@ func TestTwoFastFailovers(t *testing.T) {
 	})
 }
 
-// A leadership without a record leaves an epoch behind that the next leader does not know.
+// A leader that appends nothing is left with an epoch that the next leader does not know. It must still be
+// able to follow that leader.
 func TestAnEpochWithoutRecordsIsNoObstacle(t *testing.T) {
 	inCluster(t, 2, nil, func(c *cluster) {
 		k := c.create(7, 1, 2)

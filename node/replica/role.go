@@ -114,8 +114,8 @@ func (p *Partition) follow(t *task.T, reg partition.Registration) {
 	}
 }
 
-// close takes the replica out of service and fails its delayed operations. cancelMove is nil unless a move is
-// in progress.
+// close takes the replica out of service and fails its delayed operations. If the replica is moving between
+// log directories, close returns a function that cancels the move, and otherwise nil.
 func (p *Partition) close() (cancelMove func(*task.T)) {
 	p.mu.Lock()
 	p.closed, p.leader = true, nil

@@ -16,7 +16,7 @@ import (
 // reserveBytes is the disk space that the test cluster's brokers keep in reserve. They all share one disk.
 const reserveBytes = 1 << 20
 
-// leaveFree fills the disk, as another process would.
+// leaveFree fills the disk, as another process might, until only the given number of bytes is free.
 func (c *cluster) leaveFree(bytes int64) {
 	c.device.WriteFile("/data/filler", make([]byte, 16*reserveBytes))
 	c.device.SetCapacity(c.device.Used() + bytes)

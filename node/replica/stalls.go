@@ -19,13 +19,13 @@ type leaderStall struct {
 	from, to clock.Instant
 }
 
-// leaderStalls remembers when this broker took long to read a follower's fetch, or was paused. Such
-// a follower lags through no fault of its own, and removing it from the ISR would leave new records
-// on the slow broker alone.
+// leaderStalls remembers the periods in which this broker was slow to read its logs for a follower's fetch, or
+// was paused. The follower then lags through no fault of its own, and removing it from the ISR would leave new
+// records on the slow broker alone.
 type leaderStalls struct {
 	mu      task.Mutex
-	reading []leaderStall         // reads in progress; to is unset
-	last    map[int32]leaderStall // by follower
+	reading []leaderStall         // reads in progress, which have no end time yet
+	last    map[int32]leaderStall // the latest stall, by follower ID
 }
 
 // FollowerRead is a read of the logs on behalf of a follower's fetch.
@@ -59,7 +59,8 @@ func (r FollowerRead) End(t *task.T) {
 // lagMax/2.
 func stallMin(lagMax time.Duration) time.Duration { return lagMax / 4 }
 
-// note records a delay that has lasted until now, if it is a stall. The caller holds mu.
+// note records the delay x, which has lasted until now, if it is at least stallMin long. The caller holds
+// s.mu.
 func (s *leaderStalls) note(x leaderStall, now clock.Instant, lagMax time.Duration) {
 	if now.Sub(x.from) < stallMin(lagMax) {
 		return
@@ -71,8 +72,9 @@ func (s *leaderStalls) note(x leaderStall, now clock.Instant, lagMax time.Durati
 	s.last[x.follower] = x
 }
 
-// slept is called when the isrKeeper's task wakes from a wait that began at from. If now is long after
-// deadline, the process must have been paused, and slept records a stall for all followers.
+// slept is called when the isrKeeper's task wakes, with the start time and deadline of its wait. If the task
+// woke long after the deadline, the process must have been paused, and slept records a stall for all
+// followers.
 func (s *leaderStalls) slept(from, deadline, now clock.Instant, lagMax time.Duration) {
 	if now.Sub(max(from, deadline)) >= stallMin(lagMax) {
 		s.mu.Lock()

@@ -21,7 +21,7 @@ func (p *Partition) Stats() Stats {
 	reg := p.leader.Registration()
 	wanted := len(reg.Replicas)
 	if state := p.brokers.state; state != nil {
-		wanted -= len(state.AddingReplicas) // as in Kafka, a reassignment is not under-replication
+		wanted -= len(state.AddingReplicas) // as in Kafka, replicas that are being added do not make a partition under-replicated
 	}
 	s := Stats{Leads: true, UnderReplicated: len(reg.ISR) < wanted, UnderMinISR: p.leader.CheckMinInSync(p.minInSync()) != nil}
 	s.LagRecords, s.Lag = p.leader.FollowerLag(end, now)

@@ -16,8 +16,8 @@ type Subscription struct {
 	at         int        // index in list.subscriptions; under list.mu
 }
 
-// Subscribe moves the subscription to a list, or leaves it there. To miss no change, subscribe
-// first and read the state afterwards.
+// Subscribe puts the subscription on w, and takes it off any other list. To miss no change, subscribe first
+// and read the state afterwards.
 func (s *Subscription) Subscribe(w *Watchers, to Subscriber) {
 	if s.list != w {
 		s.Cancel()

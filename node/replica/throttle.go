@@ -52,8 +52,8 @@ func (p *Partition) SentToReplica(t *task.T, follower int32, bytes int64) {
 	p.countCopied(t, &p.env.copiesSent, follower, bytes)
 }
 
-// copyRate returns reassignment.throttled.rate and whether it applies to a broker's replica. It applies while
-// a reassignment adds the replica, until that joins the ISR.
+// copyRate returns reassignment.throttled.rate and whether it applies to the given broker's replica. It
+// applies to a replica that a reassignment is adding, until the replica joins the ISR.
 func (p *Partition) copyRate(broker int32) (bytesPerSecond int64, limited bool) {
 	rate := p.env.config().Rebalance.ThrottledRate
 	return rate, rate != config.Unthrottled && p.beingAdded(broker)

@@ -31,14 +31,15 @@ type TieringEnv struct {
 // TieringStats is the state of a replica's tiered storage. It is zero unless the topic is tiered.
 type TieringStats struct {
 	Tiered bool
-	// Known is set once the manifest has been read. A follower reads it only on demand.
+	// Known is set once the replica has read the manifest, which lists the partition's uploaded segments. A
+	// follower reads the manifest only on demand.
 	Known      bool
 	LocalStart int64
 	// RemoteEnd is the first offset that is not uploaded.
 	RemoteEnd, RemoteBytes, RemoteSegments int64
 	// LagBytes and LagSegments are a leader's sealed segments that are not known to be uploaded.
 	LagBytes, LagSegments int64
-	// Failing is how long the background work has been failing, most recently with Err.
+	// Failing is how long the partition's background tiering work has been failing. Err is the latest error.
 	Failing time.Duration
 	Err     error
 }
@@ -139,7 +140,8 @@ func (p *Partition) markRecovered(leaderEpoch int32, generation int64) {
 // remoteRecovery tracks an elected replica that must read the object store before it leads.
 type remoteRecovery struct {
 	waiting bool
-	// done is set once the local log continues the remote log. It holds only for leaderEpoch and generation.
+	// done is set once the local log continues the remote log. It is valid only for the leader epoch and tiering
+	// generation in the next two fields.
 	done        bool
 	leaderEpoch int32
 	generation  int64
@@ -161,10 +163,10 @@ func (p *Partition) awaitsRemote(t *task.T, reg partition.Registration, elected 
 	return waits
 }
 
-// mayLackTiered reports whether a newly elected leader's log may lack records that are in the object store. A
-// cleanly elected leader lacks none. Nor does a partition's only replica if its files are intact: only synced
-// records are uploaded, and a reassignment does not reduce a partition to one replica until that leader has
-// recovered from the store.
+// mayLackTiered reports whether a newly elected leader's log might lack records that are in the object store.
+// A cleanly elected leader has them all. So does a partition's only replica if its files are intact, for two
+// reasons: only synced records are uploaded, and a reassignment does not reduce a partition to one replica
+// until that replica has recovered from the store.
 func (p *Partition) mayLackTiered(reg partition.Registration) bool {
 	p.mu.Lock()
 	r, leads := p.recovery, p.leader != nil && p.reg.LeaderEpoch == reg.LeaderEpoch
@@ -175,7 +177,7 @@ func (p *Partition) mayLackTiered(reg partition.Registration) bool {
 	suspect := reg.Recovering
 	if len(reg.Replicas) == 1 {
 		open := p.log.OngoingTxns()
-		unfinished := len(open) > 0 && open[0].FirstOffset < p.log.LocalStartOffset() // a crash ended the last recovery
+		unfinished := len(open) > 0 && open[0].FirstOffset < p.log.LocalStartOffset() // a crash interrupted the last recovery
 		suspect = p.log.LatestEpoch() < 0 && p.log.HasEvicted() || p.log.LostTail() && !r.done || unfinished || r.waiting
 		// After a recovery of the metadata quorum, this broker may run on a copy of its disk that is older than the
 		// object store. Such a recovery skips many leader epochs, so a large gap between the log's last epoch and the
@@ -192,9 +194,9 @@ func (p *Partition) mayLackTiered(reg partition.Registration) bool {
 	return topic.Enabled && !(r.done && r.leaderEpoch == reg.LeaderEpoch && r.generation == topic.Generation)
 }
 
-// ReadRemote serves from the object store a consumer's read that the local log has refused with
-// storage.ErrNotLocal. It returns ErrRemotePending rather than wait for the store. When the read is worth
-// repeating, the result of RemoteLoads changes and the operations that watch p.Appended are checked.
+// ReadRemote reads from the object store for a consumer, after the local log has returned storage.ErrNotLocal.
+// It returns ErrRemotePending rather than wait for the store. When the read is worth repeating, the result of
+// RemoteLoads changes and the operations that watch p.Appended are checked.
 func (p *Partition) ReadRemote(t *task.T, offset int64, maxBytes int32, bound storage.Bound, minOne bool, f *storage.Fetched) error {
 	if p.remote == nil {
 		return storage.ErrNotLocal
@@ -210,7 +212,8 @@ func (p *Partition) RemoteLoads() int64 {
 	return p.remote.Loads()
 }
 
-// OffsetForTime is storage.Log.OffsetForTime over both tiers. At the deadline it returns ErrRemotePending.
+// OffsetForTime is like storage.Log.OffsetForTime, but also searches the object store. If the deadline passes
+// first, it returns ErrRemotePending.
 func (p *Partition) OffsetForTime(t *task.T, timestamp int64, until clock.Instant) (storage.TimeOffset, error) {
 	if !p.tiered() {
 		return p.log.OffsetForTime(t, timestamp)
@@ -218,7 +221,8 @@ func (p *Partition) OffsetForTime(t *task.T, timestamp int64, until clock.Instan
 	return p.remote.OffsetForTime(t, timestamp, until)
 }
 
-// MaxTimestamp is storage.Log.MaxTimestamp over both tiers. At the deadline it returns ErrRemotePending.
+// MaxTimestamp is like storage.Log.MaxTimestamp, but also covers the object store. If the deadline passes
+// first, it returns ErrRemotePending.
 func (p *Partition) MaxTimestamp(t *task.T, until clock.Instant) (storage.TimeOffset, error) {
 	if !p.tiered() {
 		return p.log.MaxTimestamp(t)
@@ -226,8 +230,8 @@ func (p *Partition) MaxTimestamp(t *task.T, until clock.Instant) (storage.TimeOf
 	return p.remote.MaxTimestamp(t, until)
 }
 
-// UploadedEnd is the first offset that is not uploaded, or -1 if the store has no record of the partition.
-// At the deadline it returns ErrRemotePending.
+// UploadedEnd returns the first offset that is not uploaded, or -1 if the object store holds none of the
+// partition's records. If the deadline passes first, it returns ErrRemotePending.
 func (p *Partition) UploadedEnd(t *task.T, until clock.Instant) (int64, error) {
 	if !p.tiered() {
 		return -1, nil
@@ -239,9 +243,9 @@ func (p *Partition) UploadedEnd(t *task.T, until clock.Instant) (int64, error) {
 // disk.
 const earliestLocalTimestamp = -4
 
-// restartFromRemote handles followers whose next records the leader has only in the object store. It asks the
-// leader for its first local offset, and has each follower's log restarted with state from the store. Their
-// fetches back off meanwhile, as after any error.
+// restartFromRemote handles followers that need records which are no longer on the leader's disk, only in the
+// object store. It asks the leader for its first local offset, and has each follower's log restarted with
+// state from the store. Their fetches back off meanwhile, as after any error.
 func (f *fetcher) restartFromRemote(t *task.T, behind []*followed) {
 	starts, err := f.listOffsets(t, behind, earliestLocalTimestamp)
 	if err != nil && !errors.Is(err, errStaleFetch) {

@@ -50,7 +50,7 @@ func (u *unclaimedLogs) takeByKey(k Key) []*storage.Log { return u.takeAll(u.byK
 func (u *unclaimedLogs) takeByName(n partitionName) []*storage.Log { return u.takeAll(u.byName[n]) }
 
 func (u *unclaimedLogs) takeAll(logs []*storage.Log) []*storage.Log {
-	logs = slices.Clone(logs) // take changes the original
+	logs = slices.Clone(logs) // u.take modifies the slice that was passed in
 	for _, l := range logs {
 		u.take(l)
 	}

@@ -31,7 +31,8 @@ const (
 	generationSetting = config.TieringGeneration
 )
 
-// cluster works out the new cluster from the old one's backup and manifests. It does no I/O.
+// cluster computes the new cluster's initial state from the old cluster's backup and manifests. It does no
+// I/O.
 type cluster struct {
 	stamp  bucket.Stamp
 	image  *meta.Image
@@ -47,7 +48,8 @@ type topic struct {
 	partitions []*partition
 	// factor is the replication factor of partitions that the backup lacks.
 	factor int
-	// newerAt is a metadata offset at which the topic existed, if the backup lacks it. Otherwise it is -1.
+	// newerAt is -1 for a topic that is in the backup. For a topic created after the backup, it is a metadata
+	// offset at which the topic is known to have existed.
 	newerAt int64
 }
 
@@ -65,7 +67,7 @@ func (t *topic) tiered() bool {
 }
 
 func (t *topic) generation() int64 {
-	n, _ := strconv.ParseInt(t.settings[generationSetting], 10, 64) // absent is 0
+	n, _ := strconv.ParseInt(t.settings[generationSetting], 10, 64) // an absent setting yields 0
 	return n
 }
 
@@ -87,7 +89,7 @@ func newCluster(stored bucket.Backup) (*cluster, error) {
 	c := &cluster{stamp: stored.Stamp, image: image, topics: make(map[string]*topic), byID: make(map[meta.UUID]*topic)}
 	for old := range image.Topics() {
 		if old.Name == coord.TxnTopic || old.Name == meta.ShareStateTopic {
-			continue // it is created again on first use
+			continue // the new cluster creates these topics on first use
 		}
 		t := c.add(old.Name, old.ID, -1)
 		maps.Copy(t.settings, image.Config(meta.TopicResource, old.Name).Map())
@@ -204,8 +206,8 @@ func (c *cluster) brokers() []int32 {
 	return slices.Sorted(maps.Keys(ids))
 }
 
-// place assigns replicas to the partitions that have none, or that have one on a broker that the new cluster
-// lacks.
+// place assigns brokers to each partition that has no replicas, or that has a replica on a broker that is not
+// in the new cluster.
 func (c *cluster) place(spec *Spec) error {
 	ids := slices.Compact(slices.Sorted(slices.Values(spec.Brokers)))
 	if ids == nil {
@@ -220,7 +222,7 @@ func (c *cluster) place(spec *Spec) error {
 			for i := range t.id {
 				t.id[i] = byte(spec.Rand.Uint32())
 			}
-			t.id[0] &= 0x7f // so that its text does not begin with a dash
+			t.id[0] &= 0x7f // so that the ID's base64 form does not begin with a dash
 		}
 		if len(brokers) == 0 {
 			return errors.New("the backup names no brokers: pass --brokers")
@@ -265,7 +267,7 @@ func (c *cluster) keepOffsets(offsets []group.CommittedOffset) (kept []group.Com
 	return kept
 }
 
-// records are the new cluster's first metadata.
+// records returns the new cluster's initial metadata records.
 func (c *cluster) records() (out []meta.Record) {
 	for r := range c.image.Records() {
 		switch b := r.Body.(type) {

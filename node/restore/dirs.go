@@ -16,8 +16,8 @@ import (
 	"seedlog/storage/checkpoint"
 )
 
-// progressFile exists in the first log directory for as long as a restore writes. It holds the new cluster's
-// ID.
+// progressFile exists in the first log directory from when a restore starts writing until it has finished. It
+// holds the new cluster's ID.
 const progressFile = "restore-in-progress"
 
 // nodeDirs are the directories of the node that is restored.
@@ -28,7 +28,8 @@ type nodeDirs struct {
 	formatting bool
 }
 
-// inspectDirs accepts directories that are empty, or hold an interrupted restore of the same cluster.
+// inspectDirs returns an error unless the node's directories are empty or hold an interrupted restore of the
+// same cluster.
 func inspectDirs(t *task.T, spec *Spec) (*nodeDirs, error) {
 	f := &spec.Format
 	d, paths := &nodeDirs{progress: path.Join(f.LogDirs[0], progressFile)}, slices.Clone(f.LogDirs)
@@ -92,7 +93,8 @@ func checkEmpty(t *task.T, d disk.Disk, dir string, all []string, begun bool) er
 	return err
 }
 
-// write gives the node its replicas of __consumer_offsets and __share_group_state, and then formats it.
+// write creates the node's replicas of __consumer_offsets and __share_group_state, and then formats the node's
+// directories.
 func (d *nodeDirs) write(t *task.T, spec *Spec, p *plan, image *meta.Image) error {
 	format := spec.Format
 	format.Records = slices.Concat(slices.Collect(image.Records()), []meta.Record{meta.RestoreIDRecord(p.RestoreID)}, format.Records)

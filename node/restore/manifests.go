@@ -28,7 +28,7 @@ func (r *remoteLogs) listed(key string) bool {
 	return ok
 }
 
-// locations lists the manifests.
+// locations returns the location of each partition that has a manifest in the store.
 func (r *remoteLogs) locations() (list []remotelog.Location) {
 	for _, key := range r.keys {
 		if o, ok := remotelog.ParseKey(key); ok && o.Kind == remotelog.ManifestObject {
@@ -38,7 +38,7 @@ func (r *remoteLogs) locations() (list []remotelog.Location) {
 	return list
 }
 
-// read returns the zero Manifest if there is none.
+// read returns a partition's manifest and its object version, or the zero Manifest if there is none.
 func (r *remoteLogs) read(t *task.T, at remotelog.Location) (m remotelog.Manifest, version objstore.Version, err error) {
 	get := func(key string) ([]byte, objstore.Info, error) {
 		data, info, err := objstore.ReadAll(t, r.store, key, manifestMaxBytes, t.Now().Add(manifestTimeout))
@@ -76,7 +76,7 @@ func (r *remoteLogs) fence(t *task.T, at remotelog.Location, topic string, attem
 	return old, err
 }
 
-// missing returns the entries of a manifest that lack an object.
+// missing returns the entries of m whose segment or index object is not in the store.
 func (r *remoteLogs) missing(t *task.T, m *remotelog.Manifest) (entries []remotelog.Entry, err error) {
 	for _, e := range m.Entries {
 		for _, kind := range []remotelog.Kind{remotelog.SegmentObject, remotelog.IndexObject} {

@@ -16,10 +16,10 @@ import (
 	"seedlog/storage/record"
 )
 
-// batchBytes is about the size of a batch of restored offsets.
+// batchBytes is the approximate size of a batch of restored offsets.
 const batchBytes = 256 << 10
 
-// coordinatorLog is the first records of a partition of __consumer_offsets or __share_group_state.
+// coordinatorLog holds the initial records of a partition of __consumer_offsets or __share_group_state.
 type coordinatorLog struct {
 	topic   *meta.Topic
 	index   int32
@@ -68,7 +68,8 @@ func shareSnapshot(in sharestate.Init, nowMs int64) (r group.Record) {
 	return r
 }
 
-// writeOffsets writes the same bytes on every replica.
+// writeOffsets writes the restored offsets to this node's replicas of __consumer_offsets and
+// __share_group_state. Every replica of a partition gets identical bytes.
 func writeOffsets(t *task.T, spec *Spec, p *plan, image *meta.Image) error {
 	logs, err := p.coordinatorLogs(image)
 	if err != nil || !spec.Config.IsBroker {
@@ -94,7 +95,8 @@ func writeOffsets(t *task.T, spec *Spec, p *plan, image *meta.Image) error {
 
 func fillLog(t *task.T, log *storage.Log, epoch int32, records []group.Record, nowMs int64) error {
 	if log.LogEndOffset() > 0 {
-		// An interrupted restore wrote these records. No node starts on the directory before a restore has finished.
+		// Any existing records are from an interrupted restore and are safe to remove, because no node starts on the
+		// directory before a restore has finished.
 		if err := destroy.Check(0, log.LogEndOffset(), destroy.UnfinishedCopy{Unfinished: true}); err != nil {
 			return err
 		}

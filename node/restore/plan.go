@@ -103,7 +103,7 @@ func readMetadata(t *task.T, s objstore.Store) (b bucket.Backup, err error) {
 	return b, fmt.Errorf("there is nothing to restore, because the object store has no %s: check the bucket and the prefix", bucket.MetadataKey)
 }
 
-// readOffsets returns all stored offsets and start offsets of share groups.
+// readOffsets returns all backed-up committed offsets, and separately the start offsets of share groups.
 func readOffsets(t *task.T, s objstore.Store) (offsets, shares []group.CommittedOffset, err error) {
 	keys, err := offsetsKeys(t, s)
 	if err != nil {
@@ -127,7 +127,8 @@ func readOffsets(t *task.T, s objstore.Store) (offsets, shares []group.Committed
 	return offsets, shares, err
 }
 
-// mergeOffsets returns the offsets of all backups, sorted. Of several with one key, it takes the first.
+// mergeOffsets returns the offsets of all backups, sorted. If several offsets have the same group, topic and
+// partition, it keeps the first.
 func mergeOffsets(backups []bucket.Backup, records func(bucket.Backup) []bucket.Record) ([]group.CommittedOffset, error) {
 	var all []group.CommittedOffset
 	seen := make(map[group.OffsetKey]bool)
@@ -178,7 +179,7 @@ func parseMetadata(stored []bucket.Record) (records []meta.Record, image *meta.I
 	return records, image, err
 }
 
-// check returns the new cluster's first metadata, or why this node could not start with it.
+// check returns the new cluster's initial metadata image, or an error if this node could not start with it.
 func (p *plan) check(spec *Spec) (*meta.Image, error) {
 	_, image, err := parseMetadata(p.Metadata)
 	if err != nil {

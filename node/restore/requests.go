@@ -68,7 +68,8 @@ func list(t *task.T, s objstore.Store, prefix string) (keys []string, err error)
 	return keys, nil
 }
 
-// confirmAbsent returns errVanished if a listing has a key that a read did not find.
+// confirmAbsent double-checks a key that a read did not find. It returns errVanished if a listing contains the
+// key.
 func confirmAbsent(t *task.T, s objstore.Store, key string) error {
 	keys, err := list(t, s, key)
 	if err != nil {
@@ -80,7 +81,8 @@ func confirmAbsent(t *task.T, s objstore.Store, key string) error {
 	return nil
 }
 
-// each calls fn with retries for the numbers below n, several at once. It stops at the first failure.
+// each calls fn for every i in [0, n), concurrently and with retries. It stops once a call has failed for
+// good.
 func each(t *task.T, n int, fn func(t *task.T, i int) error) error {
 	var next, failed task.Int64
 	errs := make([]error, min(n, parallelism))

@@ -36,10 +36,10 @@ type Spec struct {
 	Config *config.Config
 	// Format has the new cluster's ID and voters. Its Records are added to the restored ones.
 	Format quorum.FormatSpec
-	// From is the ID of the old cluster, which must be the current owner of Objects. The check keeps a mistyped
+	// From is the ID of the old cluster, which must be the current owner of Objects. Requiring it keeps a mistyped
 	// key prefix from locking an unrelated cluster out of its store.
 	From string
-	// Brokers are the IDs of the new cluster's brokers. Nil means that they are the old ones.
+	// Brokers are the IDs of the new cluster's brokers. If nil, the old cluster's broker IDs are used.
 	Brokers []int32
 	// Join allows restoring a node after the new cluster has started.
 	Join bool
@@ -47,7 +47,8 @@ type Spec struct {
 
 // Report says what a restore brings back.
 type Report struct {
-	// From is the ID of the old cluster, and MetadataMs when it last stored a change of its metadata.
+	// From is the ID of the old cluster. MetadataMs is the time when that cluster last backed up a metadata
+	// change.
 	From       string `json:"from"`
 	MetadataMs int64  `json:"metadataMs"`
 	// Brokers lists the brokers with replicas. A partition gets its first leader when all of its brokers have
@@ -73,7 +74,8 @@ type Partition struct {
 	NewestMs int64 `json:"newestTimestamp"`
 }
 
-// Rewound is a group's offset that was beyond the restored end of its partition.
+// Rewound describes a group's offset that was beyond the restored end of its partition, and was lowered to
+// that end.
 type Rewound struct {
 	Group     string `json:"group"`
 	Topic     string `json:"topic"`

@@ -13,9 +13,9 @@ func (c *cluster) settingsOn(node *config.Config) *config.Config {
 	return node.WithDynamic(nil, c.image.Config(meta.BrokerResource, "").Map())
 }
 
-// keepRetention adds topic overrides so that tiered topics keep old, the old cluster's default retention,
-// wherever node's default differs. Otherwise a line missing from the new server.properties could delete the
-// only copy of their records.
+// keepRetention preserves the old cluster's default retention for tiered topics, by adding topic overrides
+// wherever the new node's default differs. Otherwise a line missing from the new server.properties could
+// delete the only copy of their records.
 func (c *cluster) keepRetention(old *bucket.Retention, node *config.Config) {
 	if old == nil {
 		return

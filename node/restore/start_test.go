@@ -49,7 +49,7 @@ func inSync(image *meta.Image) bool {
 	return true
 }
 
-// served returns the offsets that the coordinators have.
+// served returns the committed offsets that the running nodes' group coordinators hold.
 func (w *world) served() (offsets []string) {
 	for id := int32(1); id <= 3; id++ {
 		n := w.machine(id).Incarnation().Node

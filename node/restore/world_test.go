@@ -35,7 +35,8 @@ var (
 // backupOffset is the metadata offset of the old cluster's backup.
 const backupOffset = 100
 
-// world has the object store of a lost cluster of brokers 1 to 3, and empty disks.
+// world simulates the object store of a lost cluster that had brokers 1 to 3, and empty disks for the new
+// nodes.
 type world struct {
 	*testing.T
 	sim      *sim.World
@@ -43,7 +44,7 @@ type world struct {
 	machines map[int32]*sim.Machine
 }
 
-// newWorld returns a world whose old cluster has the additional metadata records in more.
+// newWorld returns a world. Any given records are added to the old cluster's metadata.
 func newWorld(t *testing.T, seed uint64, more ...meta.Body) *world {
 	s := sim.New(seed, sched.Calm(), simnet.Calm(), nil)
 	t.Cleanup(s.Close)
@@ -126,7 +127,7 @@ func (w *world) config(node int32) *config.Config {
 	return cfg
 }
 
-// start begins a process on a node, with the flags of a correct restore.
+// start runs fn in a new simulated process on a node, and passes it a valid restore.Spec.
 func (w *world) start(node int32, fn func(t *task.T, spec restore.Spec)) *sched.Runtime {
 	cfg, rt := w.config(node), w.sim.Sched.NewRuntime(fmt.Sprint("n", node), sched.ClockParams{})
 	spec := restore.Spec{

@@ -23,7 +23,8 @@ func ParseJAAS(text string) (LoginModule, error) {
 	return m, p.err
 }
 
-// JAAS returns the module as a value of sasl.jaas.config. It holds passwords: never print it.
+// JAAS formats the module as a value of sasl.jaas.config. The result contains passwords and must never be
+// printed.
 func (m LoginModule) JAAS() string {
 	escape := strings.NewReplacer(`\`, `\\`, `"`, `\"`, "\n", `\n`, "\r", `\r`).Replace
 	var b strings.Builder
@@ -101,7 +102,7 @@ func ExpandProperties(text string, properties map[string]string) (string, error)
 // numbers. It keeps its first error and reads nothing after it.
 type jaasParser struct {
 	text   string
-	expand func(value string) (string, error) // nil in sasl.jaas.config
+	expand func(value string) (string, error) // expands ${NAME}; nil when parsing sasl.jaas.config
 	at     int
 	err    error
 }

@@ -20,10 +20,11 @@ type LoginModule struct {
 	Options map[string]string
 }
 
-// FindModule returns the login module for mechanism. It parses jaasConfig, the value of sasl.jaas.config,
-// unless that is empty. Otherwise it picks from modules, a section of a JAAS file: the module of the
-// mechanism's class, or else the first, because Kafka accepts the credentials of any module. If both are
-// empty, it returns the zero module.
+// FindModule returns the login module for mechanism. If jaasConfig, the value of sasl.jaas.config, is not
+// empty, the module is parsed from it. Otherwise it is picked from the given modules, which are a section of a
+// JAAS file. FindModule prefers the module of the mechanism's class, and falls back to the first, because
+// Kafka accepts the credentials of any module. If there is neither a jaasConfig nor a module, it returns the
+// zero module.
 //
 // For PLAIN, the result has the user_NAME options of all modules of class PlainLoginModule, and of no others.
 // If several name the same user, the first wins.
@@ -89,9 +90,9 @@ func withPlainUsers(options map[string]string, modules []LoginModule) map[string
 	return out
 }
 
-// withCredentials fills in a username or password that is missing from options, taking it from modules. Kafka
-// likewise pools the credentials of all PLAIN and SCRAM modules in a JAAS section, and picks among them in no
-// defined order.
+// withCredentials returns a copy of options in which a missing username or password is filled in from the
+// section's modules. Kafka likewise pools the credentials of all PLAIN and SCRAM modules in a JAAS section,
+// and picks among them in no defined order.
 func withCredentials(options map[string]string, section []LoginModule) map[string]string {
 	out := map[string]string{}
 	maps.Copy(out, options)

@@ -7,7 +7,8 @@ import (
 	"strings"
 )
 
-// PlainServer checks a PLAIN message (RFC 4616) against passwords by user name.
+// PlainServer returns a Server that checks a PLAIN message (RFC 4616) against a map from user name to
+// password.
 func PlainServer(passwords map[string]string) Server {
 	return func(message []byte) ([]byte, *Identity, error) {
 		fields := strings.SplitN(string(message), "\x00", 4)
@@ -21,7 +22,7 @@ func PlainServer(passwords map[string]string) Server {
 		}
 		user := fields[1]
 		password, known := passwords[user]
-		// Comparing digests hides the length of the password too.
+		// Compare digests, so that the timing does not reveal the password's length either.
 		got, want := sha256.Sum256([]byte(fields[2])), sha256.Sum256([]byte(password))
 		if subtle.ConstantTimeCompare(got[:], want[:]) != 1 {
 			cause := errUnknownUser

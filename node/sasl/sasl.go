@@ -35,7 +35,7 @@ type Identity struct {
 	User string
 	// ExpiresMs is when the credential expires, in Unix milliseconds; 0 is never.
 	ExpiresMs int64
-	// Token means that the credential is a delegation token, which User owns.
+	// Token is true if the client authenticated with a delegation token. User is then the token's owner.
 	Token bool
 }
 

@@ -22,7 +22,8 @@ const (
 	MaxIterations = 16384
 )
 
-// maxScramFields bounds a message before it is split. RFC 5802 needs four.
+// maxScramFields limits the number of comma-separated fields in a message, and is checked before the message
+// is parsed. RFC 5802 needs only four.
 const maxScramFields = 64
 
 // Scram is a SCRAM mechanism (RFC 5802), numbered as in Kafka's requests and records. As in
@@ -58,7 +59,8 @@ func (m Scram) SaltPassword(password string, salt []byte, iterations int32) ([]b
 	return pbkdf2.Key(m.newHash, password, salt, int(iterations), m.newHash().Size())
 }
 
-// Credential returns the record that verifies a salted password. It keeps none of the slices.
+// Credential returns the metadata record with which a server verifies the salted password. The record does not
+// alias the argument slices.
 func (m Scram) Credential(user string, salt, saltedPassword []byte, iterations int32) *meta.UserScramCredentialRecord {
 	key := func(name string) []byte {
 		mac := hmac.New(m.newHash, saltedPassword)
@@ -103,7 +105,7 @@ func (m Scram) find(image *meta.Image, tokens Tokens, first, user string) (*meta
 
 // ServerWithTokens is [Scram.Server] that also accepts the delegation tokens in the image.
 func (m Scram) ServerWithTokens(image *meta.Image, tokens Tokens, nonce func() string) Server {
-	// The library's errors quote the client's message, so they are replaced by this one.
+	// The SCRAM library's errors quote the client's message, so this error is returned in their place.
 	failure := errMalformed
 	var text string // the current message
 	var id Identity

@@ -57,7 +57,7 @@ func (t Tokens) find(image *meta.Image, id string) (*meta.UserScramCredentialRec
 
 // asksForToken reports whether a client's first message has the extension tokenauth=true.
 func asksForToken(first string) bool {
-	for field := range strings.SplitSeq(first, ",") { // a name's commas are escaped
+	for field := range strings.SplitSeq(first, ",") { // safe, because SCRAM escapes commas in user names
 		if strings.EqualFold(field, "tokenauth=true") {
 			return true
 		}

@@ -8,7 +8,7 @@ import (
 	"seedlog/node/event"
 )
 
-// Version2 is the level of transaction.version that gives each transaction its own epoch.
+// Version2 is the level of transaction.version that gives each transaction its own producer epoch.
 const Version2 = 2
 
 // Config holds the settings of a shard.
@@ -21,7 +21,7 @@ type Config struct {
 	PrepareWaitMs int64
 }
 
-// Now is the time of a step. Deadlines are monotonic; records carry wall time.
+// Now is the current time, as passed to a Shard. Deadlines use the monotonic time, and records the wall time.
 type Now struct {
 	Mono   clock.Instant
 	UnixMs int64
@@ -45,14 +45,15 @@ type Partition struct {
 	Index int32
 }
 
-// Command is one input of a shard. The shard may keep it until it has replied.
+// Command is an input to [Shard.Handle]. The shard may retain the command until it has replied to it.
 type Command interface{ apply(s *Shard, k Ticket) }
 
-// Init is an InitProducerId. The reply is a [Result].
+// Init is the command for an InitProducerId request. The reply is a [Result].
 type Init struct {
 	ID        string
 	TimeoutMs int32
-	// Expected is the producer that wants to continue (KIP-360). A new instance has NoProducerID.
+	// Expected is the current id and epoch of a producer that asks for an epoch bump (KIP-360). For a new producer
+	// instance, its ID is NoProducerID.
 	Expected Producer
 	// UnusedID is a fresh producer id, or NoProducerID. See Result.NeedsID.
 	UnusedID int64
@@ -63,18 +64,18 @@ type Add struct {
 	ID         string
 	Producer   Producer
 	Partitions []Partition
-	// VerifyOnly adds no partitions. It only lists in Result.Missing those that are not in the transaction.
+	// If VerifyOnly is set, no partition is added. Result.Missing lists those that are not in the transaction.
 	VerifyOnly bool
-	// V2 is set if the request belongs to version 2 of the protocol.
+	// V2 is set if the request uses version 2 of the transaction protocol (KIP-890).
 	V2 bool
 }
 
-// End is an EndTxn. The reply is a [Result].
+// End is the command for an EndTxn request. The reply is a [Result].
 type End struct {
 	ID       string
 	Producer Producer
 	Commit   bool
-	// V2 is set if the request belongs to version 2 of the protocol.
+	// V2 is set if the request uses version 2 of the transaction protocol (KIP-890).
 	V2 bool
 	// UnusedID is a fresh producer id, or NoProducerID. See Result.NeedsID.
 	UnusedID int64
@@ -124,7 +125,7 @@ func (r Result) CodeOf(p Partition) int16 {
 // Failed returns the result for an error code.
 func Failed(code int16) Result { return Result{Code: code, Producer: Producer{NoProducerID, -1}} }
 
-// Markers is the decision of a transaction, to be written to each of its partitions.
+// Markers describes the commit or abort markers to write to each partition of a transaction.
 type Markers struct {
 	ID         string
 	Producer   Producer
@@ -150,7 +151,7 @@ type Timer struct {
 
 // Effects is what a Shard's caller must do after each step.
 type Effects struct {
-	// Record, if not nil, is appended. The next call must be Appended or Refused.
+	// Record, if not nil, must be appended to the log. The next call must be Shard.Appended or Shard.Refused.
 	Record *Record
 	// Replies and Markers are sent once everything appended so far is committed.
 	Replies []Reply

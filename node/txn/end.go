@@ -13,8 +13,9 @@ func (c End) apply(s *Shard, k Ticket) {
 	case code != 0:
 		s.reply(k, Failed(code))
 	case e.state == ongoing, c.V2 && !c.Commit:
-		// A version 2 client cannot know whether a failed Produce opened a transaction, so it may always abort. The
-		// abort bumps the producer epoch, which fences that Produce if it arrives late.
+		// With version 2 of the transaction protocol, a client cannot know whether a failed Produce opened a
+		// transaction, so an abort is always allowed. The abort bumps the producer epoch, which fences that Produce if
+		// it arrives late.
 		c.prepare(s, k, e)
 	default:
 		s.reply(k, Failed(kerr.InvalidTxnState.Code))
@@ -48,7 +49,7 @@ func (c End) repeat(s *Shard, k Ticket, e *entry) {
 	}
 }
 
-// prepare records the client's decision. The reply does not wait for the markers.
+// prepare moves the transaction to PrepareCommit or PrepareAbort. The reply does not wait for the markers.
 func (c End) prepare(s *Shard, k Ticket, e *entry) {
 	m := s.transition(e)
 	if m.state != ongoing {

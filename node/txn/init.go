@@ -40,7 +40,8 @@ func (c DelayedInit) apply(s *Shard, k Ticket) {
 	Init(c).apply(s, k)
 }
 
-// withBumpedBy records in m which producer requested the epoch bump, so that it can retry the request.
+// withBumpedBy records in m which producer requested the epoch bump, so that a retry by that producer is
+// recognized.
 func (c Init) withBumpedBy(m metadata) metadata {
 	if c.Expected.ID != NoProducerID {
 		m.bumpedBy = &c.Expected
@@ -61,7 +62,7 @@ func (c Init) grant(s *Shard, k Ticket, m metadata, p Producer) {
 	})
 }
 
-// checkProducer returns the error code for a producer that does not own the id.
+// checkProducer returns 0 if p is the current producer of e's transactional id, and otherwise an error code.
 func (e *entry) checkProducer(p Producer) int16 {
 	switch {
 	case e == nil || p.ID != e.producer.ID:

@@ -17,7 +17,7 @@ type Shard struct {
 	staged *stage
 	ready  []waiter // commands whose wait for markers is over
 	fx     Effects
-	// Unserved counts the skipped records of unknown versions.
+	// Unserved counts the records that Replay skipped because their version is unknown.
 	Unserved int64
 }
 
@@ -28,7 +28,7 @@ type entry struct {
 	// resumer is the producer that may have missed the last epoch bump. It may repeat Init and get the current
 	// epoch.
 	resumer Producer
-	// deadline is when the coordinator acts by itself: see Expired.
+	// deadline is when the id's timer is due, for example to abort a timed-out transaction; see Expired.
 	deadline clock.Instant
 	waiters  []waiter
 }
@@ -94,7 +94,8 @@ func (s *Shard) Handle(k Ticket, c Command, now Now) Effects {
 	return s.end()
 }
 
-// Appended continues after the log has accepted the record. The effects may hold another record.
+// Appended tells the shard that the log has accepted Effects.Record. The returned effects may hold another
+// record.
 func (s *Shard) Appended(now Now) Effects {
 	st := s.unstage(now)
 	old := s.ids[st.id]
@@ -113,7 +114,8 @@ func (s *Shard) Appended(now Now) Effects {
 	return s.end()
 }
 
-// Refused continues after the log refused the record. The effects may hold another one.
+// Refused tells the shard that appending Effects.Record failed with the given error code. The returned effects
+// may hold another record.
 func (s *Shard) Refused(code int16, now Now) Effects {
 	s.unstage(now).refused(code)
 	return s.end()
@@ -156,7 +158,7 @@ func (s *Shard) propose(id string, m *metadata, applied func(*entry), refused fu
 	}
 }
 
-// proposeFor stages the record of a client's command, which fails if the log refuses it.
+// proposeFor stages the record for a client's command. If the append fails, the client gets its error code.
 func (s *Shard) proposeFor(k Ticket, id string, m metadata, applied func(*entry)) {
 	s.propose(id, &m, applied, func(code int16) { s.reply(k, Failed(code)) })
 }
@@ -176,7 +178,7 @@ func (s *Shard) unstage(now Now) *stage {
 	return st
 }
 
-// end runs ready commands until one needs an append, and returns the step's effects.
+// end runs the commands in s.ready until one needs an append, and returns the accumulated effects.
 func (s *Shard) end() Effects {
 	for s.staged == nil && len(s.ready) > 0 {
 		w := s.ready[0]

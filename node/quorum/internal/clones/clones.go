@@ -57,7 +57,8 @@ type Registry struct {
 	seen    map[raft.ReplicaKey][]sighting
 }
 
-// Check judges a request, and returns the ticket for its response.
+// Check decides whether to serve a request that process p sent with the identity of replica. It also returns
+// the ticket to put in the response.
 func (r *Registry) Check(replica raft.ReplicaKey, p Process, now clock.Instant) (v Verdict, ticket uint64) {
 	own := r.note(replica, p, now)
 	for _, other := range r.seen[replica] {

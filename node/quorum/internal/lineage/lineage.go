@@ -14,7 +14,8 @@ import (
 	"slices"
 )
 
-// MaxSpans is the most spans in a History. A longer history is cut down to its first span and the newest ones.
+// MaxSpans is the maximum number of spans in a History. A longer history is cut down to its first span and the
+// newest ones.
 const MaxSpans = 1024
 
 const headerBytes, spanBytes, crcBytes = 5, 24, 4
@@ -36,7 +37,7 @@ type Span struct {
 	Stamp uint32
 }
 
-// contradicts reports that no log can contain both spans.
+// contradicts reports whether it is impossible for one log to contain both s and o.
 func (s Span) contradicts(o Span) bool {
 	switch {
 	case s.Epoch < o.Epoch:
@@ -84,7 +85,7 @@ func (h History) Below(end int64) History {
 	return out
 }
 
-// Contradicts reports that two histories of one generation cannot be of the same log.
+// Contradicts reports whether h and o have the same generation but cannot describe the same log.
 func (h History) Contradicts(o History) bool {
 	return h.Generation == o.Generation && slices.ContainsFunc(o.Spans, func(s Span) bool {
 		i, _ := find(h.Spans, s.Epoch)
@@ -134,7 +135,7 @@ func (h History) Encode() []byte {
 	return binary.BigEndian.AppendUint32(b, crc32.ChecksumIEEE(b))
 }
 
-// Decode is the inverse of Encode. The error is ErrDamaged.
+// Decode is the inverse of Encode. It returns ErrDamaged if b is not a valid encoding.
 func Decode(b []byte) (History, error) {
 	be, end := binary.BigEndian, len(b)-crcBytes
 	if end < headerBytes || len(b) > MaxBytes || (end-headerBytes)%spanBytes != 0 || b[0] != 0 || crc32.ChecksumIEEE(b[:end]) != be.Uint32(b[end:]) {

@@ -30,8 +30,8 @@ const (
 	QuorumStateFile = "quorum-state"
 	// CatchingUpFile is an empty file that preserves raft.Config.CatchingUp across restarts.
 	CatchingUpFile = "catching-up"
-	// SupersededFile exists if the quorum was recovered without this node and has rejected it. It holds that
-	// quorum's generation, which counts its recoveries.
+	// SupersededFile exists if the quorum was recovered without this node and has rejected the node's requests.
+	// The file holds the quorum's generation, which is the number of its recoveries.
 	SupersededFile = "superseded"
 	// DeletedFile lists deleted topics, one base64 ID per line. It is written when a leader's snapshot replaces
 	// the log, because a snapshot does not record deletions.

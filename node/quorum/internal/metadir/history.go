@@ -17,7 +17,7 @@ type HistoryDir struct {
 	Data *storage.Dir // nil for the metadata log's directory, and on a stopped node
 }
 
-// HistoryDirs returns the directories of a stopped node, with the metadata log's first.
+// HistoryDirs returns the log directories of a stopped node, starting with metadataLogDir.
 func HistoryDirs(d disk.Disk, metadataLogDir string, logDirs []string) []HistoryDir {
 	dirs := []HistoryDir{{Disk: d, Path: metadataLogDir}}
 	for _, dir := range logDirs {
@@ -46,9 +46,9 @@ func (d HistoryDir) Read(t *task.T) (lineage.History, error) {
 	return lineage.Decode(b)
 }
 
-// ReadHistory merges the history files of dirs, of which the first holds the metadata log. A missing file is
-// ignored, because Kafka and earlier releases write none. A damaged file, or an unreadable one in a data
-// directory, is reported to skipped if that is not nil.
+// ReadHistory merges the history files of dirs, where dirs[0] holds the metadata log. A missing file is
+// ignored, because Kafka and earlier Seedlog releases write none. A damaged file, or an unreadable one in a
+// data directory, is skipped and reported to the callback, which may be nil.
 func ReadHistory(t *task.T, dirs []HistoryDir, skipped func(dir string, err error)) (all lineage.History, err error) {
 	for i, dir := range dirs {
 		if dir.Offline() {

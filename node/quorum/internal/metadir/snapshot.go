@@ -18,7 +18,8 @@ const (
 	snapshotSuffix = ".checkpoint"
 	// snapshotBatchBytes is the approximate size of a snapshot's batches.
 	snapshotBatchBytes = 256 << 10
-	// InflatedMaxBytes limits the decompressed size of a metadata batch. Kafka does not compress them.
+	// InflatedMaxBytes limits the decompressed size of a metadata batch. Kafka itself writes these batches
+	// uncompressed.
 	InflatedMaxBytes = 64 << 20
 )
 

@@ -14,11 +14,10 @@ import (
 	"seedlog/node/raft"
 )
 
-// SnapshotMaxBytes is the largest snapshot that is read.
+// SnapshotMaxBytes is the size of the largest snapshot file that a node accepts.
 const SnapshotMaxBytes = 1 << 31
 
-// SnapshotName is the file name of the snapshot of everything below end, whose last record
-// has leader epoch epoch.
+// SnapshotName returns the file name of the snapshot with the given end offset and last leader epoch.
 func SnapshotName(end int64, epoch int32) string {
 	return fmt.Sprintf("%020d-%010d%s", end, epoch, snapshotSuffix)
 }

@@ -78,7 +78,7 @@ func TestDamagedSnapshotsAreRefused(t *testing.T) {
 	for at := 0; at < len(whole); at += len(whole) / 103 {
 		bad := slices.Clone(whole)
 		bad[at] ^= 1
-		// The leader epoch of a batch is outside its checksum, and nothing depends on it.
+		// A flip in a batch's leader epoch may go unnoticed: the checksum does not cover that unused field.
 		if _, err := ParseSnapshot(bad); err == nil && !inEpochField(whole, at) {
 			t.Fatalf("bit flipped at %d: accepted", at)
 		}

@@ -126,8 +126,8 @@ func (s *FormatSpec) metadataDir() string {
 	return s.LogDirs[0]
 }
 
-// directoryID returns the ID of a new directory. It is random, except for an initial voter's metadata
-// directory.
+// directoryID returns the ID of a new directory. It is random, except that an initial voter's metadata
+// directory gets the ID listed in s.Initial.
 func (s *FormatSpec) directoryID(dir string) meta.UUID {
 	if s.Voters == InitialVoters && dir == s.metadataDir() {
 		for _, v := range s.Initial {
@@ -181,8 +181,8 @@ func formatQuorum(t *task.T, d disk.Disk, dir string, id Identity, spec FormatSp
 	return checkpoint.Replace(t, d, path+"/"+metadir.SnapshotName(0, 0), b)
 }
 
-// makeDir creates a directory and syncs its parent. The operator is responsible for the durability of the
-// levels above.
+// makeDir creates a directory and syncs its parent. It does not sync higher ancestors, whose durability is the
+// operator's responsibility.
 func makeDir(t *task.T, d disk.Disk, path string) error {
 	if err := d.MkdirAll(t, path); err != nil {
 		return err

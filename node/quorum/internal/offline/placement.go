@@ -45,10 +45,10 @@ func holdsMetadata(t *task.T, d disk.Disk, dir string) (bool, error) {
 	}), err
 }
 
-// HoldsPartitions reports whether a log directory has a replica with a topic ID.
+// HoldsPartitions reports whether any of logDirs has a partition folder that records a topic ID.
 func HoldsPartitions(t *task.T, d disk.Disk, logDirs []string) bool {
 	for _, dir := range logDirs {
-		list, _ := d.ReadDir(t, dir) // opening the directory reports the error later
+		list, _ := d.ReadDir(t, dir) // any error is reported later, when the node opens the directory
 		for _, f := range list {
 			if !f.Dir || f.Name == metadir.LogFolder || !strings.HasSuffix(strings.TrimRight(f.Name, "0123456789"), "-") {
 				continue

@@ -62,7 +62,7 @@ func ApplyRecovery(t *task.T, d disk.Disk, n StoppedNode, p *RecoveryPlan, o App
 	if err != nil {
 		return nil, err
 	}
-	if in.Image.Recovery().ID == image.Recovery().ID { // the first run may have been killed before its last sync
+	if in.Image.Recovery().ID == image.Recovery().ID { // already applied, but that attempt may have been killed before its last sync
 		return nil, cmp.Or(d.SyncDir(t, n.logPath()), fmt.Errorf("%w to node %d: start it", ErrRecovered, n.NodeID))
 	}
 	if err := cmp.Or(p.checkReplaces(in, image), p.checkKeptLog(id, in.position())); err != nil {
@@ -84,7 +84,7 @@ func ApplyRecovery(t *task.T, d disk.Disk, n StoppedNode, p *RecoveryPlan, o App
 	if err := n.giveUpHistory(t, d, image.Recovery().Generation); err != nil {
 		return nil, err
 	}
-	// Forget the pending topic deletions. Their records may be lost, in which case the topics exist again.
+	// Forget the pending topic deletions. The recovered metadata may lack them, and then the topics exist again.
 	if err := checkpoint.Remove(t, d, n.logPath()+"/"+metadir.DeletedFile); err != nil {
 		return nil, err
 	}
@@ -123,8 +123,8 @@ func (p *RecoveryPlan) checkReplaces(in *Scan, image *meta.Image) error {
 }
 
 // checkKeptLog returns an error if the node is one of p.Voters, had a metadata log when it was exported, and
-// has none now. It may already have applied the plan and run before it lost the log. Applying the plan again
-// would then start the same quorum a second time.
+// has none now. The node may have applied the plan and run in the recovered quorum before it lost the log.
+// Applying the plan again would then start the same quorum a second time.
 func (p *RecoveryPlan) checkKeptLog(id Identity, at LogPosition) error {
 	s := p.survivor(id.NodeID)
 	if !slices.Contains(p.Voters, id.NodeID) || s == nil || s.DirectoryID != meta.UUIDString(id.DirectoryID) || s.Position.EndOffset == 0 || at.EndOffset > 0 {
@@ -133,8 +133,8 @@ func (p *RecoveryPlan) checkKeptLog(id Identity, at LogPosition) error {
 	return fmt.Errorf("node %d has lost its metadata log since the export: if the recovered quorum runs, replace the node's disk, or else export and plan again", id.NodeID)
 }
 
-// checkStillLost returns ErrUnplanned unless listening is empty. listening holds those of the plan's
-// FormerAddresses that accept connections: if the lost nodes are back, the old quorum may work again.
+// checkStillLost takes those of the plan's FormerAddresses that accept connections, and returns ErrUnplanned
+// if there are any. If the lost nodes are back, the old quorum may work again.
 func checkStillLost(listening []string) error {
 	if len(listening) == 0 {
 		return nil
@@ -177,7 +177,8 @@ func (n *StoppedNode) unassigned(t *task.T, d disk.Disk, image *meta.Image) (pat
 	return paths, nil
 }
 
-// backUp copies the metadata log's folder durably to the first free backup name, and returns that.
+// backUp makes a durable copy of the metadata log's folder under the first unused backup name. It returns the
+// copy's path, or "" if the folder does not exist.
 func (n *StoppedNode) backUp(t *task.T, d disk.Disk) (string, error) {
 	files, err := d.ReadDir(t, n.logPath())
 	if errors.Is(err, disk.ErrNotExist) {
@@ -226,7 +227,7 @@ func makeEmptyDir(t *task.T, d disk.Disk, path string) error {
 	return err
 }
 
-// copyFile writes and syncs a new file.
+// copyFile copies a file and syncs the copy.
 func copyFile(t *task.T, d disk.Disk, from, to string) (err error) {
 	src, err := d.Open(t, from, disk.Read)
 	if err != nil {

@@ -13,7 +13,7 @@ import (
 	"seedlog/storage/record"
 )
 
-// Formats of a NodeExport and a RecoveryPlan, with their versions.
+// These are the values of the Format field of a NodeExport and a RecoveryPlan. Each ends in a version number.
 const (
 	exportFormat = "seedlog-quorum-export-1"
 	planFormat   = "seedlog-quorum-plan-1"
@@ -63,7 +63,8 @@ type NodeExport struct {
 	Snapshot   []byte
 }
 
-// ExportNode reads a node's metadata. The error is disk.ErrLocked if the node runs.
+// ExportNode reads a stopped node's metadata for PlanRecovery. It returns disk.ErrLocked if the node is
+// running.
 func ExportNode(t *task.T, d disk.Disk, n StoppedNode) (*NodeExport, error) {
 	id, lock, err := n.lock(t, d)
 	if err != nil {

@@ -124,7 +124,8 @@ func (p *RecoveryPlan) findLost(image *meta.Image, voters []record.Voter, declar
 	return nil
 }
 
-// findFormerAddresses lists one address of each lost broker, and each voter address that no survivor uses.
+// findFormerAddresses fills p.FormerAddresses with one address of each lost broker, and each voter address
+// that no survivor uses.
 func (p *RecoveryPlan) findFormerAddresses(image *meta.Image, voters []record.Voter) {
 	for _, v := range voters {
 		if len(v.Endpoints) > 0 && !slices.ContainsFunc(p.Survivors, func(s Survivor) bool { return slices.Contains(s.Endpoints, v.Endpoints[0]) }) {
@@ -150,7 +151,7 @@ func (e *LostNodesError) Error() string {
 
 func sortedSet(ids []int32) []int32 { return slices.Compact(slices.Sorted(slices.Values(ids))) }
 
-// keepsMajority reports whether the surviving voters could elect a leader as they are.
+// keepsMajority reports whether the surviving voters could elect a leader without a recovery.
 func (p *RecoveryPlan) keepsMajority(voters []record.Voter) bool {
 	n := 0
 	for _, v := range voters {
@@ -214,7 +215,8 @@ func (p *RecoveryPlan) findLosses(image *meta.Image) {
 				if s == nil || !s.Broker || b == nil {
 					return false
 				}
-				// A node without metadata counts as reformatted, unless its broker registration lists its directory ID.
+				// Assume that a node with an empty metadata log was reformatted and has lost its replicas, unless its broker
+				// registration lists its directory ID.
 				known := func(dir meta.UUID) bool { return meta.UUIDString(dir) == s.DirectoryID }
 				return !state.DirLost(b) && (s.Position.EndOffset > 0 || slices.ContainsFunc(b.LogDirs, known))
 			}

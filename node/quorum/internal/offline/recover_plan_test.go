@@ -15,7 +15,8 @@ func plannedVoter(id int32) record.Voter {
 	return record.Voter{ID: id, DirectoryID: meta.UUID{0: 7, 15: byte(id)}, Endpoints: []record.VoterEndpoint{{Name: "C", Host: "host", Port: uint16(id)}}}
 }
 
-// exportAt is the export of a node of a cluster with the voters 1 to 3 and the brokers 1 to 4.
+// exportAt returns the export of a node whose log has the given last epoch and end offset. The node's cluster
+// has voters 1 to 3 and brokers 1 to 4.
 func exportAt(t *testing.T, id, epoch int32, end int64) *NodeExport {
 	t.Helper()
 	topic := meta.UUID{0: 9}
@@ -91,7 +92,8 @@ func TestAPlanRefusesMistakes(t *testing.T) {
 	}
 }
 
-// recoveredAlone recovers a node by itself, and returns the plan and the node's next export.
+// recoveredAlone plans a recovery in which e's node is the only survivor. It returns the plan, and what the
+// node would export after applying it.
 func recoveredAlone(t *testing.T, e *NodeExport) (*RecoveryPlan, *NodeExport) {
 	t.Helper()
 	lost := slices.DeleteFunc([]int32{1, 2, 3, 4}, func(id int32) bool { return id == e.NodeID })

@@ -10,8 +10,8 @@ import (
 	"seedlog/storage/record"
 )
 
-// The lost tail of the log may have assigned broker epochs, which are offsets, and producer IDs that are still
-// in use. The new log skips this many of each.
+// The lost tail of the log may have assigned broker epochs and producer IDs that are still in use. To avoid
+// reusing them, the new log skips offsetGap offsets (a broker epoch is an offset) and producerIDGap IDs.
 const (
 	offsetGap     = 1_000_000_000
 	producerIDGap = 1 << 32
@@ -48,12 +48,12 @@ func (p *RecoveryPlan) writeSnapshot(old *meta.Image, voters []record.Voter, id 
 	return err
 }
 
-// resetRecords returns the image's records with all brokers fenced and no leaders, and the brokers whose
-// replicas are lost.
+// resetRecords returns the old image's records, changed so that every broker is fenced and no partition has a
+// leader. It also returns the IDs of the brokers whose replicas are lost.
 func (p *RecoveryPlan) resetRecords(old *meta.Image) (records []meta.Record, lostBrokers []int32) {
 	elr := old.Feature(meta.ELRVersionFeature) > 0 && old.MetadataVersion() >= meta.MetadataVersion40IV1
 	for r := range old.Records() {
-		switch b := r.Body.(type) { // Records allocates broker and partition records, so they may be modified
+		switch b := r.Body.(type) { // old.Records yields copies of broker and partition records, which are safe to modify
 		case *meta.RegisterBrokerRecord:
 			b.Fenced, b.InControlledShutdown = true, false
 		case *meta.PartitionRecord:

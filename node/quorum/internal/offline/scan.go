@@ -63,7 +63,7 @@ func (in *Scan) read(t *task.T, d disk.Disk, path string) error {
 	}
 	in.End = newest
 	snapshot, next := in.Image, newest.EndOffset
-	if next == 0 { // the snapshot has at most bootstrap records, which matter only while the log is new
+	if next == 0 { // a snapshot at offset 0 has at most bootstrap records, which matter only while the log is new
 		in.Image = meta.Empty()
 	}
 	err = storage.ScanIntactLog(t, d, path, next-1, func(h *record.Header, batch []byte) bool {
