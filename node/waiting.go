@@ -16,11 +16,11 @@ const (
 	waitReportMax  = time.Minute
 )
 
-// nodeWaiting reports a long wait of the node.
+// nodeWaiting is the event that is logged when the node has long been waiting to become ready or to shut down.
 type nodeWaiting struct {
 	what, detail string
 	waited       time.Duration
-	expected     bool // nothing has to be fixed; it only takes long
+	expected     bool // the wait is normal, and needs no action from the operator
 }
 
 func (nodeWaiting) Name() string { return "node-waiting" }
@@ -47,7 +47,7 @@ type waitReporter struct {
 	broker *brokerLifecycle // nil unless the node is a broker
 }
 
-// run logs what the node waits for, until its group stops.
+// run logs what the node is waiting for, until t is stopped.
 func (w *waitReporter) run(t *task.T) {
 	what, since, due := "", t.Now(), waitReportMin
 	for t.Sleep(t.Now().Add(waitCheckEvery)) {

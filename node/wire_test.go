@@ -64,7 +64,8 @@ func (w *raw) ask(req kmsg.Request) kmsg.Response {
 	return w.response(req)
 }
 
-// response reads the response to req, the last request sent. It must be exactly what kmsg would encode.
+// response reads the response to req, the last request sent. The response's bytes must equal kmsg's encoding
+// of it.
 func (w *raw) response(req kmsg.Request) kmsg.Response {
 	w.t.Helper()
 	b, err := w.receive()
@@ -319,8 +320,8 @@ func samples(topicID [16]byte) map[int16]func() kmsg.Request {
 	}
 }
 
-// Every listed version of every key is answered with something that kmsg decodes and
-// encodes back to the same bytes.
+// For every API version in the table "listed", the broker sends a response that kmsg decodes and encodes back
+// to the same bytes.
 func TestEveryListedVersionIsAnswered(t *testing.T) {
 	r := start(t, t.TempDir(), nil, nil)
 	defer r.stop()

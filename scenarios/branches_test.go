@@ -19,7 +19,7 @@ func execute(t *testing.T, o scenarios.Options) *scenarios.Result {
 	return r
 }
 
-// changes lists the node events of a run up to a time.
+// changes returns the timeline.Change entries (node events) of r, up to and including the given time.
 func changes(r *scenarios.Result, until time.Duration) []timeline.Entry {
 	return slices.DeleteFunc(slices.Clone(r.Timeline().Entries), func(e timeline.Entry) bool { return e.Kind != timeline.Change || e.At > until })
 }

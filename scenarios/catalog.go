@@ -61,7 +61,7 @@ func IsRandom(name string) bool {
 	return name == "" || slices.ContainsFunc(randomScenarios, func(s Scenario) bool { return s.Name == name })
 }
 
-// Find returns the scenario with a name. The empty name means [Swarm].
+// Find returns the scenario with the given name. The empty name means [Swarm].
 func Find(name string) (Scenario, error) {
 	var names []string
 	for _, s := range All() {

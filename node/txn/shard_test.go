@@ -34,7 +34,8 @@ type host struct {
 	markers []Markers
 }
 
-// newHost starts with producer 7 at an epoch, and a transaction timeout of one second.
+// newHost returns a host whose transactional id has producer id 7, the given epoch, and a timeout of one
+// second.
 func newHost(t *testing.T, epoch int16) *host {
 	m := metadata{producer: Producer{7, epoch}, previousID: 7, nextID: NoProducerID, timeoutMs: 1000}
 	h := &host{T: t, last: Record{encodeKey(id), m.encode(Version2)}}
@@ -150,7 +151,8 @@ func TestTimeoutAtTheLastEpochChangesTheProducerID(t *testing.T) {
 	}
 }
 
-// KAFKA-20785. The producer can still abort, and continues with the next epoch.
+// A commit that arrives after the transaction has timed out gets PRODUCER_FENCED (KAFKA-20785). The producer
+// can still abort, and continues with the next epoch.
 func TestCommitAfterATimeoutIsFenced(t *testing.T) {
 	h, p := newHost(t, 3), Producer{7, 3}
 	h.do(add(p), Result{})

@@ -21,8 +21,8 @@ const (
 	completeAbort  = kmsg.TransactionStateCompleteAbort
 )
 
-// lastClientEpoch is the highest epoch that a producer gets. The one above is reserved for the
-// markers that fence it.
+// lastClientEpoch is the highest epoch that a producer gets. The next epoch is reserved for the transaction
+// markers that fence that producer.
 const lastClientEpoch = math.MaxInt16 - 1
 
 // metadata is the stored state of a transactional id.
@@ -37,8 +37,8 @@ type metadata struct {
 	updateMs   int64
 	version    int16 // the version of the client's transaction protocol
 	// bumpedBy is the producer whose InitProducerId caused this state, or nil. It lets a new coordinator recognize
-	// a retry of that request. Kafka does not store it, and so fences a producer whose retry reaches another
-	// coordinator.
+	// a retry of that request. Kafka does not store this field, and so fences a producer whose retry reaches
+	// another coordinator.
 	bumpedBy *Producer
 }
 
@@ -87,7 +87,7 @@ func AppendPartitions(dst []Partition, topic string, indexes []int32) []Partitio
 	return dst
 }
 
-// ByTopic groups sorted partitions as Kafka's messages do.
+// ByTopic yields each topic with its partition indexes. partitions must be sorted.
 func ByTopic(partitions []Partition) iter.Seq2[string, []int32] {
 	return func(yield func(string, []int32) bool) {
 		var indexes []int32
@@ -132,7 +132,7 @@ func (m *metadata) encode(level int16) []byte {
 
 var errUnknownVersion = errors.New("unknown record version")
 
-// decode reads a record. The metadata of a tombstone is nil.
+// decode parses a record of __transaction_state. m is nil for a tombstone.
 func decode(key, value []byte) (id string, m *metadata, err error) {
 	if len(key) >= 2 && binary.BigEndian.Uint16(key) > 0 || len(value) >= 2 && binary.BigEndian.Uint16(value) > 1 {
 		return "", nil, errUnknownVersion

@@ -62,7 +62,7 @@ func (c Expired) apply(s *Shard, _ Ticket) {
 	switch {
 	case s.now.Mono < e.deadline:
 		s.setTimer(e)
-	case e.prepared(): // a prepared id has a deadline only if the append after its markers failed
+	case e.prepared(): // a prepared transaction has a deadline only if appending its completion record failed
 		s.complete(e)
 	case e.state == ongoing:
 		m, timedOut := s.fence(e), TimedOut{ID: e.id, Producer: e.producer, TimeoutMs: e.timeoutMs}

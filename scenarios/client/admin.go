@@ -100,8 +100,8 @@ func (e *Env) describe(t *task.T, conn *Conn, topic string) (id [16]byte, partit
 	return id, 0, false
 }
 
-// Churner creates, grows, describes and deletes topics, with a few names reserved for it. The history of each
-// name must be linearizable.
+// Churner is a client that creates, grows, describes and deletes the topics in Names, which no other client
+// uses. The operations on each topic name must be linearizable.
 type Churner struct {
 	Env
 	Names []string
@@ -259,8 +259,8 @@ func (c *Trimmer) Run(t *task.T) {
 	}
 }
 
-// trim deletes a partition's records below the offset before. If before is -1, it picks a random offset in the
-// first half of the log.
+// trim deletes a partition's records whose offset is less than the argument "before". If that is -1, trim
+// picks a random offset in the first half of the log.
 func (c *Trimmer) trim(t *task.T, conn *Conn, topic *Topic, index int32, before int64) error {
 	start, end, err := Bounds(t, &c.Env, conn, topic, index)
 	if err != nil || start < 0 || end == start {

@@ -71,8 +71,8 @@ func Encode(s BatchSpec, records []Record) []byte {
 	return encode(s, records, func(body []byte) []byte { return compress(s.Codec, body) })
 }
 
-// EncodeDamaged is like Encode, but passes the records through damage, before or after compression. The CRC is
-// valid.
+// EncodeDamaged is like Encode, but passes the encoded records through the function "damage": after
+// compression if compressed is true, and otherwise before it. The batch's CRC is valid.
 func EncodeDamaged(s BatchSpec, records []Record, compressed bool, damage func([]byte) []byte) []byte {
 	return encode(s, records, func(body []byte) []byte {
 		if compressed {
@@ -110,7 +110,7 @@ func encode(s BatchSpec, records []Record, pack func([]byte) []byte) []byte {
 	return b
 }
 
-// Seal writes the CRC of a batch that was changed.
+// Seal recomputes the CRC in batch b. Call it after changing the batch's bytes.
 func Seal(b []byte) {
 	binary.BigEndian.PutUint32(b[17:], crc32.Checksum(b[21:], castagnoli))
 }
@@ -137,7 +137,7 @@ func appendField(to, v []byte) []byte {
 	return append(binary.AppendVarint(to, int64(len(v))), v...)
 }
 
-// Creating a compressor costs far more than compressing a small batch.
+// Compressors are reused, because creating one costs far more than compressing a small batch.
 var (
 	gzipWriters = sync.Pool{New: func() any { return gzip.NewWriter(nil) }}
 	zstdEncoder = sync.OnceValues(func() (*zstd.Encoder, error) {

@@ -38,7 +38,7 @@ type sentRequest struct {
 	req  kmsg.Request
 }
 
-// Dial connects.
+// Dial connects to the broker at addr. id is the client ID to send in request headers.
 func Dial(t *task.T, n net.Network, addr, id string, until clock.Instant) (*Conn, error) {
 	c, err := n.Dial(t, addr, until)
 	if err != nil {
@@ -68,7 +68,7 @@ func (c *Conn) Send(t *task.T, req kmsg.Request, until clock.Instant) error {
 	return c.Raw(t, c.out, until)
 }
 
-// Raw writes bytes as they are.
+// Raw writes b to the connection without adding a size or header.
 func (c *Conn) Raw(t *task.T, b []byte, until clock.Instant) error {
 	return c.c.Write(t, []net.Part{{Bytes: b}}, until)
 }
@@ -81,8 +81,8 @@ func expectsResponse(req kmsg.Request) bool {
 // Pending is the number of responses that have not been received.
 func (c *Conn) Pending() int { return len(c.sent) }
 
-// Receive reads the next response. Any error but a clean timeout leaves the connection
-// useless.
+// Receive reads the next response, and returns it with its request. After any error other than a timeout, the
+// connection is unusable.
 func (c *Conn) Receive(t *task.T, until clock.Instant) (kmsg.Request, kmsg.Response, error) {
 	if len(c.sent) == 0 {
 		return nil, nil, errors.New("client: no request is pending")
@@ -105,7 +105,8 @@ func (c *Conn) Receive(t *task.T, until clock.Instant) (kmsg.Request, kmsg.Respo
 	return next.req, resp, err
 }
 
-// Decode reads a response's body, with the tags of its header.
+// Decode parses the response to req. body starts after the correlation ID, so it includes the header's tagged
+// fields.
 func Decode(req kmsg.Request, body []byte) (kmsg.Response, error) {
 	resp := req.ResponseKind()
 	if resp.IsFlexible() && req.Key() != int16(kmsg.ApiVersions) {

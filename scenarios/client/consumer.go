@@ -22,7 +22,7 @@ type Consumer struct {
 	MaxWait  time.Duration
 	MinBytes int32
 	MaxBytes int32 // per partition
-	SeekOdds int   // one poll in SeekOdds seeks first; 0 for never
+	SeekOdds int   // each poll is preceded by a seek with probability 1/SeekOdds; 0 means never
 	Polls    int   // the number of polls left
 	Think    time.Duration
 	// ToEnd makes the consumer read each partition from its log start, and stop once it has reached both the high
@@ -44,8 +44,8 @@ type position struct {
 	log         int
 	next        int64
 	seek        bool
-	sent        int64 // the offset the session knows, -1 for none
-	unset       bool  // next must be looked up with ListOffsets
+	sent        int64 // the fetch offset last sent in this fetch session, or -1
+	unset       bool  // the next offset to read is unknown, and must be looked up with ListOffsets
 	read        bool  // a response has arrived
 	high        int64 // the high watermark in the last response
 	fetchOffset int64 // the fetch offset of the request in flight
@@ -253,8 +253,9 @@ func (c *Consumer) handleResponse(t *task.T, src *source, resp *kmsg.FetchRespon
 	return nil
 }
 
-// checkProgress checks I29. If a response has no bytes, no partition without an error may have records to
-// read. A response with bytes must contain at least one whole batch, whatever the size limits.
+// checkProgress checks that a fetch makes progress (invariant I29). A response without record bytes is correct
+// only if every partition has an error or nothing to read. Any other response must contain at least one whole
+// batch, whatever the size limits.
 func (c *Consumer) checkProgress(src *source, resp *kmsg.FetchResponse) {
 	bytes, whole := 0, false
 	for _, topic := range resp.Topics {
@@ -359,7 +360,8 @@ func (c *Consumer) handlePartition(t *task.T, src *source, p *position, r *kmsg.
 	return nil
 }
 
-// Seen decodes the records of a Fetch response that are at or above an offset.
+// Seen decodes the record batches b of a Fetch response, and returns the records with offset >= from. If b is
+// invalid, the second result gives the reason.
 func Seen(b []byte, from int64) (out []history.Seen, why string) {
 	out, _, _, why = seenFrom(b, from)
 	return out, why
@@ -390,8 +392,8 @@ func seenFrom(b []byte, from int64) (out []history.Seen, next int64, epoch int32
 	return out, next, epoch, why
 }
 
-// outOfRange verifies an OFFSET_OUT_OF_RANGE error. The position must be outside the log's bounds, unless they
-// have moved since.
+// outOfRange checks that an OFFSET_OUT_OF_RANGE error was justified. The fetch offset must be outside the
+// log's current bounds, unless they have moved since the fetch.
 func (c *Consumer) outOfRange(t *task.T, src *source, p *position) error {
 	asked, from := c.invoked, p.fetchOffset
 	start, end, err := Bounds(t, &c.Env, src.conn, p.topic, p.index)

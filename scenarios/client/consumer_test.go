@@ -18,7 +18,7 @@ func TestAnOldLeaderRespondsAsAFollowerInTheNextEpoch(t *testing.T) {
 	if c.request(old); p.ledIn != 4 || c.epochOf(p) != 4 {
 		t.Errorf("who is asked leads in epoch 4: %+v", p)
 	}
-	old.sessionID, old.epoch = 7, 1 // the next request names what has changed
+	old.sessionID, old.epoch = 7, 1 // makes the next fetch incremental
 	routes.brokers = routes.brokers[1:]
 	if req := c.request(old); p.ledIn != 4 || c.epochOf(p) != 4 || len(req.Topics) != 0 {
 		t.Errorf("the session has it, and the same one leads, though the controller has fenced it: %+v, %+v", p, req.Topics)

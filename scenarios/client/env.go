@@ -28,7 +28,7 @@ type Topic struct {
 	MinInsync int
 	// Unclean is unclean.leader.election.enable.
 	Unclean bool
-	// Keys, if not 0, is how many different keys producers use. Every record has one then.
+	// Keys, if not 0, is how many different keys producers use, and means that every record has a key.
 	Keys int
 }
 
@@ -102,9 +102,9 @@ func (e *Env) dial(t *task.T) *Conn {
 	return nil
 }
 
-// definite reports whether a Produce error code proves that nothing was appended. waits says that the broker
-// holds the request after the append, as for acks=all. A not-leader or unknown-topic error then proves
-// nothing, because a broker that stops leading also fails the requests that it holds.
+// definite reports whether a Produce error code proves that nothing was appended. The argument "waits" is true
+// if the broker delays its response after the append, as for acks=all. A not-leader or unknown-topic error
+// then proves nothing, because a broker that stops leading also fails the delayed requests.
 func definite(code int16, waits bool) bool {
 	switch kerr.ErrorForCode(code) {
 	case kerr.NotLeaderForPartition, kerr.UnknownTopicOrPartition, kerr.UnknownTopicID:

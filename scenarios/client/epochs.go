@@ -69,7 +69,7 @@ func (c *Consumer) queryEpochs(t *task.T, src *source, p *position, losses int, 
 type epochResponse struct {
 	store.EpochEnd
 	cuts int
-	// judged is set once TakeEpochEnds has returned it.
+	// judged is set once TakeEpochEnds has returned this response.
 	judged bool
 }
 
@@ -113,8 +113,8 @@ func (r *Recorder) TakeEpochEnds(partition int) (ends []store.EpochEnd) {
 	return ends
 }
 
-// outdated reports whether a data loss after response a may have removed the batch that determined the epoch's
-// end offset.
+// outdated reports whether a data loss after the given response may have removed the batch that determined the
+// epoch's end offset.
 func (r *Recorder) outdated(partition int, a epochResponse) bool {
 	return a.cuts < 0 || slices.ContainsFunc(r.h.Cuts[a.cuts:], func(c history.Cut) bool {
 		return c.Partition == partition && (c.Offset < a.End || c.Offset == a.End && a.Closed)

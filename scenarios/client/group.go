@@ -26,14 +26,14 @@ type Member struct {
 	Topics         []*Topic
 	SessionTimeout time.Duration
 	Commits        int // the number of commits left
-	LeaveOdds      int // after one commit in LeaveOdds, the member leaves or lets its session expire
+	LeaveOdds      int // after each commit, with probability 1/LeaveOdds, the member leaves or lets its session expire
 
 	conn       *Conn
 	memberID   string
 	generation int32
 	highest    joined // the highest generation seen
 	moved      bool   // the coordinator is another broker
-	era        era    // the era in which it joined
+	era        era    // the group's era when the member sent its JoinGroup
 	owned      []owned
 }
 
@@ -165,7 +165,8 @@ func (m *Member) join(t *task.T) ([]kmsg.JoinGroupResponseMember, error) {
 		return nil, nil
 	}
 	m.memberID, m.generation = r.MemberID, r.Generation
-	// A replaced coordinator repeats its last generation until it learns of its successor. It can commit nothing.
+	// Generations must not decrease. A replaced coordinator is exempt: it repeats its last generation until it
+	// learns of its successor, but cannot commit any offsets.
 	if m.Rec.Count(checker.Generations, 1); m.generation < m.highest.generation && m.Rec.coordinates(m.Group, m.conn.addr) {
 		m.Rec.unlessGroupLost(m.Group, m.highest.asked, checker.GenerationsIncrease, "member %s joined generation %d after generation %d", m.Name, m.generation, m.highest.generation)
 	}
@@ -323,10 +324,10 @@ func (r *Recorder) generation(group string, g joined) {
 	if r.joined == nil {
 		r.joined = make(map[string]joined)
 	}
-	r.joined[group] = g // not the largest: an empty group may be removed, which resets its generation
+	r.joined[group] = g // keep the latest, not the largest: an empty group may be removed, which resets its generation
 }
 
-// newestGeneration returns the generation that any member received last.
+// newestGeneration returns the generation most recently received by any member of the group.
 func (r *Recorder) newestGeneration(group string) joined {
 	r.mu.Lock()
 	defer r.mu.Unlock()

@@ -52,8 +52,8 @@ func (r *Recorder) failUnless(e excusable, invariant, where, format string, args
 	r.excusable = append(r.excusable, e)
 }
 
-// Unless reports a violation, unless it turns out that a permitted data loss truncated the log to an offset
-// less than below.
+// Unless reports a violation of the invariant. The violation is dropped if, by the end of the run, the log has
+// had a permitted data loss with history.Cut.Offset < below.
 func (r *Recorder) Unless(log int, below int64, invariant, format string, args ...any) {
 	r.unlessCut(log, func(c history.Cut) bool { return c.Offset < below }, invariant, format, args...)
 }
@@ -69,7 +69,7 @@ func (r *Recorder) unlessCut(log int, excuses func(history.Cut) bool, invariant,
 }
 
 // unlessGroupLost reports a violation, unless it turns out that the group's __consumer_offsets partition lost
-// records between the event number since and now.
+// records between the stamp "since" and this call.
 func (r *Recorder) unlessGroupLost(group string, since history.Stamp, invariant, format string, args ...any) {
 	now := r.Stamp()
 	excused := func() bool { return r.lossesOfGroup(group).Between(int64(since), int64(now)) }

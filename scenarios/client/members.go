@@ -25,8 +25,8 @@ type quorumMember struct {
 	dir [16]byte
 }
 
-// changeVoters adds or removes one voter. It first removes a voter whose directory was replaced. Otherwise it
-// adds a non-voter or, with Shrink, removes any voter.
+// changeVoters adds or removes one voter. If a voter's metadata directory was replaced, it removes that voter.
+// Otherwise it adds a non-voter or, if o.Shrink is set, may remove a healthy voter.
 func (o *Operator) changeVoters(t *task.T, conn *Conn) error {
 	voters, observers, err := o.describeQuorum(t, conn)
 	if err != nil || len(voters) == 0 {
@@ -42,7 +42,7 @@ func (o *Operator) changeVoters(t *task.T, conn *Conn) error {
 			continue
 		}
 		if id, ok := o.Voters[at].Directory(); !ok || id != m.dir {
-			continue // a directory that was replaced; the leader has not forgotten it
+			continue // the leader still lists this directory, but it has been replaced
 		}
 		if i := slices.IndexFunc(voters, func(v quorumMember) bool { return v.id == m.id }); i >= 0 {
 			gone = append(gone, voters[i])
@@ -96,7 +96,8 @@ func (o *Operator) removeVoter(t *task.T, conn *Conn, m quorumMember) error {
 	return err
 }
 
-// reportVoterChange reports the result of a voter change that is acknowledged only once committed.
+// reportVoterChange passes the result of a voter change to o.Did and, on success, to o.Voted. The request must
+// be one that is acknowledged only once committed. votes is true if m was added, and false if it was removed.
 func (o *Operator) reportVoterChange(what string, code int16, m quorumMember, votes bool) {
 	o.did(what, code)
 	if code == 0 && o.Voted != nil {
@@ -125,7 +126,7 @@ func (o *Operator) addVoter(t *task.T, conn *Conn, c Candidate, dir [16]byte) er
 	return nil
 }
 
-// Feature is a feature whose level the operator may set from Min to Max.
+// Feature is a feature that the Operator may set to any level in [Min, Max].
 type Feature struct {
 	Name     string
 	Min, Max int16
@@ -162,10 +163,11 @@ func (o *Operator) changeFeature(t *task.T, conn *Conn) error {
 	return nil
 }
 
-// unregistrationLevel is metadata.version 4.4-IV2. No other feature has a level this high.
+// unregistrationLevel is metadata.version 4.4-IV2, which UnregisterController requires. No other feature has a
+// level this high.
 const unregistrationLevel = 33
 
-// unregisterController removes a random registration. A running controller then registers again.
+// unregisterController unregisters a random controller. If that controller is running, it registers again.
 func (o *Operator) unregisterController(t *task.T, conn *Conn) error {
 	resp, err := conn.Call(t, &kmsg.UnregisterControllerRequest{ControllerID: 1 + o.Rand.Int32N(3)}, o.deadline(t))
 	if err == nil {

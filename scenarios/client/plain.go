@@ -19,10 +19,10 @@ type Plain struct {
 	Within time.Duration
 }
 
-// Open connects; it tries until the broker answers.
+// Open connects to a broker. It retries until it succeeds or the task stops.
 func Open(t *task.T, e *Env) *Plain { return &Plain{Env: e, Conn: e.dial(t)} }
 
-// OpenAt connects to one of several brokers; it tries until that answers or the task stops.
+// OpenAt is like Open, but connects to the broker at addr.
 func OpenAt(t *task.T, e *Env, addr string) *Plain {
 	for !t.Stopping() {
 		if c, err := Dial(t, e.Net, addr, e.Name, e.deadline(t)); err == nil {
@@ -101,8 +101,8 @@ type Fetched struct {
 	Preferred     int32 // the preferred read replica, or -1
 	HighWatermark int64
 	LogStart      int64
-	// DivergingEpoch and DivergingEnd are the last epoch shared with the broker's log and its end offset, or -1 if
-	// the logs do not diverge.
+	// DivergingEpoch is the last leader epoch that the fetcher's and the broker's logs share, and DivergingEnd is
+	// that epoch's end offset. Both are -1 if the logs do not diverge.
 	DivergingEpoch int32
 	DivergingEnd   int64
 	Batches        []logfile.Batch
@@ -123,7 +123,7 @@ func (p *Plain) FetchAs(t *task.T, topic *Topic, index int32, offset int64, curr
 	return p.fetched(t, req)
 }
 
-// Fetch asks for one partition from an offset, in the leader epoch (-1 for none).
+// Fetch fetches one partition, starting at offset. epoch is the current leader epoch to send, or -1 for none.
 func (p *Plain) Fetch(t *task.T, topic *Topic, index int32, version int16, offset int64, epoch int32) (Fetched, error) {
 	return p.fetch(t, topic, index, version, offset, epoch, 0)
 }
@@ -182,7 +182,7 @@ func (p *Plain) fetched(t *task.T, req *kmsg.FetchRequest) (Fetched, error) {
 	return out, nil
 }
 
-// Delete deletes a topic and returns the code.
+// Delete deletes a topic and returns the response's error code.
 func (p *Plain) Delete(t *task.T, topic string) (int16, error) {
 	req := kmsg.NewPtrDeleteTopicsRequest()
 	req.Version, req.TimeoutMillis = 5, int32(p.RequestTimeout.Milliseconds())

@@ -26,9 +26,9 @@ type Producer struct {
 	Idempotent bool
 	Codec      Codec
 	Budget     int // the number of batches left to send
-	MaxRecords int // in a batch
-	MaxValue   int // bytes
-	Depth      int // requests in flight
+	MaxRecords int // the most records in a batch
+	MaxValue   int // the most padding bytes in a record
+	Depth      int // the most requests in flight on a connection
 
 	conns   []*brokerConn
 	pid     int64
@@ -37,7 +37,7 @@ type Producer struct {
 	targets []*target
 }
 
-// target is one partition of the producer.
+// target is the producer's state for one partition.
 type target struct {
 	topic    *Topic
 	index    int32
@@ -53,7 +53,7 @@ type target struct {
 	ackedBy string
 }
 
-// outgoing is one batch until its outcome is known.
+// outgoing is a batch whose outcome is not known yet.
 type outgoing struct {
 	to       *target
 	bytes    []byte
@@ -264,9 +264,9 @@ func (p *Producer) newBatch(t *task.T, to *target) *outgoing {
 	return o
 }
 
-// record returns a unique record. The client id, a serial number and random padding go in the value, or in the
-// key if the value is null. If keys is positive, the key is one of that many, and a tombstone carries its id
-// in a header.
+// record returns a record with a unique id, which consists of the client id and a serial number. The id is in
+// the value, followed by at most "room" bytes of padding, or in the key if the value is null. If keys is
+// positive, the key is instead drawn from that many fixed keys, and a tombstone carries the id in a header.
 func (p *Producer) record(t *task.T, room, keys int) Record {
 	p.serial++
 	id := binary.BigEndian.AppendUint64(nil, uint64(p.ID)<<48|p.serial)
@@ -386,7 +386,7 @@ func (p *Producer) outcome(t *task.T, l *brokerConn, o *outgoing, code int16, ba
 	case !p.Idempotent:
 		o.to.remove(o)
 	case code == kerr.DuplicateSequenceNumber.Code:
-		// The broker remembers five batches, and no more are ever in flight.
+		// This is a violation: the broker must remember the last five batches, and no more are ever in flight.
 		p.Rec.Failf(checker.ProducerStateMatchesLog, PartitionName(history.Partition{Topic: o.to.topic.Name, Index: o.to.index}),
 			"client %d: the retry of sequence %d of producer %d, one of its last five batches, did not get its original offset", p.ID, o.sequence(), p.pid)
 		o.to.remove(o)
@@ -436,10 +436,10 @@ func (to *target) full() bool { return len(to.queue) > 0 && to.batches-to.queue[
 
 func (o *outgoing) sequence() int32 { return int32(binary.BigEndian.Uint32(o.bytes[53:])) }
 
-// renew gets a new producer id after the broker has lost this producer's state. Whether that was permitted is
-// checked at the end of the run.
+// renew gets a new producer id after the broker has lost this producer's state. Whether that loss was
+// permitted is checked at the end of the run.
 func (p *Producer) renew(t *task.T, l *brokerConn) {
-	// A new producer id forgets every open batch: their outcome stays unknown.
+	// Pending batches cannot be retried under a new producer id, so their outcomes stay unknown.
 	for _, to := range p.targets {
 		to.drop()
 	}

@@ -50,7 +50,8 @@ func TestAnOutOfOrderErrorInspectsTheBrokersLog(t *testing.T) {
 	}
 }
 
-// A replaced leader cannot know what its successor acknowledged.
+// A replaced leader may reject a batch as out of order, because it cannot know what its successor
+// acknowledged.
 func TestAReplacedLeaderMayRejectASequence(t *testing.T) {
 	for _, c := range []struct {
 		by, leader string

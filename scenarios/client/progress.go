@@ -6,7 +6,8 @@ import (
 	"seedlog/checker/history"
 )
 
-// Request is a finished request about a partition, or about a group or transactional id.
+// Request describes a finished request for Env.OnRequest. The request concerns a partition, a group or a
+// transactional id.
 type Request struct {
 	Key                     kmsg.Key
 	Topic, Partition, Group string

@@ -19,7 +19,7 @@ type Recorder struct {
 	topics      []linear.TopicOp
 	offsets     []linear.OffsetOp
 	verdict     checker.Verdict
-	tally       checker.Tally // kept separately, because Take may return verdict several times
+	tally       checker.Tally // not part of the verdict field, which Take may return several times
 	ops         int
 	owners      map[string]string // the owner of each partition in each generation
 	assignments map[string][]byte // the assignments that group leaders sent, by generation and member
@@ -45,12 +45,14 @@ type Recorder struct {
 	OffsetsSynced bool
 	// Coordinates, if set, reports whether the committed metadata makes the broker at addr a group's coordinator.
 	Coordinates func(group, addr string) bool
-	// GroupLosses, if set, returns the permitted losses of a group's log. It must not call the recorder.
+	// GroupLosses, if set, returns the permitted data losses of the __consumer_offsets partition that stores a
+	// group. It must not call the recorder.
 	GroupLosses func(group string) checker.Losses
-	// GroupCut, if set, reports whether a permitted loss took a group's newer records after compaction had removed older ones.
+	// GroupCut, if set, reports whether a permitted data loss removed a group's newer records from
+	// __consumer_offsets after compaction had already removed its older ones.
 	GroupCut func(group string) bool
-	// OnTold, if set, is called when a response shows offsets as committed. It returns the role of the responding
-	// broker, and may call the recorder.
+	// OnTold, if set, is called when a Produce or Fetch response shows that records are below the high watermark.
+	// It returns the role of the responding broker, and may call the recorder.
 	OnTold func(Told) Teller
 	// OnPoll, if set, is called for every completed poll, before OnTold.
 	OnPoll func(p history.Poll)
@@ -58,17 +60,16 @@ type Recorder struct {
 	Holds func(log int, digest uint64, addr string) history.Held
 	// OnlyRemote, if set, reports whether the broker at addr has an offset only in the object store.
 	OnlyRemote func(partition, addr string, offset int64) bool
-	// CompactedPast, if set, reports whether compaction has removed all records of a partition in
-	// [from, to), and has gone on beyond them.
+	// CompactedPast, if set, reports whether compaction has removed all records of a partition in the offset range
+	// [from, to), and has also processed later offsets.
 	CompactedPast func(partition string, from, to int64) bool
-	// Leads, if set, reports whether the broker at an address began the newest leader epoch of
-	// a log.
+	// Leads, if set, reports whether the broker at addr is the leader in the log's newest leader epoch.
 	Leads func(log int, addr string) bool
 	// LedIn, if set, returns the newest epoch in which the given broker had become a log's leader before the given
 	// event number, or -1 if there is none.
 	LedIn func(log int, addr string, asked history.Stamp) int32
-	// Reelected, if set, reports whether the broker at an address has begun a leader epoch after the
-	// given one, at or below an offset.
+	// Reelected, if set, reports whether the broker at addr has led the log in an epoch that is greater than the
+	// argument "after" and that starts at or below offset.
 	Reelected func(log int, addr string, after int32, offset int64) bool
 }
 
@@ -85,7 +86,8 @@ const (
 	Stranded
 )
 
-// Told describes a response that showed all offsets of a log below Below as committed.
+// Told describes a response which showed a client that all of a log's records with offset < Below are
+// committed.
 type Told struct {
 	Log   int
 	Below int64
@@ -132,7 +134,7 @@ func (r *Recorder) Send(s history.Send) int {
 	return len(r.h.Sends) - 1
 }
 
-// Settle notes the outcome of a send, and the address of the broker that answered.
+// Settle records the outcome of send i. The argument "by" is the address of the broker that responded.
 func (r *Recorder) Settle(i int, o history.Outcome, offset int64, synced bool, by string) {
 	if s := r.settle(i, o, offset, synced, by); o == history.OK && offset >= 0 && !s.Alone && r.OnTold != nil {
 		r.OnTold(Told{Log: s.Partition, Below: offset + 1, Asked: s.Invoke, Epoch: -1, By: by})
@@ -152,8 +154,9 @@ func (r *Recorder) settle(i int, o history.Outcome, offset int64, synced bool, b
 	return *s
 }
 
-// ledIn returns the newest epoch that the broker at the address by had led when send i was invoked, or -1 if
-// unknown. reelected reports whether that broker may have appended at offset in a later epoch.
+// ledIn returns the newest epoch in which a broker had been leader when send i was invoked, or -1 if unknown.
+// The argument "by" is that broker's address. reelected reports whether it may have appended at offset in a
+// later epoch.
 func (r *Recorder) ledIn(i int, by string, offset int64) (epoch int32, reelected bool) {
 	r.mu.Lock()
 	s := r.h.Sends[i]
@@ -165,8 +168,9 @@ func (r *Recorder) ledIn(i int, by string, offset int64) (epoch int32, reelected
 	return epoch, r.Reelected != nil && r.Reelected(s.Partition, by, epoch, offset)
 }
 
-// Disowned records that a send was rejected as out of order although all earlier ones were acknowledged. why
-// holds what is known about the broker.
+// Disowned records that send i was rejected as out of order although all earlier ones were acknowledged. It
+// copies the fields Restarted, Deposed, Bereft and Held, which describe the rejecting broker, from its second
+// argument.
 func (r *Recorder) Disowned(i int, why history.Send) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -175,7 +179,7 @@ func (r *Recorder) Disowned(i int, why history.Send) {
 	s.Disowned, s.Restarted, s.Deposed, s.Bereft, s.Held, s.Return = true, why.Restarted, why.Deposed, why.Bereft, why.Held, r.stamp
 }
 
-// leads reports whether the broker at addr is a log's newest leader. Without Leads it returns true.
+// leads reports whether the broker at addr is a log's newest leader. It returns true if r.Leads is nil.
 func (r *Recorder) leads(log int, addr string) bool { return r.Leads == nil || r.Leads(log, addr) }
 
 func (r *Recorder) coordinates(group, addr string) bool {
@@ -267,8 +271,8 @@ func (r *Recorder) Losses(log int) (n int) {
 	return n
 }
 
-// load records that the broker at an address rebuilt a partition's producer state from its log. An empty log
-// name stands for the broker's start.
+// load records that a broker rebuilt a partition's producer state from its log or, if log is "", that the
+// broker started. The field "by" is the broker's address.
 type load struct{ by, log string }
 
 // Boot notes that the broker at an address was started.
@@ -294,23 +298,24 @@ func (r *Recorder) Loads() int {
 	return len(r.loads)
 }
 
-// Loaded reports whether the broker at the address by has rebuilt a log's producer state after the point
-// since, which is an earlier result of Loads. A broker that starts without the log does not count, because it
-// learns the producers batch by batch as it replicates.
+// Loaded reports whether the broker with the given address has rebuilt a log's producer state since an earlier
+// call of Loads, whose result is the last argument. A broker that starts without the log does not count,
+// because it learns the producers batch by batch as it replicates.
 func (r *Recorder) Loaded(log int, by string, since int) bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	return r.Unwatched && len(r.loads) > since || slices.Contains(r.loads[since:], load{by, PartitionName(r.h.Partitions[log])})
 }
 
-// started reports whether a broker has started after the point since, which is an earlier result of Loads.
+// started reports whether the broker with the given address has started since an earlier call of Loads, whose
+// result is the last argument.
 func (r *Recorder) started(by string, since int) bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	return slices.Contains(r.loads[since:], load{by: by})
 }
 
-// Boots is how often the broker was started.
+// Boots returns the number of broker starts so far.
 func (r *Recorder) Boots() int {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -430,8 +435,8 @@ func (r *Recorder) Note(client int, format string, args ...any) {
 	r.notes[client] = fmt.Sprintf(format, args...)
 }
 
-// producerID checks that no producer id is assigned twice. This is part of I31, because id blocks are recorded
-// in the metadata.
+// producerID checks that no producer id is assigned twice. Blocks of ids are allocated in the metadata log, so
+// a duplicate counts as a violation of the metadata invariant I31.
 func (r *Recorder) producerID(client int, id int64) {
 	r.mu.Lock()
 	defer r.mu.Unlock()

@@ -57,7 +57,7 @@ func (e *Env) anyBroker() string {
 
 func routeKey(topic *Topic, index int32) string { return topic.Name + "-" + strconv.Itoa(int(index)) }
 
-// addrOf is where a broker listens, or "".
+// addrOf returns a broker's address, or "" if it is unknown.
 func (r *Routes) addrOf(id int32) string {
 	for _, b := range r.brokers {
 		if b.id == id {
@@ -106,7 +106,8 @@ func (e *Env) Outdated() {
 	}
 }
 
-// hint applies the current leader that an error response names.
+// hint updates a partition's cached leader from the leader id and epoch in an error response, if that epoch is
+// newer.
 func (r *Routes) hint(topic *Topic, index, id, epoch int32) {
 	if id < 0 || epoch < 0 {
 		return
@@ -117,7 +118,7 @@ func (r *Routes) hint(topic *Topic, index, id, epoch int32) {
 	}
 }
 
-// refresh asks a broker for the metadata, once.
+// refresh updates e.Routes with one Metadata request. It does not retry.
 func (e *Env) refresh(t *task.T) {
 	r := e.Routes
 	if now := t.Now(); r.asked != 0 && now < r.asked.Add(minRefreshInterval) {

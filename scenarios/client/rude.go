@@ -11,8 +11,8 @@ import (
 )
 
 // Rude is a misbehaving client. It sends random bytes, truncated frames, wrong lengths, and unknown or
-// malformed requests. It also sends one byte at a time, or never reads its responses. None of this may affect
-// the history: the broker must close these connections and keep serving other clients.
+// malformed requests. It also sends one byte at a time, or never reads its responses. The broker must keep
+// serving other clients, whose results must not be affected.
 type Rude struct {
 	Env
 	Topics []*Topic
@@ -85,8 +85,8 @@ func (r *Rude) write(t *task.T, conn *Conn, b []byte) error {
 	return conn.Raw(t, b, r.deadline(t))
 }
 
-// HalfFrame returns the start of a Produce frame. Its declared size is at most n bytes, and exceeds a
-// connection's own buffer.
+// HalfFrame returns the start of a Produce frame. Its declared size is at most n bytes, but too large for the
+// broker's per-connection read buffer.
 func HalfFrame(rng *rand.Rand, n int) []byte {
 	const room = 8 << 10
 	size := room + rng.IntN(n-room)

@@ -83,8 +83,8 @@ func (c *Consumer) choose(t *task.T) *source {
 	return ready[c.Rand.IntN(len(ready))].from
 }
 
-// move assigns a position to another source, or to none. If it stayed with its old source, that broker's
-// responses would be mistaken for the leader's.
+// move assigns p to the given source, which may be nil. If p stayed with its old source after a leader change,
+// that broker's responses would be mistaken for the leader's.
 func (c *Consumer) move(p *position, to *source) {
 	if p.from == to {
 		return
@@ -95,7 +95,7 @@ func (c *Consumer) move(p *position, to *source) {
 	p.from, p.sent, p.sessionHigh, p.requested = to, -1, -1, false
 }
 
-// addForgotten lists the partitions that have left the session in the request's forgotten topics.
+// addForgotten adds the partitions of s.left to req.ForgottenTopics.
 func (s *source) addForgotten(req *kmsg.FetchRequest) {
 	for _, p := range s.left {
 		if p.from == s {
@@ -124,7 +124,8 @@ func (c *Consumer) dropPreferred(src *source) {
 	}
 }
 
-// leads reports whether the source is the position's leader.
+// leads reports whether p is fetched from src as the partition's leader, rather than as a preferred read
+// replica.
 func (c *Consumer) leads(src *source, p *position) bool { return p.preferred == "" && p.from == src }
 
 // preferredTTL is how long a consumer uses a preferred read replica.
@@ -154,7 +155,8 @@ func (c *Consumer) epochOf(p *position) int32 {
 	return p.epoch
 }
 
-// validate asks a new leader where the epoch of the last batch that was read ends (KIP-320).
+// validate detects log truncation after a leader change (KIP-320). It asks the new leader for the end offset
+// of p.lastEpoch, the epoch of the last batch read.
 func (c *Consumer) validate(t *task.T, src *source, p *position) error {
 	if c.Routes == nil || p.unset || p.lastEpoch < 0 || !c.leads(src, p) {
 		return nil
@@ -193,8 +195,8 @@ func (c *Consumer) validate(t *task.T, src *source, p *position) error {
 	return nil
 }
 
-// truncated rewinds to the offset at which the leader's log diverges. That is a violation unless a permitted
-// loss removed the records that were read.
+// truncated rewinds p to the given offset, at which the leader's log diverges. If the consumer had read past
+// that offset, it reports a violation, unless a permitted data loss removed those records.
 func (c *Consumer) truncated(p *position, end int64) {
 	if end < p.next {
 		c.Rec.Unless(p.log, p.next, checker.ReadRecordsStay, "client %d read up to offset %d, but the new leader's log diverges at offset %d", c.ID, p.next, end)

@@ -8,8 +8,8 @@ func (r *Recorder) ExcuseDownload(partition, addr string, offset int64) bool {
 	return r.countRemoteRead(partition, addr, offset) && r.Excuse(checker.RemoteReads, checker.PendingDownload)
 }
 
-// countRemoteRead reports whether the broker has an offset only in the object store. If so, it counts a remote
-// read.
+// countRemoteRead reports whether the broker has an offset only in the object store. If so, it increments the
+// run's checker.RemoteReads statistic.
 func (r *Recorder) countRemoteRead(partition, addr string, offset int64) bool {
 	remote := r.OnlyRemote != nil && r.OnlyRemote(partition, addr, offset)
 	if remote {

@@ -21,7 +21,8 @@ import (
 	"seedlog/sim/timeline"
 )
 
-// The consumers commit in one group, and the transactions in another.
+// Consumers commit their offsets in consumerGroup. Transactional producers use groups whose names start with
+// transactionGroup.
 const (
 	consumerGroup    = "consumers"
 	transactionGroup = "transactions"
@@ -35,7 +36,7 @@ type Apps struct {
 	partitions []libclient.Partition
 	// recreated is a topic that is deleted and created again, or nil.
 	recreated *client.Topic
-	// named counts the names that were given out.
+	// named counts the unique names that Apps.name has returned.
 	named int
 }
 
@@ -43,12 +44,13 @@ type Apps struct {
 type Spec struct {
 	// Events enables a topic with retention, and Table a compacted one. A run needs at least one of them.
 	Events, Table bool
-	// Deleter deletes records of Events. Recreator deletes a topic of its own.
+	// Deleter adds an application that sends DeleteRecords for the topic "events". Recreator adds one that deletes
+	// and recreates a separate topic.
 	Deleter, Recreator                 bool
 	Producers, Transactions, Consumers int
 }
 
-// New creates the topics and draws the applications.
+// New creates the topics and the applications that spec lists, with random settings.
 func New(r *harness.Run, rng *rand.Rand, spec Spec) *Apps {
 	a := &Apps{r: r}
 	a.history = libclient.History{Now: func() time.Duration { return time.Duration(r.World.Now()) }, OnReturn: a.note}
@@ -84,7 +86,8 @@ func New(r *harness.Run, rng *rand.Rand, spec Spec) *Apps {
 	return a
 }
 
-// create creates a topic whose segments roll, and whose tombstones expire, within a run.
+// create creates a topic with the given cleanup.policy. Its limits are low enough that segments roll and
+// tombstones expire during a run.
 func (a *Apps) create(rng *rand.Rand, name, policy string) (partitions []libclient.Partition) {
 	topic := &client.Topic{Name: name, Partitions: 1 + rng.Int32N(2), Replication: 3}
 	for i := range topic.Partitions {
@@ -127,7 +130,7 @@ func (a *Apps) note(op *contract.Op) {
 // Healed marks the end of the faults.
 func (a *Apps) Healed() { a.history.Begin(contract.Op{Kind: contract.Healed}) }
 
-// ReadAll reads every committed offset, and every partition from each of its replicas.
+// ReadAll fetches the groups' committed offsets, and reads every partition from each of its replicas.
 func (a *Apps) ReadAll(t *task.T, env *client.Env) {
 	p := &process{Apps: a, env: *env, library: libclient.Java}
 	partitions := a.partitions

@@ -32,7 +32,7 @@ func (p *process) newClient() *libclient.Client {
 // round waits for the next round, and reports whether it is the last.
 func (p *process) round(t *task.T) (last bool) {
 	p.sleep(t, p.pace/4, 2*p.pace)
-	for last = p.env.Enough(); last && !p.r.Stopping; { // if shrinking has ended the application early, delay its last round until the faults end
+	for last = p.env.Enough(); last && !p.r.Stopping; { // if this application was ended early to shrink a failed run, delay its last round until the faults end
 		p.sleep(t, p.pace, p.pace)
 	}
 	return last
@@ -63,7 +63,8 @@ func (p *process) send(t *task.T, producer *libclient.Producer, last bool) {
 		records := make([]contract.Record, 1+p.rng.IntN(3))
 		for i := range records {
 			if records[i].ID = p.name("r"); to.Topic.Keys > 0 {
-				// The keys change each second, so that no later record hides what happened to an old one.
+				// Use new keys each second. Otherwise later records would supersede every old one, and a wrongly lost record
+				// would look like compaction.
 				records[i].Key = "k" + strconv.Itoa(int(p.history.Now()/time.Second)*2+p.rng.IntN(to.Topic.Keys))
 				records[i].Tombstone = p.oneIn(3)
 			}
@@ -106,7 +107,8 @@ func (p *process) transaction(t *task.T, producer *libclient.Producer, last bool
 	producer.Begin(p.name("t"))
 	p.send(t, producer, last)
 	if to, other := p.anyPartition(), p.anyPartition(); last || p.oneIn(2) {
-		// Another application's open transaction would block the fetch of a shared group's offset.
+		// Use one group per transactional ID. In a shared group, another application's open transaction would block
+		// OffsetFetch.
 		group := transactionGroup + "-" + producer.TransactionalID
 		if producer.SendOffset(t, group, to, int64(p.named)) && other != to {
 			producer.Committed(t, group, other)
@@ -116,7 +118,7 @@ func (p *process) transaction(t *task.T, producer *libclient.Producer, last bool
 		p.sleep(t, p.pace/4, 2*p.pace)
 		p.send(t, producer, false)
 	}
-	if !last && p.oneIn(2) { // late requests matter while a transaction is open
+	if !last && p.oneIn(2) { // keep the transaction open, so that delayed requests can arrive during it
 		p.sleep(t, p.pace, 4*p.pace)
 	}
 	switch {

@@ -17,7 +17,7 @@ func All() []harness.Check {
 		resources{},
 		new(groupSessions),
 		promises{},
-		restores{}, // last: these need a run that has passed
+		restores{}, // this check and the next come last, because they run only if all others have passed
 		new(disaster.Check),
 	}
 }

@@ -5,8 +5,9 @@ import (
 	"seedlog/storage"
 )
 
-// commits compares each high watermark with the other nodes' disks at the moment it is set, before
-// a follower can catch up and hide that it was set too early (I3, I4, I35).
+// commits checks that the other replicas have the records below each new high watermark (I3, I4, I35). It
+// reads their disks at the moment when the watermark rises, before a follower can catch up and hide that it
+// rose too early.
 type commits struct{}
 
 func (commits) Start(r *harness.Run) {

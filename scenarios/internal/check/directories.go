@@ -5,7 +5,7 @@ import (
 	"seedlog/scenarios/internal/harness"
 )
 
-// directories checks I32: the partition directories on the disks are those of the metadata.
+// directories checks that the partition directories on the disks match the partitions in the metadata (I32).
 type directories struct{}
 
 func (directories) Start(*harness.Run) {}

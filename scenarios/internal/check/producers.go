@@ -9,7 +9,7 @@ import (
 	"seedlog/storage"
 )
 
-// forgottenProducers watches the moments at which a log forgets producers (I17).
+// forgottenProducers checks that a log discards its producer state only when it has to (I17).
 type forgottenProducers struct{}
 
 func (forgottenProducers) Start(r *harness.Run) {
@@ -36,7 +36,7 @@ func checkDropped(r *harness.Run, s *harness.Server, f storage.ProducersDropped)
 	if start, ok := r.Monitor.HighestStart(s.Node, name); ok && f.Offset > start {
 		return fmt.Errorf("the follower restarts its log at offset %d, but no replica has deleted the records from offset %d on", f.Offset, start)
 	}
-	// The epoch cache also has the record just below the log start.
+	// The epoch cache also covers the offset just below the log start, so it may supply the unknown f.Epoch.
 	if own := s.Recovery.ParseEpochs(f.Path); f.Epoch < 0 && len(own) > 0 && own[0].Start == f.Offset-1 && s.Recovery.ParseLogs(f.Path).LogEndOffset() >= f.Offset {
 		f.Epoch = own[0].Epoch
 	}

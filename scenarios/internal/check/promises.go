@@ -7,8 +7,8 @@ import (
 	"seedlog/scenarios/internal/promise"
 )
 
-// promises checks acknowledgements and state transitions at the moment they are made, and the
-// times that the documentation promises.
+// promises runs the checks of package promise, which verifies acknowledgements and state transitions as they
+// happen, and of package deadline, which verifies documented time bounds.
 type promises struct{}
 
 func (promises) Start(r *harness.Run) {

@@ -18,7 +18,7 @@ import (
 type resources struct{}
 
 func (resources) Start(r *harness.Run) {
-	// refused is how many calls a read-only disk had refused when each node's process began.
+	// refused holds each disk's count of read-only errors at the start of its node's current process.
 	boots, refused := map[int32]int{}, map[int32]int64{}
 	r.Observe(func(s *harness.Server, e event.Event) {
 		if boots[s.ID] != s.Boots {

@@ -52,7 +52,7 @@ func (restores) Verify(r *harness.Run) {
 	}
 }
 
-// liveRemoteLogs returns the remote logs that have records, of the topics that exist at the end.
+// liveRemoteLogs returns the non-empty remote logs whose topics still exist at the end of the run.
 func liveRemoteLogs(r *harness.Run) (logs []*remote.Log) {
 	for _, key := range r.World.Store.Keys(remote.Root) {
 		if at, kind, ok := remote.ParseKey(key); ok && kind == remote.ManifestKind {
@@ -125,7 +125,7 @@ func (x *restoredNode) restore(t *task.T, rt *sched.Runtime, logs []*remote.Log)
 			LogDirs: x.config.LogDirs, MetadataLogDir: x.config.MetadataLogDir, NodeID: 1, ClusterID: "restored", Voters: quorum.NoVoters, Entropy: rt.Entropy("ids"),
 		},
 	}
-	for _, log := range logs { // nothing may expire while it is read
+	for _, log := range logs { // disable retention, so that no record expires while the logs are read
 		for _, name := range []string{"retention.ms", "retention.bytes"} {
 			unlimited := &meta.ConfigRecord{ResourceType: meta.TopicResource, ResourceName: log.TopicName, Name: name, Value: new("-1")}
 			spec.Format.Records = append(spec.Format.Records, meta.Record{Body: unlimited})
@@ -151,7 +151,8 @@ func (x *restoredNode) restore(t *task.T, rt *sched.Runtime, logs []*remote.Log)
 	return nil
 }
 
-// read compares what a consumer gets with the listed batches.
+// read fetches log's partition from the restored node, and compares the result with the segments that the
+// remote manifest lists.
 func (x *restoredNode) read(t *task.T, log *remote.Log) error {
 	var fetched []logfile.Batch
 	for _, segment := range log.Listed() {

@@ -24,7 +24,8 @@ type groupSessions struct {
 	members  map[memberKey]session
 }
 
-// memberKey names a member at one process, which has its own clock.
+// memberKey identifies a group member as seen by one boot of a server. The boot matters because each process
+// has its own clock.
 type memberKey struct {
 	server        *harness.Server
 	boot          int

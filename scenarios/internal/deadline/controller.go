@@ -8,7 +8,7 @@ import (
 	"seedlog/node/meta"
 )
 
-// pollController watches for partitions that are due to return to their preferred leaders (R7).
+// pollController checks that the controller moves leadership back to preferred replicas in time (R7).
 func (w *watcher) pollController() {
 	v := w.l.Metadata.Latest()
 	if w.r.Cluster == nil || v.Batch == nil {

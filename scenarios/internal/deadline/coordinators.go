@@ -27,7 +27,7 @@ type coordinatorState struct {
 	contacts map[member]*contact
 	// joins holds the longest timeouts in any JoinGroup of a group.
 	joins map[string]timeouts
-	// initialized holds the transactional ids that a producer has been given.
+	// initialized holds the transactional ids for which InitProducerId has succeeded.
 	initialized map[string]bool
 	// failed holds the replicas that are offline.
 	failed []failedReplica
@@ -48,7 +48,8 @@ type shard struct {
 	boots  int
 	log    *ledger.Log
 	epoch  int32
-	// removed holds the classic members that are gone and may still be in the group's record.
+	// removed holds the classic members that the coordinator has removed, but that the group's stored record may
+	// still list.
 	removed map[member]bool
 	// answered holds the members whose heartbeat the shard has accepted.
 	answered map[member]bool
@@ -272,13 +273,14 @@ func (w *watcher) pollMembers(x *shard, id string, g coordinator.Group) {
 		m := member{id, memberID}
 		seen := *c.contact(m)
 		if seen.migrations = c.contact(member{id, ""}).migrations; seen.responses < seen.requests || seen.requests == 0 {
-			session += 2 * millis(joins.rebalanceMs) // a session does not run while a request waits for a rebalance
+			session += 2 * millis(joins.rebalanceMs) // a session cannot expire while the member's request waits for a rebalance
 		}
 		if g.Classic != nil {
 			seen.generations = c.contact(member{id, ""}).generations
 		}
 		d := duty{checker.GroupTimes, x.server, "the removal of a silent member", shardSubject{x, memberID, seen}}
-		// The replica may have compacted the member away before a permitted loss took its tombstone.
+		// Excuse an overdue member that the coordinator may not know: compaction may have removed the member's record,
+		// and a permitted data loss then removed its tombstone.
 		if cut := w.r.Rec.GroupCut; !x.removed[m] && !x.answered[m] && w.overdue(d, session) && cut != nil && cut(id) {
 			w.r.Verdict.Count(checker.GroupTimes, 1)
 			x.removed[m] = w.r.Excuse(checker.GroupTimes, checker.CutCompactedLog)
@@ -321,7 +323,7 @@ func (w *watcher) pollOffsets(x *shard, id string, g coordinator.Group) {
 	}
 }
 
-// ownBufferBytes is the size up to which a request never waits for memory.
+// ownBufferBytes is the largest request size for which the broker never waits for memory from its shared pool.
 const ownBufferBytes = 4 << 10
 
 // responded checks the response time of requests that wait by design, such as long polls. It applies only

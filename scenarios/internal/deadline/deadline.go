@@ -38,7 +38,8 @@ type watcher struct {
 
 	coordinators coordinatorState
 	logs         logState
-	// awaitStore holds the elected replicas that do not lead yet, with the boot of their process.
+	// awaitStore holds the elected leaders that are still waiting for the object store. The value is the server's
+	// boot count.
 	awaitStore map[file]int
 	// reports counts the partial failures that each process still reports.
 	reports map[process]int
@@ -64,7 +65,7 @@ func newWatcher(r *harness.Run, l *ledger.Ledger) *watcher {
 	return &watcher{r: r, l: l, calmSince: clock.Never, duties: map[duty]*owed{}, reports: map[process]int{}}
 }
 
-// Watch starts all checks in a run that has no nodes yet.
+// Watch starts this package's checks. It must be called before the run creates its nodes.
 func Watch(r *harness.Run, l *ledger.Ledger, tap *wiretap.Tap) {
 	w := newWatcher(r, l)
 	w.watchCoordinators(tap)
@@ -140,7 +141,8 @@ func quiet(r *harness.Run) bool {
 	return len(r.Servers) > 0 && !slices.ContainsFunc(r.Servers, troubled) && r.World.Net.Quiet(pollEvery/2)
 }
 
-// owes notes that a duty is still open, and fails the run if it has been for longer than limit.
+// owes records that duty d is still pending, and fails the run if d has been pending for longer than limit
+// plus slack.
 func (w *watcher) owes(d duty, invariant string, limit time.Duration) {
 	o, now := w.duties[d], w.r.World.Now()
 	if o == nil || o.disturbed {
@@ -159,7 +161,7 @@ func (w *watcher) overdue(d duty, limit time.Duration) bool {
 	return o != nil && !o.disturbed && w.r.World.Now().Sub(o.since)-slack > limit
 }
 
-// postpone notes that a duty is open, and that its node cannot do it now.
+// postpone suspends the deadline of a pending duty that its node cannot perform now.
 func (w *watcher) postpone(d duty) { w.duties[d] = &owed{round: w.round, disturbed: true} }
 
 // millis converts milliseconds to a Duration. It caps the result at a year, which no run reaches.

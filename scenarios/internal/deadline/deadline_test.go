@@ -9,7 +9,8 @@ import (
 	"seedlog/scenarios/internal/script"
 )
 
-// overdue reports whether a duty that is never done fails the run. The broker is paused every so often.
+// overdue reports whether a duty that is never done fails a run in which the broker is paused at intervals of
+// pauseEvery.
 func overdue(t *testing.T, pauseEvery time.Duration) (failed bool) {
 	ran := false
 	harness.Execute(harness.Scenario{Name: "duty", Run: func(r *harness.Run) {

@@ -54,7 +54,8 @@ func (d drill) drawn(odds int) bool {
 	return d.rng.IntN(odds) == 0 && d.Gate(harness.FaultPart, "drill").Pass()
 }
 
-// settle lets time pass, and reports whether all is calm and in sync then.
+// settle runs the simulation for settleTime, and reports whether the nodes are then free of faults and all
+// replicas are in sync.
 func (d drill) settle() bool {
 	d.World.Run(d.Aborted, settleTime)
 	return !d.Aborted() && quiet(d.Run) && (d.Cluster == nil || len(d.Cluster.UnderReplicated()) == 0)
@@ -121,7 +122,7 @@ func (d drill) hasQuorumWithout(s *harness.Server) bool {
 	return others > len(q.Voters())/2
 }
 
-// failover restarts a node cleanly, and then kills or pauses it or the controller.
+// failover restarts a random node cleanly. It then kills or pauses either that node or the active controller.
 func (d drill) failover() {
 	s := d.Servers[d.rng.IntN(len(d.Servers))]
 	inc := s.Incarnation()
@@ -133,7 +134,8 @@ func (d drill) failover() {
 	if !d.within(checker.ClusterTimes, checker.ShutdownMovesLeaders, s.Name+" stops", time.Minute+settleTime, stopped) || !d.recover() || !d.settle() {
 		return
 	}
-	// Fast failover skips a process that was once suspected wrongly, so require it only for the restarted node.
+	// The controller does not use fast failover for a process that it once wrongly suspected of being dead. So
+	// require fast failover only for the freshly restarted node.
 	controller, restarted := d.Cluster.Controller(), s
 	if d.rng.IntN(2) == 0 {
 		s = controller

@@ -16,7 +16,7 @@ import (
 	"seedlog/scenarios/internal/wiretap"
 )
 
-// watchEarly checks that no timeout ends before its time.
+// watchEarly checks that no timeout fires early.
 func (w *watcher) watchEarly(tap *wiretap.Tap) {
 	w.watchSessions(tap)
 	w.r.Observe(func(s *harness.Server, e event.Event) {
@@ -37,7 +37,8 @@ func (w *watcher) watchEarly(tap *wiretap.Tap) {
 	})
 }
 
-// lastRecord returns the last batch up to b that has a record of an id, or nil.
+// lastRecord searches backwards from b, inclusive, for a batch with a record for the given id. It returns nil
+// if there is none.
 func lastRecord(b *ledger.Batch, id string) *ledger.Batch {
 	for b != nil && (len(b.Stored.Touched) == 0 || b.Stored.Touched[0] != id) {
 		b = b.Prev
@@ -53,7 +54,7 @@ func (w *watcher) age(s *harness.Server, b *ledger.Batch, wallMs int64) time.Dur
 func (w *watcher) timedOut(s *harness.Server, id string) {
 	var opened *ledger.Batch
 	b := lastRecord(w.l.TransactionLog(id).Tip(s.ID).Batch, id)
-	if b != nil && b.Stored.Transactions[id].Prepared() { // the abort's record, which is missing here while it is only staged
+	if b != nil && b.Stored.Transactions[id].Prepared() { // skip the record of the abort itself, if it has already reached the log
 		b = lastRecord(b.Prev, id)
 	}
 	for ; b != nil && b.Stored.Transactions[id].Ongoing(); b = lastRecord(b.Prev, id) {
@@ -72,8 +73,8 @@ func notBefore(r *harness.Run, s *harness.Server, what string, after, least time
 	}
 }
 
-// watchSessions checks that a broker's session lasts after each heartbeat that was accepted. Fast
-// failover, a shutdown and a failed directory may end it sooner.
+// watchSessions checks that the controller does not fence a broker within the session timeout after an
+// accepted heartbeat. Fast failover, a shutdown and a failed directory are exceptions.
 func (w *watcher) watchSessions(tap *wiretap.Tap) {
 	type session struct {
 		broker int32

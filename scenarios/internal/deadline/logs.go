@@ -21,7 +21,7 @@ type logState struct {
 	chores []chore
 	// checkpoints counts the times that each file has been replaced.
 	checkpoints map[file]int
-	// stale holds the checkpoint files that lack a later change.
+	// stale holds the checkpoint files whose data has changed in memory since they were written.
 	stale map[file]bool
 	// flushing holds one unsynced batch of each replica, whose time-based sync is being awaited.
 	flushing map[file]*ledger.Batch
@@ -33,7 +33,7 @@ type file struct {
 	path   string
 }
 
-// chore is a duty of one process, which lasts while open reports true.
+// chore is a duty of one boot of a node. It is pending while chore.open returns true.
 type chore struct {
 	duty
 	boots     int

@@ -41,8 +41,8 @@ func (w *watcher) impaired() bool {
 type partialDrill struct {
 	name    string
 	failure partial.Failure
-	// resumes is the time within which writes must succeed again. It is 0 if a leader may first remove its
-	// followers from the ISR for lagging.
+	// resumes is the time within which writes must succeed again. It is 0 for a failure in which writes may have
+	// to wait until the leader removes its lagging followers from the ISR.
 	resumes time.Duration
 	// withdraws means that the victim must fail its readiness check.
 	withdraws bool
@@ -71,7 +71,8 @@ func (d drill) partialFailure() {
 	}
 }
 
-// bypassTime is how long it takes to detect a partial failure, to hear from all replicas, and to act.
+// bypassTime is how long the cluster may take to detect a partial failure, collect all replicas' reports, and
+// move leadership.
 func (d drill) bypassTime() time.Duration {
 	timeout := millis(d.Config.PartialFailureTimeoutMs)
 	return timeout + timeout/5 + max(timeout/5, millis(d.Config.BrokerHeartbeatMs)) + slack

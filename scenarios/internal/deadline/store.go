@@ -8,7 +8,8 @@ import (
 	"seedlog/scenarios/internal/harness"
 )
 
-// watchStore notes the replicas that are elected and must read their manifest before they lead.
+// watchStore maintains w.awaitStore, the newly elected leaders that must read their manifest from the object
+// store before they serve.
 func (w *watcher) watchStore() {
 	w.awaitStore = map[file]int{}
 	w.r.Observe(func(s *harness.Server, e event.Event) {
@@ -24,7 +25,7 @@ func (w *watcher) watchStore() {
 	})
 }
 
-// heldUpByStore reports whether a partition has no leader until the object store answers.
+// heldUpByStore reports whether any newly elected leader is still waiting for the object store.
 func (w *watcher) heldUpByStore() bool {
 	for f, boots := range w.awaitStore { //order: any of them
 		if f.server.Boots == boots {

@@ -27,11 +27,12 @@ type backlog struct {
 type unsyncedBatch struct {
 	*ledger.Batch
 	behind  int64 // the bytes in its log from this batch on
-	counted int64 // backlog.bytes when behind reached one step, or 0
+	counted int64 // the value of backlog.bytes when the field "behind" reached one step (see syncSteps), or 0
 	due     bool
 }
 
-// awaitSync expects the batch to become durable on the node, unless it stops being a replica.
+// awaitSync requires that s syncs b within limit, unless s stops being a replica of the partition. setting
+// names the configuration key that demands the sync.
 func (w *watcher) awaitSync(s *harness.Server, b *ledger.Batch, setting string, limit time.Duration) {
 	w.start(s, fmt.Sprintf("the sync of %v of %v for %s", b, b.Log, setting), checker.FlushSettingsObeyed, limit, func() bool {
 		p := w.l.Metadata.Latest().Partition(b.Log.TopicID, b.Log.Index)

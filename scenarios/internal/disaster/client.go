@@ -34,7 +34,7 @@ func call[R kmsg.Response](t *task.T, c *conn, addr string, req kmsg.Request) (r
 	return r.(R), nil
 }
 
-// retry repeats a step for up to a minute.
+// retry calls step until it succeeds, for up to a minute.
 func retry(t *task.T, step func() error) error {
 	for until := t.Now().Add(time.Minute); ; {
 		if err := step(); err == nil || t.Now() >= until || !t.Sleep(t.Now().Add(100*time.Millisecond)) {
@@ -68,7 +68,7 @@ func (c *conn) producerID(t *task.T, addr string) (int64, error) {
 	return resp.ProducerID, kerr.ErrorForCode(resp.ErrorCode)
 }
 
-// produce returns the offset of a batch that it writes with acks=1.
+// produce writes a batch with acks=1, and returns its base offset.
 func (c *conn) produce(t *task.T, addr, topic string, partition int32, batch []byte) (int64, error) {
 	resp, err := call[*kmsg.ProduceResponse](t, c, addr, &kmsg.ProduceRequest{Version: 9, Acks: 1, TimeoutMillis: 1000, Topics: []kmsg.ProduceRequestTopic{
 		{Topic: topic, Partitions: []kmsg.ProduceRequestTopicPartition{{Partition: partition, Records: batch}}},

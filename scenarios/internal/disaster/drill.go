@@ -28,7 +28,8 @@ type drill struct {
 	world                 *sim.World
 	nodes, survived, lost []*machine
 	plan                  *quorum.RecoveryPlan
-	// logs are what the partitions must serve. kept are the folders that no node may delete.
+	// logs holds the records that the partitions must serve after the recovery. kept lists the folders that must
+	// not be deleted.
 	logs []*expectedLog
 	kept []keptFolder
 }
@@ -37,7 +38,7 @@ type machine struct {
 	*sim.Machine
 	server *harness.Server
 	config *config.Config
-	// before is its disk before the recovery.
+	// The machine's files as they were before the recovery.
 	before files
 }
 
@@ -123,7 +124,8 @@ func (d *drill) configure(m *machine, static bool) (err error) {
 	return err
 }
 
-// await runs the world until pending returns nil. It fails early if a recovered node ends.
+// await runs the simulation until pending() returns nil, for at most stepTimeout. It fails early if a
+// surviving node exits.
 func (d *drill) await(pending func() error) error {
 	for until := d.world.Now().Add(stepTimeout); ; d.world.Run(nil, 100*time.Millisecond) {
 		if f := d.world.Failure(); f != nil {
@@ -141,7 +143,7 @@ func (d *drill) await(pending func() error) error {
 	}
 }
 
-// do runs a client to its end.
+// do runs work as a client task, and waits for it to return.
 func (d *drill) do(work func(t *task.T, c *conn) error) error {
 	group, network := d.world.Client("client")
 	var result error

@@ -13,7 +13,7 @@ import (
 	"seedlog/storage/checkpoint"
 )
 
-// folder is a partition's folder, as the checkers' reader parses it.
+// folder is a partition's directory, with its batches as parsed by package logfile.
 type folder struct {
 	path    string
 	topic   meta.UUID
@@ -56,7 +56,7 @@ func (fs files) folders() (list []*folder) {
 }
 
 func (fs files) checkpointedStart(dir string) int64 {
-	offsets, _ := checkpoint.ParseOffsets(fs[path.Dir(dir)+"/log-start-offset-checkpoint"]) // there may be none
+	offsets, _ := checkpoint.ParseOffsets(fs[path.Dir(dir)+"/log-start-offset-checkpoint"]) // the file may be missing
 	for _, o := range offsets {
 		if path.Base(dir) == o.Topic+"-"+strconv.Itoa(int(o.Partition)) {
 			return o.Offset

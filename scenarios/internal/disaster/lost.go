@@ -76,7 +76,7 @@ type keptFolder struct {
 	lastBatch []byte
 }
 
-// expectKept notes the folders on a disk whose topics are unknown.
+// expectKept adds to d.kept the folders on disk whose topics are not in the recovered metadata.
 func (d *drill) expectKept(m *machine, disk files) {
 	image := d.image()
 	for _, f := range disk.folders() {
@@ -105,8 +105,8 @@ func (d *drill) checkKept() error {
 	return nil
 }
 
-// checkBucket requires that the brokers use the object store, that the old quorum does not own it, and
-// that the objects of unknown topics remain.
+// checkBucket requires that the recovered brokers can use the object store, and that the old quorum no longer
+// owns it. Objects of topics that the recovered metadata lacks must still exist.
 func (d *drill) checkBucket() error {
 	if d.r.Tiers == nil {
 		return nil

@@ -39,7 +39,8 @@ func (d *drill) tool(m *machine, limit time.Duration, command func(*task.T, disk
 }
 
 func (d *drill) makePlan() error {
-	// The voters may have changed since the lost ones were chosen, so a majority may survive.
+	// Force is needed because a majority of the voters may survive, if they changed after the lost nodes were
+	// chosen.
 	spec := quorum.RecoverySpec{Force: true, Entropy: func(b []byte) {
 		for i := range b {
 			b[i] = byte(d.rng.Uint32())
@@ -99,8 +100,8 @@ func (d *drill) apply(m *machine, force bool) error {
 	return nil
 }
 
-// recoverSurvivors starts the survivors in any order. The lost nodes may run meanwhile, unless they
-// would change the object store.
+// recoverSurvivors applies the plan to the survivors and starts them in random order. The lost nodes may run
+// meanwhile, unless they would change the object store.
 func (d *drill) recoverSurvivors() error {
 	for _, m := range d.survived {
 		if err := d.apply(m, false); err != nil {
@@ -156,14 +157,15 @@ func (d *drill) awaitSuperseded() error {
 	})
 }
 
-// rejoin gives each lost node the plan or a new disk, and starts it.
+// rejoin either applies the recovery plan to each lost node or replaces its disk, and then starts the node.
 func (d *drill) rejoin() error {
 	for _, m := range d.lost {
 		m.PowerLoss()
 	}
 	for _, m := range d.lost {
 		err := d.configure(m, false)
-		// An old disk may have evicted records that an older copy of the bucket lacks.
+		// If the bucket is an older copy, always replace the disk. The node may have deleted local segments after
+		// uploading them, and that copy would lack them too.
 		if d.rng.IntN(3) == 0 || d.r.Tiers != nil && !d.newerBucket {
 			err = errors.Join(err, m.replaceDisk())
 		} else {
@@ -189,7 +191,8 @@ func (m *machine) replaceDisk() error {
 	})
 }
 
-// replaceVoter gives a voter a new disk, which must take the old one's place by auto join.
+// replaceVoter sometimes replaces a voter's disk. The node must then become a voter with its new directory ID,
+// through controller.quorum.auto.join.enable.
 func (d *drill) replaceVoter() error {
 	if len(d.lost) == 0 || d.rng.IntN(2) == 0 {
 		return nil

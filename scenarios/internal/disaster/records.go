@@ -60,9 +60,9 @@ func (d *drill) expectLogs() error {
 	return nil
 }
 
-// expectDeletions raises the expected log start offsets to those in folders, which belong to a lost node that
-// returns. That node may have applied DeleteRecords requests that the survivors missed, and these take effect
-// when it leads. Records written after the recovery must remain.
+// expectDeletions raises the expected log start offsets to those of the given folders, which are on the disk
+// of a lost node that is about to rejoin. That node may have applied DeleteRecords requests that the survivors
+// missed, and these take effect when it leads. Records written after the recovery must remain.
 func (d *drill) expectDeletions(folders []*folder) {
 	for _, l := range d.logs {
 		if f := find(folders, l.name(), l.topic.ID); f != nil {
@@ -93,7 +93,8 @@ func (l *expectedLog) addRemote(logs []remote.Log) {
 	l.batches = batches
 }
 
-// atLeader repeats a request at the partition's leader.
+// atLeader calls request with the address of the partition's current leader, and retries until it succeeds or
+// a minute has passed.
 func (d *drill) atLeader(t *task.T, l *expectedLog, request func(addr string) error) error {
 	return retry(t, func() error {
 		stats, _ := d.survived[0].Incarnation().Node.Stats()
@@ -105,8 +106,8 @@ func (d *drill) atLeader(t *task.T, l *expectedLog, request func(addr string) er
 	})
 }
 
-// readLogs compares what a consumer gets with the expected batches. It leaves out the partitions whose
-// high watermark may wait for min.insync.replicas.
+// readLogs fetches the partitions of d.logs and compares them with the expected batches. It skips a partition
+// whose high watermark may be stuck because its ISR is below min.insync.replicas.
 func (d *drill) readLogs() error {
 	if err := d.await(d.hasLeaders); err != nil {
 		return err

@@ -11,19 +11,19 @@ import (
 	"seedlog/disk"
 )
 
-// Files is a simulated disk or real directories.
+// Files gives read access to either a simulated disk or real directories.
 type Files interface {
 	List(path string) []disk.Info
 	ReadFile(path string) ([]byte, bool)
 }
 
-// SegmentFile is the .log file of the segment with a base offset.
+// SegmentFile is the path of a segment's .log file, and the segment's base offset.
 type SegmentFile struct {
 	Path string
 	Base int64
 }
 
-// SegmentFiles lists the live segments of a folder in order.
+// SegmentFiles lists the segments among a folder's [LiveFiles], in offset order.
 func SegmentFiles(files Files, folder string) (list []SegmentFile) {
 	for _, info := range LiveFiles(files, folder) {
 		if digits, ok := strings.CutSuffix(LiveName(info), ".log"); ok && len(digits) == 20 && !info.Dir {
@@ -35,8 +35,9 @@ func SegmentFiles(files Files, folder string) (list []SegmentFile) {
 	return list
 }
 
-// LiveFiles lists the files of a log directory that a recovery keeps. A segment swap is committed
-// once no .cleaned file of it is left. Its .swap files then stand for the files that they replace.
+// LiveFiles lists the files in a partition's folder that would remain after log recovery. Compaction's swap of
+// segments is committed once none of its .cleaned files is left. The result then has the .swap files instead
+// of the files that they replace.
 func LiveFiles(files Files, dir string) []disk.Info {
 	list := withoutEvicted(files, dir, files.List(dir))
 	isSwap := func(in disk.Info) bool { return strings.HasSuffix(in.Name, ".swap") }
@@ -66,7 +67,7 @@ func LiveFiles(files Files, dir string) []disk.Info {
 	return list
 }
 
-// LiveName is the name that a live file has after its swap.
+// LiveName returns the file's name without any ".swap" suffix.
 func LiveName(in disk.Info) string { return strings.TrimSuffix(in.Name, ".swap") }
 
 // Eviction reads a folder's remote log checkpoint.

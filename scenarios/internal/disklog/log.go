@@ -10,13 +10,14 @@ import (
 	"seedlog/checker/store"
 )
 
-// Log is the live segments of one folder at the last [Log.Update], in the form that checker/cluster takes.
+// Log holds the contents of one partition's folder as of the last [Log.Update], in the form that package
+// checker/cluster needs.
 type Log struct {
 	// Metadata is set for a metadata log. Only such a log has Batches, one for each entry.
 	Metadata bool
 	Entries  []cluster.Entry
 	Batches  []logfile.Batch
-	// Version is that of the folder when it was last read completely, or 0.
+	// Version is the folder's change counter (simdisk.Disk.Version) at the last complete read, or 0.
 	Version uint64
 
 	parts []part
@@ -26,8 +27,8 @@ type Log struct {
 type part struct {
 	SegmentFile
 	state fileState
-	count int   // entries
-	end   int64 // bytes
+	count int   // the number of entries read
+	end   int64 // the number of bytes read
 }
 
 // Update reads what has changed in the folder since the last call; l.Entries[:kept] are unchanged. archive
@@ -64,7 +65,7 @@ func (l *Log) Update(r *Reader, folder string, archive *store.Archive, mayBeTorn
 	return min(kept, at), changed || kept > at
 }
 
-// extend adds the new batches of a segment whose entries begin at index at.
+// extend adds the new batches of s to the log. The segment's first entry is l.Entries[at].
 func (l *Log) extend(p *part, at int, s Segment, archive *store.Archive, mayBeTorn bool) {
 	n, next, epoch := at+p.count, p.Base, int32(-1)
 	if n > 0 {
@@ -94,9 +95,9 @@ func (l *Log) drop(from, to int) {
 	}
 }
 
-// untorn returns how many leading batches continue the entries in before, with consecutive offsets and no
-// decrease in epoch. start is the segment's base offset. The CRC does not cover a batch's offset and epoch, so
-// it does not show that a power loss or a failed sync has torn them.
+// untorn returns the length of the longest prefix of batches that continues the given earlier entries, with
+// consecutive offsets and no decrease in epoch. start is the segment's base offset. The CRC does not cover a
+// batch's offset and epoch, so it does not show that a power loss or a failed sync has torn them.
 func untorn(before []cluster.Entry, start int64, batches []logfile.Batch) int {
 	next, epoch := int64(-1), int32(math.MinInt32)
 	if n := len(before); n > 0 {
@@ -140,7 +141,8 @@ func (l *Log) Epoch() int32 {
 	return -1
 }
 
-// MetadataStart is Start, or the end of a durable snapshot that is replacing the whole metadata log.
+// MetadataStart is like Start, but if a durable snapshot is about to replace the whole metadata log, it
+// returns that snapshot's end offset.
 func (l *Log) MetadataStart(r *Reader, folder string) int64 {
 	start := l.Start()
 	for _, info := range r.disk.List(folder) {

@@ -26,7 +26,7 @@ const watchedDir = "/data/t-0"
 
 func segmentPath(base int64) string { return fmt.Sprintf("%s/%020d.log", watchedDir, base) }
 
-// logBytes is n batches of one record from an offset on.
+// logBytes encodes n batches of one record each, with the offsets [from, from+n).
 func logBytes(from, n int64, epoch byte) (b []byte) {
 	for i := range n {
 		one := client.Encode(client.BatchSpec{ProducerID: -1, ProducerEpoch: -1, BaseSequence: -1}, []client.Record{{Value: []byte{byte(from + i), epoch}}})
@@ -114,7 +114,7 @@ func lastBase(e []cluster.Entry) int64 {
 	return e[0].Base
 }
 
-// A power loss tears a header outside the CRC. That batch and all later ones are ignored.
+// If a power loss tears a header field that the CRC does not cover, that batch and all later ones are ignored.
 func TestATornHeaderEndsTheLog(t *testing.T) {
 	b := func(base, last int64, epoch int32) logfile.Batch {
 		return logfile.Batch{Base: base, Last: last, Epoch: epoch}

@@ -32,7 +32,8 @@ func NewReader(d *simdisk.Disk) *Reader {
 // Segment is what logfile.Scan returned for a file at one moment. Callers must not change its batches.
 type Segment struct {
 	Batches []logfile.Batch
-	// End is the position at which the batches end. Why is empty if the file ends there.
+	// End is the file position at which the valid batches end. The field Why gives the reason if parsing stopped
+	// before the end of the file, and is otherwise empty.
 	End int64
 	Why string
 
@@ -46,7 +47,7 @@ type fileState struct {
 	size     int64
 }
 
-// extends reports whether only appends lie between old and s.
+// extends reports whether s is the same file as old, changed at most by appends.
 func (s fileState) extends(old fileState) bool {
 	return s.file == old.file && s.rewrites == old.rewrites
 }
@@ -60,8 +61,8 @@ func (r *Reader) Segment(name string) (Segment, bool) {
 	return r.read(f), true
 }
 
-// Between returns the whole batches in the bytes [from, to) of a file. It also finds those that a
-// node appends after damaged bytes, where the batches of the [Segment] end.
+// Between returns the whole batches in the byte range [from, to) of a file. Unlike [Reader.Segment], which
+// stops at the first damage, it also finds batches that a node has appended after damaged bytes.
 func (r *Reader) Between(f simdisk.File, from, to int64) []logfile.Batch {
 	s := r.read(f)
 	if i := s.countBelow(from); from == s.End || i < len(s.Batches) && s.Batches[i].Pos == from {
@@ -71,7 +72,7 @@ func (r *Reader) Between(f simdisk.File, from, to int64) []logfile.Batch {
 	return batches
 }
 
-// Durable returns the batches of the file at a path that a power loss cannot take.
+// Durable returns those batches of the named file that would survive a power loss.
 func (r *Reader) Durable(name string) []logfile.Batch {
 	s, _ := r.Segment(name)
 	return slices.Clip(s.Batches[:s.countBelow(r.disk.DurableEnd(name))])

@@ -38,7 +38,7 @@ func (p *Plan) downgrade(rng *rand.Rand) (fired, effective bool) {
 	return true, p.restart(s, rng)
 }
 
-// restart restarts a node and reports whether it ran.
+// restart restarts a node, cleanly or by a kill. It returns false if the node was not running.
 func (p *Plan) restart(s *harness.Server, rng *rand.Rand) bool {
 	switch {
 	case !s.Up():

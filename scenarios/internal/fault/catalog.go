@@ -18,13 +18,13 @@ type Fault interface {
 	Inject(p *Plan, rng *rand.Rand) (fired, effective bool)
 }
 
-// kind is a line of the catalogue.
+// kind is an entry in the catalog of faults.
 type kind struct {
 	name  string
 	fault Fault
-	// always enables the fault in every run that it applies to.
+	// If set, the fault is enabled in every run that it applies to.
 	always bool
-	// often enables the fault in half of the runs that it applies to.
+	// If set, the fault is enabled in half of the runs that it applies to.
 	often bool
 }
 
@@ -85,7 +85,7 @@ func catalog() []kind {
 	}
 }
 
-// when makes a Fault of two functions.
+// The type "when" implements Fault with one function for each method.
 type when struct {
 	applies func(*harness.Run) bool
 	inject  func(*Plan, *rand.Rand) (fired, effective bool)

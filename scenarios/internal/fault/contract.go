@@ -8,7 +8,7 @@ import (
 	"seedlog/scenarios/internal/harness"
 )
 
-// contractFaults names the faults of catalog under which the guarantees of docs/durability.md must hold.
+// contractFaults names the entries of catalog() under which the guarantees of docs/durability.md must hold.
 var contractFaults = []string{
 	"kill", "power-loss", "kill-in-recovery", "clean-restart", "pause", "disk-full", "read-only", "partition", "clog", "reset", "half-open",
 	"triggered", "message-delay", "slow-files", "stalled-log", "leader-flips", "absent-leader", "lagging-node", "broker-partition",

@@ -12,8 +12,8 @@ import (
 	"seedlog/sim/simdisk"
 )
 
-// interruptCopy deletes a follower's folder of a partition in which tombstones have expired. It then kills the
-// follower once it has fetched the first records again.
+// interruptCopy picks a partition in which tombstones have expired, and deletes one follower's copy of it. It
+// then kills that follower once it has fetched the first records again.
 func (p *Plan) interruptCopy(rng *rand.Rand) (fired, effective bool) {
 	all := p.Run.Monitor.Quorum.State.Partitions
 	for _, i := range rng.Perm(len(all)) {

@@ -53,14 +53,15 @@ func (p *Plan) lostDerivedFiles(rng *rand.Rand) (fired, effective bool) {
 	return false, false
 }
 
-// fileLoss is one loss of files on a stopped node.
+// fileLoss is the state of one lostDerivedFiles fault on a stopped node.
 type fileLoss struct {
 	s      *harness.Server
 	rng    *rand.Rand
 	tiered func(topic string) bool
-	// odds are drawn for each kind of file, so that all, some or none of a kind are lost.
+	// A file is lost with probability 1/odds[kind]. The odds are random, so that all, some or none of the files of
+	// a kind are lost.
 	odds map[string]int
-	// namesSynced says that no power loss can bring deleted segments back.
+	// namesSynced means that the directories are synced, so a power loss cannot bring deleted segments back.
 	namesSynced bool
 	files       int
 }
@@ -86,7 +87,7 @@ func (x *fileLoss) remove(path string) bool {
 	return hit
 }
 
-// removeOrTruncate may cut the file after any of its entries.
+// removeOrTruncate removes the file or truncates it to a random multiple of entryBytes, if x.hits selects it.
 func (x *fileLoss) removeOrTruncate(path string, entryBytes int) {
 	if !x.hits(path) {
 		return
@@ -160,7 +161,7 @@ func (x *fileLoss) inFolder(path string, log *store.Partition, start int64) {
 		case "segment-recovery-point":
 			x.removeOrTruncate(file, 1)
 		case "segment-summaries":
-			if !x.s.DiskLostData() && x.cannotBeTorn(path, log) { // otherwise a lost tail may pass for compaction
+			if !x.s.DiskLostData() && x.cannotBeTorn(path, log) { // otherwise the node needs this file to distinguish a segment's lost tail from records removed by compaction
 				x.removeOrTruncate(file, 1)
 			} else if b, _ := x.s.Disk.ReadFile(file); len(b) > 0 && x.hits(file) {
 				x.s.Disk.WriteFile(file, b[:x.rng.IntN(len(b))])

@@ -35,7 +35,8 @@ func (p *Plan) unreadableDir(rng *rand.Rand) (fired, effective bool) {
 	return false, false
 }
 
-// restartWithoutDirs spares the first directory, because the node does not start without its metadata log.
+// restartWithoutDirs restarts a node repeatedly, each time with another log directory unavailable. It never
+// picks the first directory, which holds the metadata log that the node needs to start.
 func (p *Plan) restartWithoutDirs(s *harness.Server, rng *rand.Rand) {
 	if !hasSeveralDirs(s) || p.withoutDir {
 		return

@@ -13,8 +13,8 @@ import (
 	"seedlog/sim/simdisk"
 )
 
-// mayWipe reports whether disks may be replaced in this run. With random voter changes, the checks could not
-// tell a removed voter from one that lost its disk.
+// mayWipe reports whether this run allows replacing the disk of s. Runs with random voter changes do not,
+// because the checks could not tell a removed voter from one that lost its disk.
 func mayWipe(r *harness.Run, s *harness.Server) bool {
 	return !s.Voter && r.Cluster.Voting != harness.ChangingVoters || r.Cluster.Voting == harness.ReplacedVoters
 }
@@ -35,7 +35,7 @@ func (p *Plan) spares(s *harness.Server) bool {
 	return true
 }
 
-// wipe replaces the disk of a node whose replicas are not needed.
+// wipe gives an empty disk to a random node whose data the cluster can afford to lose.
 func (p *Plan) wipe(rng *rand.Rand) (fired, effective bool) {
 	p.Run.Monitor.Refresh()
 	var able []*harness.Server
@@ -137,7 +137,8 @@ func (p *Plan) thinOut() {
 // maxEvery is the largest mean number of calls between two faults.
 const maxEvery = 1 << 20
 
-// diskFull leaves almost no space, as another process would, or a little more than the reserve.
+// diskFull fills one disk for a while, as another process would. It leaves either almost no free space, or a
+// little more than the node's reserve.
 func (p *Plan) diskFull(rng *rand.Rand) (fired, effective bool) {
 	return p.limitSpace(rng, "disk-full", func(d *simdisk.Disk) { d.SetCapacity(fewBytes(rng, d)) })
 }
@@ -147,7 +148,8 @@ func (p *Plan) exhaustInodes(rng *rand.Rand) (fired, effective bool) {
 	return p.limitSpace(rng, "no-inodes", func(d *simdisk.Disk) { d.SetInodes(fewInodes(rng, d)) })
 }
 
-// exceedQuota limits the bytes or the files while the file system shows plenty of both.
+// exceedQuota sets a disk quota on bytes or files, so that writes fail although the file system reports plenty
+// of free space and inodes.
 func (p *Plan) exceedQuota(rng *rand.Rand) (fired, effective bool) {
 	return p.limitSpace(rng, "disk-quota", func(d *simdisk.Disk) {
 		if rng.IntN(2) == 0 {
@@ -179,7 +181,7 @@ func (p *Plan) limitSpace(rng *rand.Rand, name string, limit func(*simdisk.Disk)
 	return false, false
 }
 
-// exhaustDescriptors lets no file be opened for a while.
+// exhaustDescriptors makes one node run out of file descriptors for a while.
 func (p *Plan) exhaustDescriptors(rng *rand.Rand) (fired, effective bool) {
 	d := p.PickServer(rng).Disk
 	before := d.Count(simdisk.TooManyFiles).Effective

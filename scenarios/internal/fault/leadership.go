@@ -25,7 +25,8 @@ func (p *Plan) flipLeader(rng *rand.Rand) (fired, effective bool) {
 	return true, true
 }
 
-// flip replaces the leader by an election or, if violent, sometimes by a fault.
+// flip changes a partition's leader the given number of times, by requesting elections. If violent is set, it
+// sometimes injects a fault into the leader instead.
 func (p *Plan) flip(rng *rand.Rand, partition string, times int, violent bool) {
 	leader := p.leader(partition)
 	if leader == nil || times == 0 {

@@ -19,7 +19,7 @@ import (
 type messageKind struct {
 	key      kmsg.Key
 	response bool
-	// controller is set on the controller listener, where Fetch replicates the metadata.
+	// controller is true for messages on the controller listener, where Fetch replicates the metadata log.
 	controller bool
 }
 
@@ -34,8 +34,8 @@ func (k messageKind) String() string {
 	return text
 }
 
-// rule applies a [simnet.Fate], a delay or a reset, to one kind of message for a while. An empty machine name
-// matches any.
+// rule applies a [simnet.Fate] (a delay or a connection reset) to one kind of message for a while. rule.from
+// and rule.to name the sending and receiving machines; "" matches any.
 type rule struct {
 	kind     messageKind
 	from, to string
@@ -71,7 +71,7 @@ func (w *wire) tap(m simnet.Write) simnet.Fate {
 	return simnet.Fate{}
 }
 
-// disturb applies a fate to the messages of a kind that are sent during d.
+// disturb applies fate to the messages of one kind between the given machines, for the duration d.
 func (p *Plan) disturb(kind messageKind, from, to string, fate simnet.Fate, d time.Duration) {
 	p.watch()
 	p.Run.NoteFault(to, "for %v, a message fault affects %v from %s to %s: %+v", d, kind, cmp.Or(from, "anywhere"), to, fate)

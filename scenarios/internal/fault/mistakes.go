@@ -98,7 +98,7 @@ func (m *mistake) applyAfterTruncation(p *Plan, v *volume) {
 			p.Crash(s, false)
 			p.on(func(x signal) bool { return x.machine == s.Name && x.name == "log-truncated" }, func(signal) {
 				p.After(harness.LogUniform(rng, 100*time.Millisecond, 3*time.Second), func() {
-					if rng.IntN(2) == 0 { // all stop, and this node last, so that it stays eligible
+					if rng.IntN(2) == 0 { // stop this node last of all, so that it stays eligible to lead
 						p.stopOthers(s)
 					}
 					p.After(100*time.Millisecond, func() { m.stopAndApply(p, v) })
@@ -171,7 +171,7 @@ type volume struct {
 	s          *harness.Server
 	rng        *rand.Rand
 	files, old simdisk.Backup
-	// changed lists the paths that were drawn.
+	// changed lists the paths and path prefixes that the mistake has affected.
 	changed []string
 }
 
@@ -210,22 +210,24 @@ func hasBatch(files simdisk.Backup, b logfile.Batch) bool {
 	})
 }
 
-// replaceFolders replaces the folders of some logs, and sometimes the checkpoints that would show it.
+// replaceFolders replaces the folders of random logs with those in the given backup. It sometimes also
+// replaces or removes the offset checkpoints, by which the node would detect the change.
 func (v *volume) replaceFolders(with simdisk.Backup) {
 	for _, folder := range segments(v.files) {
 		if v.rng.IntN(3) > 0 {
 			v.replace(path.Dir(folder[0])+"/", with)
 		}
 	}
-	// Keep the checkpoints if the metadata folder was replaced. Replacing both would amount to the old-volume
-	// fault.
+	// Keep the checkpoints if the metadata folder was replaced. Replacing both would duplicate the fault
+	// "old-volume".
 	if from := []simdisk.Backup{nil, with}[v.rng.IntN(2)]; v.rng.IntN(2) == 0 && !slices.Contains(v.changed, metadataLog+"/") {
 		v.replace(dataDir+"/recovery-point-offset-checkpoint", from)
 		v.replace(dataDir+"/replication-offset-checkpoint", from)
 	}
 }
 
-// replace replaces the files whose paths have a prefix.
+// replace replaces the files whose paths start with prefix by those in the given backup. A nil backup removes
+// them.
 func (v *volume) replace(prefix string, with simdisk.Backup) {
 	if with != nil && strings.HasPrefix(metadataLog+"/", prefix) && !v.othersHaveMetadata() {
 		return
@@ -259,7 +261,8 @@ func (v *volume) othersHaveMetadata() bool {
 	return !v.s.Voter || !strings.Contains(own, ":-1") && !slices.ContainsFunc(v.r.Servers, func(o *harness.Server) bool { return o.Voter && state(o) != own })
 }
 
-// removeSegments removes one segment from some partitions, often the first, with or without its indexes.
+// removeSegments picks random partitions and removes one segment from each, with or without its indexes. It
+// often chooses the oldest segment.
 func (v *volume) removeSegments() {
 	for _, folder := range segments(v.files) {
 		name := folder[v.rng.IntN(len(folder))*v.rng.IntN(2)]
@@ -269,7 +272,7 @@ func (v *volume) removeSegments() {
 	}
 }
 
-// removeDerived removes all files of some of the kinds that a node can rebuild.
+// removeDerived picks random kinds of file that a node can rebuild, and removes all files of those kinds.
 func (v *volume) removeDerived() {
 	for _, suffixes := range [][]string{
 		{".index", ".timeindex"}, {".txnindex"}, {".producers"}, {".snapshot", ".producers"}, {"segment-summaries"}, {"segment-recovery-point"},
@@ -291,7 +294,8 @@ func (v *volume) removeAll(suffixes ...string) {
 	}
 }
 
-// flipLastOffsets raises the offsets of last batches that were not synced. The CRC does not cover them.
+// flipLastOffsets sets a random bit in the base offset of each log's last batch, if that batch is not synced.
+// The CRC does not cover the base offset.
 func (v *volume) flipLastOffsets() {
 	for _, folder := range segments(v.files) {
 		name := folder[len(folder)-1]

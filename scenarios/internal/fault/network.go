@@ -31,8 +31,8 @@ func (p *Plan) cut(rng *rand.Rand) (fired, effective bool) {
 	return true, a.Up() && b.Up()
 }
 
-// isolate cuts a broker's outgoing links, incoming links or both to all other nodes. Clients may still reach
-// it.
+// isolate blocks the traffic between one broker and all other nodes, in one direction or both. Clients may
+// still reach the broker.
 func (p *Plan) isolate(rng *rand.Rand) (fired, effective bool) {
 	s := p.PickServer(rng)
 	if k := rng.IntN(2); k == 0 {

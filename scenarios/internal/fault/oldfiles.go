@@ -24,7 +24,8 @@ func (v *volume) copyOver() {
 	}
 }
 
-// revertSegments puts one old segment of some partitions back, often the first or the last, with or without its other files.
+// revertSegments picks random partitions and restores one segment of each from v.old, with or without its
+// indexes and other files. It often chooses the first or the last segment.
 func (v *volume) revertSegments() {
 	for _, folder := range v.oldPartitions() {
 		if name := folder[[]int{0, v.rng.IntN(len(folder)), len(folder) - 1}[v.rng.IntN(3)]]; v.rng.IntN(3) > 0 {
@@ -33,7 +34,7 @@ func (v *volume) revertSegments() {
 	}
 }
 
-// putBack copies the old files whose paths have a prefix, and removes none.
+// putBack restores the files whose paths start with prefix from v.old. It removes no files.
 func (v *volume) putBack(prefix string) {
 	v.changed = append(v.changed, prefix)
 	for _, name := range v.old.Paths() {

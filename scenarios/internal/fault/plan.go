@@ -21,7 +21,7 @@ type Plan struct {
 	rates   []*rate
 	// rolling is set during a rolling restart.
 	rolling bool
-	// withoutDir is set while a node is restarted without its log directories in turn.
+	// withoutDir is set while the restarts of restartWithoutDirs are in progress.
 	withoutDir bool
 	wire       *wire
 	triggers   triggers
@@ -37,10 +37,10 @@ type class struct {
 	injections int
 }
 
-// NewPlan draws the subset and the rates.
+// NewPlan randomly chooses which faults the run injects, and how often.
 func NewPlan(r *harness.Run, rng *rand.Rand) *Plan {
 	p := &Plan{Run: r}
-	// With many kinds at once the cluster is mostly down and little else happens.
+	// Enable only a few kinds of fault. With many at once, the cluster is mostly down and little else happens.
 	sparse := []int{3, 6, 12, 24}[rng.IntN(4)]
 	if r.Focus != "" {
 		sparse *= 2
@@ -72,8 +72,8 @@ func NewPlan(r *harness.Run, rng *rand.Rand) *Plan {
 	return p
 }
 
-// drawDense picks up to four random names from r.Profile.Faults, and in a quarter of the runs one more from
-// kinds. It returns nil if the run has no profile.
+// drawDense returns the names of the faults that the run concentrates on: up to four from r.Profile.Faults
+// and, in a quarter of the runs, one more from kinds. It returns nil if the run has no profile.
 func drawDense(r *harness.Run, rng *rand.Rand, kinds []kind) (names []string) {
 	if r.Profile == nil {
 		return nil
@@ -201,7 +201,7 @@ func (p *Plan) Has(name string) bool {
 	return slices.ContainsFunc(p.classes, func(c *class) bool { return c.name == name })
 }
 
-// Crash ends the process and schedules its return.
+// Crash kills the process of s, with a power loss if power is set, and schedules its restart.
 func (p *Plan) Crash(s *harness.Server, power bool) {
 	s.Crash(power)
 	p.BootIn(s, harness.LogUniform(p.Run.World.Sched.Timed("boot/"+s.Name), time.Millisecond, 3*time.Second))

@@ -26,7 +26,7 @@ func (p *Plan) outageWithNewDisk(rng *rand.Rand) (fired, effective bool) {
 	return true, true
 }
 
-// hasForeignFile reports whether the foreign-file fault has put a file into the folder.
+// hasForeignFile reports whether the fault [foreignFiles] has put a file into dir.
 func hasForeignFile(s *harness.Server, dir string) bool {
 	return slices.ContainsFunc(s.Disk.List(dir), func(f disk.Info) bool { return strings.HasPrefix(f.Name, oracle.ForeignPrefix) })
 }

@@ -11,8 +11,8 @@ import (
 	"seedlog/sim/simnet"
 )
 
-// loseAcknowledgements makes producers retry stored batches, often long afterwards, so that the
-// cluster changes in between.
+// loseAcknowledgements drops Produce responses, so that a producer retries batches that are already stored.
+// The retry often comes much later, so that the cluster can change in between.
 func (p *Plan) loseAcknowledgements(rng *rand.Rand) (fired, effective bool) {
 	d, away := harness.LogUniform(rng, 100*time.Millisecond, time.Second), harness.LogUniform(rng, 2*time.Second, 12*time.Second)
 	acknowledgement, net := messageKind{key: kmsg.Produce, response: true}, p.Run.World.Net
@@ -31,7 +31,8 @@ func (p *Plan) loseAcknowledgements(rng *rand.Rand) (fired, effective bool) {
 // CoordinatorTimeout is how long brokers wait for each other's responses about transactions.
 const CoordinatorTimeout = 7 * time.Second
 
-// delayRequests holds back one kind of write for so long that its retry may overtake it.
+// delayRequests delays some kinds of state-changing request for so long that a retry may overtake the
+// original.
 func (p *Plan) delayRequests(rng *rand.Rand) (fired, effective bool) {
 	for _, key := range []kmsg.Key{kmsg.Produce, kmsg.EndTxn, kmsg.WriteTxnMarkers, kmsg.AddPartitionsToTxn, kmsg.TxnOffsetCommit, kmsg.DeleteRecords, kmsg.AlterPartition} {
 		if p.Run.Rand("late "+key.Name()).IntN(2) > 0 && key != kmsg.WriteTxnMarkers { // the same kinds for the whole run
@@ -56,7 +57,8 @@ func (p *Plan) delayRequests(rng *rand.Rand) (fired, effective bool) {
 	return false, false
 }
 
-// electAll makes one node the leader of all partitions that it can lead, and moves a few others to it.
+// electAll makes a random node the leader of all partitions that it can lead. It also reassigns some other
+// partitions to that node.
 func (p *Plan) electAll(rng *rand.Rand) (fired, effective bool) {
 	s := p.PickServer(rng)
 	for _, m := range p.Run.Cluster.Partitions() {

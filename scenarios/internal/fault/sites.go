@@ -27,7 +27,7 @@ type siteFaults struct {
 type site struct {
 	fault     simdisk.Fault
 	functions string
-	file      string // its kind
+	file      string // the result of fileKind
 	metadata  bool
 }
 
@@ -38,19 +38,21 @@ func (s site) String() string {
 	return fmt.Sprintf("%v:%s:%s", s.fault, s.file, s.functions)
 }
 
-// spared reports whether a node need not survive a fault at this site: a lost write of a voter, or an error on
-// the ballast file that it needs when the disk is full.
+// spared reports whether this site must not get its fault, because nodes are not required to survive it. That
+// applies to a silently lost write in the metadata log, and to an error while shrinking the ballast file,
+// which frees space on a full disk.
 func (s site) spared() bool {
 	return s.metadata && s.fault == simdisk.SyncForgets || s.fault == simdisk.NameError && strings.Contains(s.functions, "ShrinkBallast")
 }
 
-// sitePlan says how many calls of a chosen site go well, and how many fail after those.
+// sitePlan makes the first "skip" calls at a site succeed, and the next "failures" calls fail.
 type sitePlan struct {
 	skip, failures int64
 	rng            *rand.Rand
 }
 
-// drawSiteFaults returns nil in three runs of four.
+// drawSiteFaults randomly configures the run's siteFaults. It returns nil for a run without them, typically
+// three in four.
 func drawSiteFaults(p *Plan) *siteFaults {
 	rng := p.Run.Rand("call sites")
 	if !p.Run.Profile.Draws(rng, harness.SiteFaults, 4) {
@@ -105,8 +107,8 @@ func (f *siteFaults) choose(s *harness.Server, c simdisk.Call) bool {
 	return true
 }
 
-// draw returns when the calls at a site fail, or nil if none do. The choice depends only on f.salt and the
-// site's name, so the order in which sites appear changes nothing.
+// draw returns the plan of failures for a site, or nil if its calls never fail. The choice depends only on
+// f.salt and the site's name, so the order in which sites appear changes nothing.
 func (f *siteFaults) draw(at site) *sitePlan {
 	h := fnv.New64a()
 	h.Write([]byte(at.String()))
@@ -124,7 +126,8 @@ func (f *siteFaults) draw(at site) *sitePlan {
 	return plan
 }
 
-// crashDuring often ends the process while a slow call is in progress, before or after its effect.
+// crashDuring crashes s, with probability 3/4, while a slow disk call is in progress. The call may or may not
+// have taken effect.
 func (f *siteFaults) crashDuring(s *harness.Server, rng *rand.Rand) {
 	way, inc := rng.IntN(4), s.Incarnation()
 	f.p.After(0, func() {
@@ -134,7 +137,8 @@ func (f *siteFaults) crashDuring(s *harness.Server, rng *rand.Rand) {
 	})
 }
 
-// fileKind is a file's name without its offset. The folders of all logs are one kind.
+// fileKind returns a file's name without its offset, such as ".log". For a partition's directory it returns
+// "folder".
 func fileKind(path string) string {
 	name := oracle.Base(path)
 	if i := strings.LastIndexByte(name, '-'); i >= 0 {

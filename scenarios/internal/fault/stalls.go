@@ -11,7 +11,7 @@ import (
 	"seedlog/sim/simdisk"
 )
 
-// stallLog makes the next write, sync or read of one kind of log take longer than a session. The
+// stallLog makes the next write, sync or read of one kind of log take longer than a session timeout. The
 // process goes on receiving requests meanwhile.
 func (p *Plan) stallLog(rng *rand.Rand) (fired, effective bool) {
 	targets := []struct {

@@ -10,8 +10,8 @@ import (
 
 func tieredRun(r *harness.Run) bool { return r.Tiers != nil }
 
-// storeErrors makes some of the requests to the object store go wrong. A run keeps to a few kinds of fault, so
-// that each is active for much of it.
+// storeErrors makes some of the requests to the object store fail. Each run uses only a few kinds of store
+// fault, so that each kind is active for much of the run.
 type storeErrors struct{ kinds []simstore.Fault }
 
 func (*storeErrors) Applies(r *harness.Run) bool { return tieredRun(r) }
@@ -33,7 +33,7 @@ func (x *storeErrors) Inject(p *Plan, rng *rand.Rand) (fired, effective bool) {
 	return true, true
 }
 
-// storeOutage makes all requests fail.
+// storeOutage makes all object store requests of one node or all nodes fail for a while.
 func (p *Plan) storeOutage(rng *rand.Rand) (fired, effective bool) {
 	kinds := []simstore.Fault{simstore.Outage, simstore.Outage, simstore.Throttle, simstore.ExpiredCredentials, simstore.Hang}
 	p.setStoreFault(rng, kinds[rng.IntN(len(kinds))], 1, harness.LogUniform(rng, 100*time.Millisecond, 5*time.Second))

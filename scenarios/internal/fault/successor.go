@@ -52,9 +52,9 @@ type succession struct {
 	session   time.Duration
 }
 
-// stale keeps the successor behind until it has left the ISR, so that it may be elected uncleanly. The other
-// replicas may then keep their own records for a while, at offsets at which the successor uploads new ones.
-// stale returns the time that its steps need.
+// stale makes the successor lag until it has left the ISR, so that it may be elected uncleanly. The successor
+// may then upload new records at offsets where the other replicas still hold different ones. The result is how
+// long these steps take.
 func (x succession) stale() time.Duration {
 	m, lag := x.partition, 2*x.session+harness.LogUniform(x.rng, time.Second, 4*time.Second)
 	x.holdRecords(x.successor, lag)
@@ -102,8 +102,8 @@ func (x succession) unsynced() time.Duration {
 	return 2 * d
 }
 
-// then calls step once, after the partition next emits the named event while condition holds. An empty event
-// matches any signal, and a nil condition always holds.
+// succession.then waits until the partition emits the named event while condition() is true, and calls step
+// once. An empty event name matches any signal, and a nil condition always holds.
 func (x succession) then(event string, condition func() bool, step func()) {
 	x.on(func(s signal) bool {
 		return (event == "" || s.name == event && s.partition == x.partition.Name()) && (condition == nil || condition())

@@ -7,8 +7,8 @@ import (
 	"seedlog/scenarios/internal/harness"
 )
 
-// falseSuspicion makes a running node look dead to some others: its connections reset and its ports
-// refuse them, while clients still reach it.
+// falseSuspicion makes a running node look dead to some other nodes. Their connections to it are reset and new
+// ones are refused, while clients still reach it.
 func (p *Plan) falseSuspicion(rng *rand.Rand) (fired, effective bool) {
 	suspect, net := p.PickServer(rng), p.Run.World.Net
 	for _, s := range p.Run.Servers {

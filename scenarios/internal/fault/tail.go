@@ -8,8 +8,9 @@ import (
 	"seedlog/scenarios/internal/oracle"
 )
 
-// flipLastOffset kills a node and sets a bit in the offset of a log's last, unsynced batch. The CRC does not
-// show that, and no later batch contradicts it.
+// flipLastOffset kills a node and sets a bit in the base offset of a log's last batch, which is not synced
+// yet. The damage is hard to detect: the CRC does not cover the offset, and there is no later batch to compare
+// it with.
 func (p *Plan) flipLastOffset(rng *rand.Rand) (fired, effective bool) {
 	s := p.PickServer(rng)
 	if !s.Ready() || s.Stopping() || s.DiskLostData() || !p.Run.CanLoseData(s) {

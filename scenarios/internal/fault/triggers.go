@@ -33,7 +33,7 @@ const (
 // signalKind groups signals, so that rare kinds can be told from common ones.
 type signalKind struct {
 	source  source
-	name    string // of a node event, or the type of a file
+	name    string // the name of a node event, or the fileType of a disk call's file
 	message messageKind
 	op      simdisk.Op
 }
@@ -45,7 +45,7 @@ func (k signalKind) String() string {
 // signal is something that can trigger a fault: a node event, a message, a disk call or a request to the object store.
 type signal struct {
 	signalKind
-	// machine is where it happened, and peer the receiver of a message.
+	// machine is where the signal occurred. For a message, peer is the receiving machine.
 	machine, peer string
 	// partition is the name of the partition that a node event is about, or "".
 	partition string
@@ -54,7 +54,8 @@ type signal struct {
 // triggers are the faults that wait for a signal.
 type triggers struct {
 	seen map[signalKind]int
-	// armed functions return true when they have fired or expired.
+	// armed holds one function per waiting fault. Each is called for every signal, and returns true once its fault
+	// has fired or expired.
 	armed []func(signal) bool
 }
 
@@ -93,8 +94,8 @@ func fileType(file string) string { return strings.Trim(path.Base(file), "012345
 // triggerLife is how long a fault waits for its signal.
 const triggerLife = 15 * time.Second
 
-// on calls fire for the next signal that matches. fire runs inside a task: it must use After to
-// touch a node or to wait for another signal.
+// Plan.on calls fire for the next signal that match accepts within triggerLife. fire runs inside the task that
+// caused the signal, so it must use [Plan.After] to act on a node or to wait for another signal.
 func (p *Plan) on(match func(signal) bool, fire func(signal)) {
 	p.watch()
 	until := p.Run.World.Now().Add(triggerLife)
@@ -153,7 +154,7 @@ func (p *Plan) chainStep(rng *rand.Rand, steps int, previous signal) {
 	})
 }
 
-// soon draws a delay of zero, or of a few disk calls or round trips.
+// soon returns a random short delay: either zero, or the time of a few disk calls or round trips.
 func soon(rng *rand.Rand) time.Duration {
 	if rng.IntN(3) == 0 {
 		return 0

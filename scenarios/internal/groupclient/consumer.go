@@ -81,8 +81,8 @@ func (m *member) heartbeat(full, byRegex bool) *kmsg.ConsumerGroupHeartbeatReque
 	return req
 }
 
-// audit checks that the coordinator, which may be a new one, has the epoch that the member received
-// and knows what it still owns.
+// audit sends ConsumerGroupDescribe to check that the coordinator, which may be a new one, knows the member's
+// latest epoch and the partitions that the member still owns.
 func (m *member) audit(t *task.T) {
 	for m.epoch > 0 && m.running(t) {
 		resp, code := m.read(t, m.g.Topics[0], &kmsg.ConsumerGroupDescribeRequest{Version: m.version(0, 1), Groups: []string{m.key}})
@@ -105,7 +105,8 @@ func (m *member) audit(t *task.T) {
 	}
 }
 
-// expect reports an error that a correct client must never get. Any member may be removed or replaced.
+// expect reports a violation unless code is one of the allowed errors. UNKNOWN_MEMBER_ID and
+// FENCED_INSTANCE_ID are always allowed, because any member may be removed or replaced.
 func (m *member) expect(code int16, allowed ...*kerr.Error) {
 	for _, e := range append(allowed, kerr.UnknownMemberID, kerr.FencedInstanceID) {
 		if code == e.Code {

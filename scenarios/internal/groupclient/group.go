@@ -33,7 +33,7 @@ type Group struct {
 	members  []*member // each client's current member
 	finished bool
 	streams  bool // the members are the threads of a streams group
-	// created is when the group got its first offset.
+	// created is the event number at which Create committed the group's first offset.
 	created int64
 	// observations are added to History at the end, when the permitted losses are known.
 	observations []observation
@@ -56,12 +56,12 @@ func (g *Group) Create(t *task.T, e *client.Env) {
 	g.created = int64(e.Rec.Stamp())
 }
 
-// observation is something that a member saw. at is the event number of that moment, and born that of the
-// member's start.
+// observation is something that a member saw. The field "at" is the event number (history.Stamp) of that
+// moment, and "born" is the event number of the member's start.
 type observation struct {
 	born, at int64
 	add      func()
-	// regressed is set for an epoch below the member's.
+	// regressed means that the coordinator reported a lower epoch than the member already had.
 	regressed bool
 }
 
@@ -73,7 +73,7 @@ func (g *Group) Check(losses checker.Losses) (v checker.Verdict) {
 		switch {
 		case losses.Between(o.born, o.at):
 			v.Excuse(checker.Ownership, checker.LossWindow)
-		case o.regressed && losses.Overlap(g.created, g.created): // without its offset, an empty group is deleted
+		case o.regressed && losses.Overlap(g.created, g.created): // the offset from Create was lost, so the group may have been deleted while empty
 			v.Excuse(checker.Ownership, checker.RestartedGroup)
 		default:
 			o.add()
@@ -83,8 +83,8 @@ func (g *Group) Check(losses checker.Losses) (v checker.Verdict) {
 	return v
 }
 
-// Supervise adds partitions during the faults. After them it waits until the group has converged,
-// which ends the members.
+// Supervise adds partitions to the topics during the fault phase. Afterwards it waits until the group has
+// converged, and then lets the members exit.
 func (g *Group) Supervise(t *task.T, e *client.Env) {
 	l := link{Env: e, key: g.History.Group}
 	defer l.close()

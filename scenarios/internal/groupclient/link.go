@@ -19,7 +19,7 @@ import (
 // code and therefore the same coordinator.
 const idSuffix, twinSuffix = "-Aa", "-BB"
 
-// unknown is the code of a request that may or may not have had an effect.
+// unknown is the pseudo error code for a request that may or may not have had an effect.
 const unknown int16 = -2
 
 // link is a connection to the coordinator of a group (kind 0) or of a transactional id (kind 1).
@@ -37,7 +37,7 @@ func (l *link) close() {
 	}
 }
 
-// connect makes one attempt to reach the coordinator, unless it is connected.
+// connect makes one attempt to connect to the coordinator, unless l already has a connection.
 func (l *link) connect(t *task.T) bool {
 	if l.conn != nil {
 		return true
@@ -54,7 +54,8 @@ func (l *link) connect(t *task.T) bool {
 	return l.conn != nil
 }
 
-// call sends a request once. The response is nil if the code is unknown.
+// call sends a request once, and returns the response and its first error code. If the outcome is in doubt, it
+// returns nil and the constant "unknown".
 func (l *link) call(t *task.T, req kmsg.Request) (kmsg.Response, int16) {
 	if !l.connect(t) {
 		return nil, unknown

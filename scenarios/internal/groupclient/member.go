@@ -18,7 +18,7 @@ type member struct {
 	id       string
 	instance *string
 	topics   []string
-	epoch    int32 // or generation; 0 before it has joined
+	epoch    int32 // the member epoch or classic generation; 0 before the member has joined
 	owned    []partition
 	leases   map[partition]*groups.Lease
 	// inDoubt is set after a request with an unknown outcome. If that request reaches the coordinator late, it
@@ -30,7 +30,8 @@ type member struct {
 	born  int64 // the event number at which the member started
 }
 
-// RunMember runs one consumer, which restarts again and again with a protocol that the group allows.
+// RunMember runs one consumer that restarts repeatedly. Each restart picks one of the group protocols that g
+// allows.
 func (g *Group) RunMember(t *task.T, e *client.Env) {
 	l := &link{Env: e, key: g.History.Group}
 	defer l.close()
@@ -107,7 +108,7 @@ func (m *member) take(assigned []partition) {
 	}
 }
 
-// keepOnly stops consuming all other partitions.
+// keepOnly stops consuming the owned partitions that are not in the given list.
 func (m *member) keepOnly(assigned []partition) {
 	m.owned = slices.DeleteFunc(m.owned, func(p partition) bool {
 		if slices.Contains(assigned, p) {
@@ -118,7 +119,7 @@ func (m *member) keepOnly(assigned []partition) {
 	})
 }
 
-// commit commits all owned partitions. Success proves that the member was still in the group.
+// commit commits an offset for each owned partition. Success proves that the member was still in the group.
 func (m *member) commit(t *task.T) int16 {
 	if len(m.owned) == 0 {
 		return 0
@@ -135,7 +136,8 @@ func (m *member) commit(t *task.T) int16 {
 	return code
 }
 
-// sawEpoch records an epoch that must not be below the member's.
+// sawEpoch records a member epoch that the coordinator reported, for a later check that it is not below
+// m.epoch.
 func (m *member) sawEpoch(later int32) {
 	read := groups.EpochRead{Member: m.id, Told: m.epoch, Later: later}
 	m.observe(later < m.epoch, func() { m.g.History.Epochs = append(m.g.History.Epochs, read) })

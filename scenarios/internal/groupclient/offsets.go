@@ -27,15 +27,16 @@ type Committer struct {
 	histories, complete []*offsetHistory
 }
 
-// offsetHistory is the history of one group, with the events between which each operation ran.
+// offsetHistory is the history of one group. spans holds the event numbers at which each operation began and
+// ended.
 type offsetHistory struct {
 	groups.Offsets
 	spans [][2]int64
 }
 
-// Check verifies each group's operations, up to the first permitted data loss that may have removed what one
-// of them wrote or read. lossesOf returns the losses of the partitions that store a group's offsets and its
-// transactional id.
+// Check verifies each group's operations. It stops at the first permitted data loss that may have removed an
+// offset that an operation wrote or read. lossesOf returns the losses of the partitions that store a group's
+// offsets and its transactional id.
 func (c *Committer) Check(lossesOf func(group string) checker.Losses) (v checker.Verdict) {
 	for _, h := range c.histories {
 		judged := len(h.Ops)
@@ -54,7 +55,8 @@ func (c *Committer) Check(lossesOf func(group string) checker.Losses) (v checker
 	return v
 }
 
-// session is the work on one group. Its operations report whether their outcome is known.
+// session is the Committer's state for one group. Its operation methods return false if the outcome is
+// unknown.
 type session struct {
 	link
 	c       *Committer
@@ -62,16 +64,16 @@ type session struct {
 	since   int64 // the event after which the current operation began
 	next    int64 // the last offset written
 
-	member  string // empty while the group has none
+	member  string // the member id, or "" while the group has no member
 	epoch   int32
 	classic bool
 
 	txn      link
 	producer *kmsg.InitProducerIDResponse // nil outside a transaction
-	witness  int64                        // what the transaction has staged for partition 1
+	witness  int64                        // the offset that the open transaction has sent for partition 1 (see endTxn)
 }
 
-// Run works until the faults end.
+// Run tests one new group after another, up to 30, until the fault phase ends.
 func (c *Committer) Run(t *task.T, e *client.Env) {
 	for n := 0; n < 30 && !e.Enough() && !t.Stopping(); n++ {
 		s := c.open(e, &offsetHistory{Offsets: groups.Offsets{Group: fmt.Sprintf("%s-%d%s", e.Name, n, idSuffix)}})
@@ -105,7 +107,7 @@ func (c *Committer) reread(t *task.T, e *client.Env, h *offsetHistory) {
 }
 
 func (s *session) run(t *task.T) bool {
-	// Each group gets a subset of the operations, which makes their combinations frequent.
+	// Each group uses only a subset of the operations, so that particular sequences of them occur often.
 	ops := []func(*task.T) bool{s.commit, s.commit}
 	for _, family := range [][]func(*task.T) bool{{s.stage, s.endTxn}, {s.join, s.join}, {s.leave, s.delete}} {
 		if s.oneIn(2) {
@@ -146,7 +148,7 @@ func (s *session) fetch(t *task.T, index int32, stable bool) (offset int64, ok b
 	return resp.(*kmsg.OffsetFetchResponse).Topics[0].Partitions[0].Offset, true
 }
 
-// observe reads the offset, and then finds out whether the member was there all the time.
+// observe reads the committed offset, and then finds out whether s.member has stayed in the group until now.
 func (s *session) observe(t *task.T) {
 	kind := []groups.Kind{groups.Read, groups.ReadStable}[s.Rand.IntN(2)]
 	offset, ok := s.fetch(t, 0, kind == groups.ReadStable)
@@ -154,7 +156,7 @@ func (s *session) observe(t *task.T) {
 		return
 	}
 	var probe kmsg.Request = s.heartbeat(s.epoch)
-	if s.classic { // unlike Heartbeat, this fails while a coordinator loads
+	if s.classic { // use SyncGroup because, unlike Heartbeat, it fails while a coordinator loads
 		probe = s.sync()
 	}
 	if s.member != "" && !s.succeeds(t, probe) {
@@ -202,7 +204,8 @@ func (s *session) sync() *kmsg.SyncGroupRequest {
 	return &kmsg.SyncGroupRequest{Group: s.key, MemberID: s.member, Generation: s.epoch}
 }
 
-// join adds a member of either protocol, or has a classic one start a rebalance that the next read ends.
+// join adds a member with either protocol if the group has none. If the group has a classic member, that
+// member rejoins, and the next call of observe completes the rebalance.
 func (s *session) join(t *task.T) bool {
 	if s.member == "" {
 		s.classic = s.oneIn(2)
@@ -256,7 +259,8 @@ func (s *session) stage(t *task.T) bool {
 	}) && s.record(groups.Stage, s.next)
 }
 
-// endTxn ends the open transaction. Partition 1, which nothing else writes, shows the outcome.
+// endTxn ends the open transaction. Only transactions commit offsets for partition 1, so that partition's
+// offset shows whether this one committed.
 func (s *session) endTxn(t *task.T) bool {
 	p := s.producer
 	if p == nil {

@@ -29,7 +29,7 @@ func (g *Group) restart(t *task.T, l *link) {
 		join := th.heartbeat(true)
 		join.TaskOffsets = offsets
 		if resp, code := l.call(t, join); code != 0 || resp.(*kmsg.StreamsGroupHeartbeatResponse).MemberEpoch != 1 {
-			return // only the initial delay lets both join before the first assignment
+			return // the initial rebalance delay is over or the join failed, so the first assignment will not include both threads
 		}
 	}
 	t.Sleep(t.Now().Add(g.Session/4 + 100*time.Millisecond))
@@ -53,7 +53,8 @@ func (g *Group) restart(t *task.T, l *link) {
 	}
 }
 
-// dealState splits all tasks evenly at random.
+// dealState divides all tasks evenly and at random between two threads, and returns the task offsets that each
+// thread reports.
 func (g *Group) dealState(e *client.Env) (reports [2][]kmsg.TaskOffset) {
 	var all []kmsg.TaskOffset
 	for i, topic := range g.Topics {
@@ -67,7 +68,8 @@ func (g *Group) dealState(e *client.Env) (reports [2][]kmsg.TaskOffset) {
 	return reports
 }
 
-// stateAndTasks names the tasks whose state a thread has reported, and the active tasks of its target, sorted.
+// stateAndTasks returns two sorted lists of task names: those for which thread m has reported local state, and
+// the active tasks in its target assignment.
 func stateAndTasks(m kmsg.StreamsGroupDescribeResponseGroupMember) (reported, assigned []string) {
 	for _, o := range m.TaskOffsets {
 		reported = append(reported, fmt.Sprint(o.SubtopologyID, "_", o.Partition))

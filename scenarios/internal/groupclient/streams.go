@@ -13,8 +13,8 @@ import (
 	"seedlog/scenarios/client"
 )
 
-// CreateStreams makes the group a streams group, or reports that the cluster does not serve those. Subtopology
-// i reads Topics[i], and the first has a changelog topic, which the coordinator creates.
+// CreateStreams creates g as a streams group. It returns false if the cluster does not support streams groups.
+// Subtopology i reads Topics[i]. Subtopology 0 also has a changelog topic, which the coordinator creates.
 func (g *Group) CreateStreams(t *task.T, e *client.Env) bool {
 	g.streams, g.History.Group = true, "streams"+idSuffix
 	m := &thread{member: &member{link: &link{Env: e, key: g.History.Group}, g: g, id: "first"}}
@@ -45,7 +45,7 @@ type thread struct {
 	assigned []partition
 	// standbys are the standby tasks that the thread runs, and assignedStandbys those assigned to it.
 	standbys, assignedStandbys []partition
-	// delayed is a commit that it has prepared and not sent yet.
+	// delayed is a commit request that commitLate has prepared but not sent yet.
 	delayed *kmsg.OffsetCommitRequest
 }
 

@@ -33,11 +33,12 @@ type BlackBox struct {
 	damagedAt int64
 	// unhealthyAt is when the damaged node was last seen not to have recovered.
 	unhealthyAt clock.Instant
-	// OldMetadata is set if the damaged node was given an old copy of its metadata folder alone.
+	// OldMetadata is set if the damaged node's metadata folder, but not its whole disk, was replaced by an old
+	// copy.
 	OldMetadata bool
 	// Unreplicated has the partitions in which the damaged node had or got records that no other node has.
 	Unreplicated map[string]bool
-	// refused is a folder that the damaged node has told the operator to move away, or "".
+	// refused is the folder that the damaged node has refused to use and that an operator must move away, or "".
 	refused string
 	// cloned is set while a copy of the damaged node runs.
 	cloned bool
@@ -45,7 +46,7 @@ type BlackBox struct {
 	operations int
 }
 
-// UseBlackBox must be called before StartCluster.
+// UseBlackBox gives the run a [BlackBox]. It must be called before StartCluster.
 func (r *Run) UseBlackBox() {
 	b := &BlackBox{r: r, Image: meta.Empty()}
 	r.BlackBox = b
@@ -105,8 +106,8 @@ func (b *BlackBox) Damage(s *Server) {
 }
 
 // Clone runs a second node with the settings of s on machine m, for at most d. If s is only a broker, the
-// clone may take its place. If s is a voter, the clone is killed before its attempt to reach s can time out,
-// because Raft is unsafe with two voters of one identity.
+// clone may take its place. If s is a voter, the clone must never start to vote, because Raft is unsafe with
+// two voters of one identity. It is therefore killed before its attempt to contact s can time out.
 func (b *BlackBox) Clone(s *Server, m *sim.Machine, d time.Duration) {
 	settings := s.allSettings()
 	settings["listeners"] = strings.ReplaceAll(settings["listeners"], s.Name, m.Name)
@@ -186,7 +187,7 @@ func (b *BlackBox) crash(s *Server, power bool) {
 	s.PowerLoss()
 }
 
-// CaughtUp reports whether a voter has replaced all the metadata that it may have lost.
+// CaughtUp reports whether a voter has fetched again all the metadata that it may have lost.
 func (s *Server) CaughtUp() bool {
 	dir := s.Recovery.LogDirs[0] + "/" + oracle.MetadataDir
 	_, started := s.Disk.ReadDurable(dir + "/quorum-state")

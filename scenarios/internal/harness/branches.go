@@ -9,8 +9,8 @@ import (
 	"seedlog/sim/sched"
 )
 
-// Branch is a point at which a run's random streams are reseeded, so that it repeats the seed's run up to
-// there and then diverges.
+// Branch is a point at which a run's random streams are reseeded. Up to that point, the run is identical to
+// the one with the same seed and no such branch.
 type Branch struct {
 	// At is the time since the start of the safety phase, in which the workloads run under faults.
 	At   time.Duration
@@ -19,8 +19,8 @@ type Branch struct {
 	Node string
 }
 
-// Branches lists the branches of a run in time order, as in "1.25s/7/b2,3s/41/b1". Each is
-// TIME/SALT/NODE. The empty list is the plain seed.
+// Branches lists the branches of a run in time order, as in "1.25s/7/b2,3s/41/b1". Each is TIME/SALT/NODE.
+// With an empty list, the seed alone determines the run.
 type Branches string
 
 // Add returns the list with one more branch.
@@ -86,16 +86,16 @@ func (r *Run) startWindows() (extended func() bool) {
 	}
 }
 
-// Position is where a run is at some moment.
+// Position identifies a moment in a run, and the node that is executing at that moment.
 type Position struct {
 	// Node is the machine whose task runs.
 	Node string
-	// At counts from the start of the safety phase. It is 0 before that, and stays at the phase's
-	// length after it.
+	// The time since the start of the safety phase, in which the workloads run under faults. It is 0 before that
+	// phase, and stops advancing when the phase ends.
 	At time.Duration
 }
 
-// Locator gives code outside a run, such as branch counters, access to the run's current Position.
+// Locator gives code outside a run, such as code coverage counters, access to the run's current Position.
 type Locator struct{ r *Run }
 
 // Locate returns the position, or false if no task of a node is running.

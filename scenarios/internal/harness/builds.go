@@ -25,7 +25,7 @@ func (sh *Shape) initialVersion() int16 {
 	return level
 }
 
-// Install puts a build on the machine, for the next start.
+// Install makes the node run as build b from its next start.
 func (s *Server) Install(b Build) {
 	s.Build = b
 	s.Settings["internal.metadata.version.max"] = strconv.Itoa(int(b.MetadataVersion))

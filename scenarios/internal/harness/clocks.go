@@ -11,7 +11,8 @@ func (r *Run) ProducersMayExpire() bool {
 }
 
 // maxJumpSkew returns the largest difference, in milliseconds, that jumps can have caused between two clocks.
-// With LogAppendTime, the leader's clock stamps a batch and a follower's clock expires its producer.
+// Two clocks matter because, with LogAppendTime, the leader's clock stamps a batch and a follower's clock
+// expires its producer.
 func maxJumpSkew(r *Run) int64 {
 	most, second := int64(0), int64(0)
 	for _, s := range r.Servers {

@@ -44,7 +44,7 @@ type Voting int
 const (
 	FixedVoters    Voting = iota
 	ChangingVoters        // any voter may be removed, any other node added
-	ReplacedVoters        // a voter's disk may be replaced; its new directory takes its place
+	ReplacedVoters        // a voter's disk may be replaced; the node then becomes a voter again with its new directory id
 )
 
 func (v Voting) String() string {
@@ -241,7 +241,7 @@ func (c *Cluster) Partitions() []*cluster.Partition {
 	return slices.Clone(c.r.Monitor.Quorum.State.Partitions)
 }
 
-// Partition returns the partition with a name, or nil.
+// Partition returns the partition with the given name, such as "orders-0", or nil.
 func (c *Cluster) Partition(name string) *cluster.Partition {
 	for _, p := range c.Partitions() {
 		if p.Name() == name {

@@ -64,8 +64,8 @@ func (c *Cluster) differingPartitions() []string {
 	return pending
 }
 
-// CheckDirectories checks I32 for directories of a cluster: each belongs to a replica that the metadata
-// assigns to the node, by topic id, and each replica has one.
+// CheckDirectories checks the partition directories of a cluster (I32). Each directory must match, by name and
+// topic id, a replica that the metadata assigns to its node. Each assigned replica must have a directory.
 func (c *Cluster) CheckDirectories(topics oracle.Catalog) {
 	state := c.r.Monitor.Quorum.State
 	for _, s := range c.r.Servers {

@@ -1,3 +1,3 @@
-// Package harness runs one scenario: it creates the world, starts the servers, and at the end heals
-// all faults, requires progress and stops the nodes.
+// Package harness runs one scenario. It creates the simulation (sim.World) and starts the servers. At the end
+// it heals all faults, requires progress and stops the nodes.
 package harness

@@ -18,7 +18,8 @@ func (r *Run) OnFact(fn func(s *Server, fact any)) {
 // SegmentPlaced is what PlaceSegment passes to the callbacks of OnFact.
 type SegmentPlaced struct{ Path string }
 
-// PlaceSegment gives a stopped node a segment, as if its log had had it before the run.
+// PlaceSegment writes a segment file to a stopped node's disk. The checks treat the segment as data from
+// before the run.
 func (s *Server) PlaceSegment(path string, content []byte) {
 	s.Disk.WriteFile(path, content)
 	if report := s.r.World.Sched.Hooks().Report; report != nil {

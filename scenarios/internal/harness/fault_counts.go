@@ -9,7 +9,8 @@ import (
 	"seedlog/sim/simstore"
 )
 
-// CountFault adds to a fault's count.
+// CountFault counts one injection of the named fault. effective means that a node or client could have noticed
+// it.
 func (r *Run) CountFault(name string, effective bool) {
 	i := slices.IndexFunc(r.faults, func(f FaultCount) bool { return f.Name == name })
 	if i < 0 {

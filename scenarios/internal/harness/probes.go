@@ -9,7 +9,8 @@ import (
 	"seedlog/node/raft"
 )
 
-// probeState detects noteworthy situations (probes) that show only in a sequence of events on several nodes.
+// probeState detects situations that show only in a sequence of events on several nodes, and counts them as
+// coverage probes.
 type probeState struct {
 	// lastLeader is each partition's latest leader.
 	lastLeader map[string]int32

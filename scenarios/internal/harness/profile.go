@@ -57,7 +57,7 @@ const (
 
 // Profile restricts a random run to one subsystem. A nil Profile stands for an unrestricted run.
 type Profile struct {
-	// A run has the features in Always, each in Maybe with a chance of one half, and no others.
+	// A run has every feature listed in p.Always, each feature in p.Maybe with probability 1/2, and no others.
 	Always, Maybe []Feature
 	// Faults names the fault kinds from which a run picks a few, to inject at short intervals.
 	Faults []string
@@ -80,8 +80,8 @@ func (p *Profile) Adds(rng *rand.Rand, f Feature) bool { return p != nil && p.Dr
 // Has reports whether the profile has the feature under every seed.
 func (p *Profile) Has(f Feature) bool { return p != nil && slices.Contains(p.Always, f) }
 
-// Pace returns a random pause between a client's operations, from least to most. In a run with a Profile, most
-// is divided by four.
+// Pace returns a random pause between a client's operations, in the range [least, most]. In a run with a
+// Profile, the upper limit is divided by four.
 func (r *Run) Pace(rng *rand.Rand, least, most time.Duration) time.Duration {
 	if r.Profile != nil {
 		most = max(least, most/4)

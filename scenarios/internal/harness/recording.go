@@ -15,7 +15,7 @@ import (
 	"seedlog/sim/timeline"
 )
 
-// recording builds a run's timeline. It only reads, so the run has the same trace without it.
+// recording builds a run's timeline. It only reads the run's state, so it does not change the trace.
 type recording struct {
 	timeline.Timeline
 	r *Run
@@ -100,7 +100,8 @@ func (c *recording) event(m *sim.Machine, e event.Event) {
 	c.add(entry)
 }
 
-// sample runs between two steps of the scheduler.
+// sample adds the current state of the nodes and the network to the timeline. It is called between two steps
+// of the scheduler.
 func (c *recording) sample() {
 	r, now := c.r, time.Duration(c.r.World.Now())
 	for last := int(r.Rec.LastStamp()); len(c.stamps) <= last; {
@@ -201,6 +202,6 @@ func (c *recording) finish(res *Result) *timeline.Timeline {
 	if c.Linearization, err = c.r.Linearization(); err != nil {
 		c.Linearization = html.EscapeString(err.Error())
 	}
-	t := c.Timeline // a copy does not keep the run in memory
+	t := c.Timeline // return a copy, since a pointer into c would keep the whole run in memory
 	return &t
 }

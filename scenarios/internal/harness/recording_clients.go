@@ -66,7 +66,7 @@ func (c *recording) addOperations() {
 		e.Text = fmt.Sprintf("delete records of %s below %d: %s", e.Partition, d.Before, outcomeText(d.Acked, !d.Acked))
 		c.addOperation(e, 0, int64(d.Invoke), 0)
 	}
-	// A linearizability violation ends with the first operation that no order explains.
+	// The text of a linearizability violation ends with the first operation that cannot be linearized.
 	cited := func(op any) bool { return strings.HasSuffix(c.Violation, fmt.Sprintf("%+v", op)) }
 	for _, o := range topics {
 		c.addOperation(timeline.Entry{Topic: o.Topic, Text: o.Summary(), Cited: cited(o)}, o.Client, o.Invoke, o.Return)

@@ -15,7 +15,7 @@ type PartKind string
 
 // The kinds of parts.
 const (
-	// FaultPart is one injection, or a fault that repeats at a rate.
+	// FaultPart is a single injection of a fault, or a fault that repeats at random intervals.
 	FaultPart PartKind = "fault"
 	// ClientPart is a client of a workload.
 	ClientPart PartKind = "client"
@@ -29,7 +29,7 @@ const (
 type Part struct {
 	Kind PartKind `json:"kind"`
 	Name string   `json:"name"`
-	// From delays a client or a repeating fault. It counts from the start of the safety phase.
+	// The time after the start of the safety phase at which a client or a repeating fault begins to act.
 	From time.Duration `json:"from_ns,omitempty"`
 	// Limit bounds a client's steps, a fault's repetitions or a topic's partitions. 0 is no limit.
 	Limit int `json:"limit,omitempty"`
@@ -47,20 +47,20 @@ type Reduction struct {
 	// SafetyOnly ends the run after the safety phase, in which the faults occur. The checks of later phases are
 	// skipped.
 	SafetyOnly bool `json:"safety_only,omitempty"`
-	// Variant, unless it is 0, selects another task schedule and other choices of the clients.
+	// Variant, unless it is 0, reseeds the task schedule and the clients' random choices.
 	Variant int `json:"variant,omitempty"`
 	// Speedup, if it is above 1, makes injections and disk faults come that many times sooner.
 	Speedup int64 `json:"speedup,omitempty"`
 }
 
-// Usage is what a part did in a run.
+// Usage records how much a [Part] did in a run.
 type Usage struct {
 	Part
 	// Count is the number of the part's steps, repetitions or partitions (see Part.Limit). Last is when the part
 	// was last active.
 	Count int
 	Last  time.Duration
-	// Ops is the number of a client's recorded operations, or else of its steps.
+	// Ops is the number of a client's recorded operations or, if it recorded none, the number of its steps.
 	Ops int
 }
 
@@ -71,11 +71,11 @@ type Gate struct {
 	removed bool
 	count   func() int
 	client  int
-	// permitted lists the windows in which the part may act; nil is all.
+	// permitted lists the time windows (see Reduction.Windows) in which the part may act. nil permits all.
 	permitted []int
-	// acted has the window of each action of a fault.
+	// acted holds, for each action of a fault, the time window in which it occurred.
 	acted []int
-	// window is when the gate was last open.
+	// window is the time window in which Open last returned true.
 	window int
 }
 
@@ -147,7 +147,8 @@ func (r *Run) Partitions(topic string, drawn int32) (kept int32) {
 	return kept
 }
 
-// StartClient calls start when the named client is due, and reports false if it never is.
+// StartClient calls start, at once or after the named client's Part.From. It returns false without calling
+// start if the run's Reduction has removed the client.
 func (r *Run) StartClient(name string, start func()) bool {
 	switch g := r.Gate(ClientPart, name); {
 	case g.removed:
@@ -160,8 +161,8 @@ func (r *Run) StartClient(name string, start func()) bool {
 	return true
 }
 
-// clientStream returns a client's Env.Rand and Env.Enough. Each call of enough starts a new step, whose random
-// draws do not depend on how many retries earlier steps needed.
+// clientStream returns a client's Env.Rand and Env.Enough. Each call of enough() reseeds rng for the client's
+// next step, so that its random draws do not depend on how many retries earlier steps needed.
 func (r *Run) clientStream(name string, id int) (rng *rand.Rand, enough func() bool) {
 	rng, nextStep := r.World.Sched.Stepped(r.variant(name))
 	return rng, func() bool {
@@ -182,7 +183,7 @@ func (r *Run) FaultSpeedup() int64 {
 	return 1
 }
 
-// variant returns the name of a random stream in the run's variant.
+// variant returns the name of a random stream, extended by Reduction.Variant if that is set.
 func (r *Run) variant(stream string) string {
 	if red := r.Options.Reduction; red != nil && red.Variant != 0 {
 		return fmt.Sprintf("%s/%d", stream, red.Variant)
@@ -223,7 +224,8 @@ func (r *Run) sinceSafetyStart() time.Duration {
 	return r.World.Now().Sub(r.safetyStart)
 }
 
-// reduceNoise applies the reduction to the scheduler's and the network's drawn configurations.
+// reduceNoise removes from the scheduler's and the network's random configurations the timing variations that
+// the run's Reduction leaves out.
 func (r *Run) reduceNoise(sc sched.Config, drawn simnet.Config) (sched.Config, simnet.Config) {
 	if sc.HoldEvery > 0 && !r.Gate(TimingPart, "held-tasks").Pass() {
 		sc.HoldEvery = 0
@@ -237,12 +239,13 @@ func (r *Run) reduceNoise(sc sched.Config, drawn simnet.Config) (sched.Config, s
 	return sc, drawn
 }
 
-// permitOnLink is the gate of the network's repeating faults. Each link has its own part.
+// permitOnLink reports whether the run's Reduction lets the repeating network fault f fire now between two
+// machines. Each fault on each link is a separate [Part].
 func (r *Run) permitOnLink(f simnet.Fault, from, to string) bool {
 	return r.Gate(FaultPart, fmt.Sprintf("%v@%s>%s", f, from, to)).Pass()
 }
 
-// activity lists the window of each action of each fault.
+// activity returns the value of Result.Activity.
 func (r *Run) activity() map[string][]int {
 	windows := make(map[string][]int)
 	for _, g := range r.gates {
@@ -253,7 +256,7 @@ func (r *Run) activity() map[string][]int {
 	return windows
 }
 
-// usage lists the parts that took part in the run.
+// usage returns the Usage of each [Part] that was active in the run.
 func (r *Run) usage() (parts []Usage) {
 	ops := r.Rec.OpsByClient()
 	for _, g := range r.gates {

@@ -18,18 +18,18 @@ type Options struct {
 	Seed uint64
 	// Scenario is the name of one of scenarios.All. Empty means [Swarm].
 	Scenario string
-	// Ops is how many client operations the workload aims at; 0 is 500.
+	// Ops is the target number of client operations. 0 means 500.
 	Ops int
 	// Log, if set, keeps or writes the trace's events. If it is nil, they are only hashed.
 	Log *trace.Log
 	// Reduction, if set, restricts a random scenario to some of its parts.
 	Reduction *Reduction
-	// Branches give a random scenario new randomness at some points.
+	// Branches lists the points at which a random scenario is reseeded.
 	Branches Branches
 	// Schedule, unless it is 0, runs the same faults and clients of a random scenario with other task
 	// orders and latencies.
 	Schedule uint64
-	// Locator, if set, follows the run while it executes.
+	// Locator, if set, is attached to the run, so that the caller can query the run's Position while it executes.
 	Locator *Locator
 	// Transcript, if set, gets a line for each fault, request, response, node event and fact.
 	Transcript io.Writer
@@ -38,7 +38,7 @@ type Options struct {
 // defaultOps is the default of Options.Ops.
 const defaultOps = 500
 
-// Command returns the command that runs the whole seed.
+// Command returns the shell command that repeats the run, without any Reduction.
 func (o Options) Command() string {
 	s := fmt.Sprintf("go test ./sim -seed=%d", o.Seed)
 	if o.Scenario != "" && o.Scenario != Swarm {
@@ -92,8 +92,8 @@ type Result struct {
 	timeline func() *timeline.Timeline
 }
 
-// Timeline returns the history of the run. The first call repeats the run to record it. It returns
-// nil if the repetition has another trace.
+// Timeline returns the history of the run. The first call runs the scenario again to record that history.
+// Timeline returns nil if the second run's trace differs from the first's.
 func (r *Result) Timeline() *timeline.Timeline {
 	if r.timeline == nil {
 		return nil
@@ -112,8 +112,8 @@ func (r *Result) violation() string {
 	return ""
 }
 
-// particulars matches what differs between two failures with one cause: lists, structs, quoted
-// strings, ids, and words with digits.
+// particulars matches the details that may differ between two failure messages with the same cause: lists,
+// structs, quoted strings, booleans, ids, and words with digits.
 var particulars = regexp.MustCompile(`\{.*\}|\[[^\])]*[\])]+|"[^"]*"|[\w/.#-]*\d[\w/.#µ-]*|\b(true|false)\b`)
 
 // Signature is the first violation without its numbers and names, or "" if the run passed.

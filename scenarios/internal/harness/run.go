@@ -58,7 +58,7 @@ type Run struct {
 	TopicText   []string
 	Servers     []*Server
 	Cluster     *Cluster         // nil for a single broker
-	Recovery    *oracle.Recovery // of the first server
+	Recovery    *oracle.Recovery // the first server's Recovery
 	BlackBox    *BlackBox        // nil unless UseBlackBox was called
 	SASL        *SASL            // nil unless EnableSASL was called
 	Tiers       *Tiers           // nil without tiered storage
@@ -69,8 +69,8 @@ type Run struct {
 	Stopping bool
 	// Prompt is set if nothing in the run delays a response for long.
 	Prompt bool
-	// Focus names a fault that a random run always has. The other faults are then rarer and clients
-	// slower, so that a workload whose operations take many steps gets through them.
+	// Focus names a fault that is enabled under every seed. Other faults are then rarer and clients are slower, so
+	// that operations with many steps can complete.
 	Focus string
 	// BuggifyOdds enables buggify points, the fault injection hooks in the nodes' code, by name. A point with the
 	// value n fires on one call in n. The seed decides about unlisted points.

@@ -14,10 +14,10 @@ import (
 // The users of a run with SASL.
 const (
 	NodeUser   = "node"   // nodes log in to each other as this user
-	ClientUser = "client" // every client of Env starts as this one
+	ClientUser = "client" // clients from Run.Env initially log in as this user
 )
 
-// SASL is the authentication of a run.
+// SASL holds the users and credentials of a run with authentication.
 type SASL struct {
 	r         *Run
 	users     []string      // the SASL/PLAIN users
@@ -58,7 +58,7 @@ func (s *SASL) AddUsers(users ...string) {
 	s.r.Set("sasl.jaas.config", jaas.String()+";")
 }
 
-// As returns a network whose connections log in as one of the users.
+// As wraps n so that its connections log in as the given user with SASL/PLAIN.
 func (s *SASL) As(n net.Network, user string) net.Network {
 	return client.WithPlain(n, user, passwordOf(user))
 }

@@ -18,9 +18,9 @@ type Server struct {
 	*oracle.Node
 	r    *Run
 	Rack string
-	// Settings are its settings beyond those of the run.
+	// Settings holds this server's broker settings, in addition to Run.Settings.
 	Settings map[string]string
-	// Voter is set if it is an initial voter of the metadata quorum.
+	// Voter is set if the node is an initial voter of the metadata quorum.
 	Voter bool
 	// Build is the installed release, in a cluster of mixed releases.
 	Build Build
@@ -106,7 +106,7 @@ func (s *Server) Crash(power bool) {
 	}
 }
 
-// WatchReady checks the recovered logs as soon as the process is ready.
+// WatchReady arranges for the recovered logs to be checked as soon as the process is ready.
 func (s *Server) WatchReady() {
 	if s.r.Cluster != nil {
 		return // in a cluster, each directory is checked as it is loaded
@@ -125,8 +125,8 @@ func (s *Server) WatchReady() {
 	look()
 }
 
-// serving is polled until the server is ready. It boots a stopped node, and restarts one with an offline
-// directory.
+// serving reports whether the server is ready. It also boots a stopped node and restarts one with an offline
+// directory, so callers poll it.
 func (s *Server) serving() bool {
 	inc := s.Incarnation()
 	switch {

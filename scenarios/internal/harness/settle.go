@@ -41,9 +41,9 @@ func (r *Run) WatchReady() {
 // Driller is a Check that acts on the nodes after the workloads' checks, while they still serve.
 type Driller interface{ Drill(r *Run) }
 
-// Settle ends a run: it heals all faults, requires progress, stops the nodes and verifies the
-// checks. done reports whether the clients have finished. After that, online is called while the
-// nodes still serve.
+// Settle ends a run: it heals all faults, requires progress, stops the nodes and verifies the checks. done()
+// must report whether the clients have finished. Settle calls online() after they have, while the nodes still
+// serve.
 func (r *Run) Settle(done func() bool, online func()) {
 	if r.Aborted() {
 		r.CollectClientFailures()
@@ -150,7 +150,8 @@ func (r *Run) withRestarts(cond func() bool) func() bool {
 	}
 }
 
-// Require runs the world until the condition holds. After limit it fails the run, naming what it waited for.
+// Require runs the simulation until cond returns true. If that takes longer than limit, it fails the run with
+// a message that includes the description "what".
 func (r *Run) Require(what string, limit time.Duration, cond func() bool) bool {
 	if r.World.Run(func() bool { return cond() || r.Aborted() }, limit) && !r.Aborted() {
 		return true
@@ -171,7 +172,7 @@ func (r *Run) Require(what string, limit time.Duration, cond func() bool) bool {
 	return false
 }
 
-// ReportNodeStates reports the state of each node that is not ready.
+// ReportNodeStates records a liveness violation, with the node's state, for each node that is not ready.
 func (r *Run) ReportNodeStates() {
 	for _, s := range r.Servers {
 		inc := s.Incarnation()
@@ -227,8 +228,8 @@ func (r *Run) drained() bool {
 	return true
 }
 
-// logEnds returns each leader's log end offset on disk, by log number. Another replica may still have a tail
-// to truncate. All writes must have ended.
+// logEnds returns each leader's log end offset on disk, by log number. It ignores followers, which may still
+// have a tail to truncate. Call it only after all writes have ended.
 func (r *Run) logEnds() map[int]int64 {
 	byName := make(map[string]int64)
 	for _, s := range r.Servers {
@@ -320,7 +321,8 @@ func (r *Run) awaitQuiet() {
 	}
 }
 
-// ReadCatalog asks the broker for all topics, when nothing changes any more.
+// ReadCatalog waits until logs are no longer being created or deleted, and then requests the metadata of all
+// topics.
 func (r *Run) ReadCatalog() (c oracle.Catalog, ok bool) {
 	r.awaitQuiet()
 	var failure error

@@ -17,8 +17,8 @@ type setupNetwork struct {
 	drawn *simnet.Config
 }
 
-// BeginSetup turns the network's faults off if the setup takes longer than noisySetupFor. They resume when the
-// fault phase begins.
+// BeginSetup marks the start of the run's setup. If the setup takes longer than noisySetupFor, the network's
+// faults are turned off until the fault phase begins.
 func (r *Run) BeginSetup() { r.setup.noisy = true }
 
 func (r *Run) calmSlowSetup() {

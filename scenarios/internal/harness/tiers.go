@@ -9,12 +9,13 @@ import (
 type Tiers struct {
 	// Rand is the random stream for all tiering choices.
 	Rand *rand.Rand
-	// Alone leaves most other workloads out. The run then lasts long enough for faults of many steps.
+	// If Alone is set, most workloads unrelated to tiering are left out. The run then lasts long enough for faults
+	// that take many steps.
 	Alone bool
 }
 
-// TieredSettings draws the settings that tier a topic whose total retention is unlimited. It returns nil in a
-// run without tiered storage.
+// TieredSettings returns random topic settings that enable tiered storage, for a topic with unlimited total
+// retention. It returns nil in a run without tiered storage.
 func (r *Run) TieredSettings() (configs [][2]string) {
 	if r.Tiers == nil {
 		return nil

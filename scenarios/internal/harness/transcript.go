@@ -14,8 +14,8 @@ import (
 	"seedlog/sim"
 )
 
-// transcribe writes every request, response, node event and fact of the run to Options.Transcript.
-// It only reads, so the run has the same trace without it.
+// transcribe writes every request, response, node event and fact (see [Run.OnFact]) to Options.Transcript. It
+// does not change the run's trace.
 func (r *Run) transcribe() {
 	r.World.OnEvent(func(m *sim.Machine, e event.Event) {
 		var fields event.Fields
@@ -80,7 +80,8 @@ func printValue(w io.Writer, v reflect.Value, depth int) {
 	}
 }
 
-// printList prints bytes as their length and the first eight, which hold a batch's base offset.
+// printList prints a slice or array. For bytes it prints only the length and the first eight, which in a
+// record batch hold the base offset.
 func printList(w io.Writer, v reflect.Value, depth int) {
 	if v.Type().Elem().Kind() == reflect.Uint8 {
 		fmt.Fprintf(w, "%dB:", v.Len())

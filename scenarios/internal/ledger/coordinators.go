@@ -15,7 +15,7 @@ type Stored struct {
 	Touched []string
 }
 
-// Before returns the stored state that the batch was appended to.
+// Before returns the coordinator's stored state just before b was appended.
 func (b *Batch) Before() Stored { return Tip{Batch: b.Prev}.Stored() }
 
 // Stored returns the stored state at the tip.

@@ -41,11 +41,12 @@ type Ledger struct {
 	onMetadata []func(v *Version)
 }
 
-// Anomalies are called for writes that do not fit the history. By default they do nothing.
+// Anomalies holds the callbacks for writes that do not fit the recorded history. By default they do nothing.
 type Anomalies struct {
-	// OnUnreadable gets a batch of the metadata or of a coordinator whose records cannot be parsed.
+	// OnUnreadable is called for a batch that cannot be parsed, in the metadata log or a coordinator's log.
 	OnUnreadable func(*Batch, error)
-	// OnFork gets a batch that a majority has synced, and that does not continue the committed metadata.
+	// OnFork is called for a metadata batch that a majority has synced, but that does not continue the committed
+	// metadata log.
 	OnFork func(*Batch, error)
 	// OnRepairedGap is called for each batch for which [Log.EndsRepairedGap] holds.
 	OnRepairedGap func()
@@ -61,8 +62,8 @@ type segment struct {
 	file simdisk.File
 	path string
 	log  *Log
-	// batches lists the batches written to the file, in order. batches[:synced] are durable, and batches[:flushed]
-	// have been through a sync.
+	// batches lists the batches written to the file, in order. The file was synced after batches[:flushed] were
+	// written. Of those, batches[:synced] are durable, which also needs a durable directory entry.
 	batches         []placed
 	synced, flushed int
 }
@@ -83,7 +84,7 @@ func (seg *segment) holds(b *Batch) bool {
 	return seg.batches[i].end <= seg.file.Size()
 }
 
-// New starts the ledger of a run that has no nodes yet.
+// New returns a ledger that records r. It must be called before r creates its nodes.
 func New(r *harness.Run) *Ledger {
 	l := &Ledger{
 		r: r, logs: map[logKey]*Log{}, byName: map[string][]*Log{}, settings: map[meta.UUID]config.Topic{},
@@ -101,8 +102,8 @@ func New(r *harness.Run) *Ledger {
 	return l
 }
 
-// OnWrite calls fn when a node has written a batch for the first time. The batch is new if the node
-// is its Writer. after is the batch before it in the same file, or nil.
+// OnWrite calls fn the first time that each node writes a batch b. If s is b.Writer, no node had b before.
+// fn's last argument is the batch that precedes b in the same file, or nil.
 func (l *Ledger) OnWrite(fn func(s *harness.Server, b, after *Batch)) {
 	l.onWrite = append(l.onWrite, fn)
 }
@@ -123,10 +124,10 @@ func (l *Ledger) OnMetadata(fn func(v *Version)) { l.onMetadata = append(l.onMet
 // Log returns a partition that the committed metadata has or had, or nil.
 func (l *Ledger) Log(topic meta.UUID, index int32) *Log { return l.logs[logKey{topic, index}] }
 
-// Named returns the partitions of all topics that ever had a name, the oldest first.
+// Named returns the given partition of every topic that has ever had this name, oldest first.
 func (l *Ledger) Named(topic string, index int32) []*Log { return l.byName[logName(topic, index)] }
 
-// In returns the partition that a folder of a node belongs to, or nil.
+// In returns the Log of the partition stored in the given folder of s, or nil.
 func (l *Ledger) In(s *harness.Server, folder string) *Log {
 	name := oracle.Base(folder)
 	if name == oracle.MetadataDir {
@@ -142,8 +143,8 @@ func (l *Ledger) In(s *harness.Server, folder string) *Log {
 	return nil
 }
 
-// On returns a node's replica of a partition name with its folder, or nil. A directory that failed may
-// still have a folder of an earlier topic of that name.
+// On returns the Log and folder of the given partition on s, or nil. A failed directory may still hold
+// a folder of an earlier topic with that name; the newest topic is preferred.
 func (l *Ledger) On(s *harness.Server, topic string, index int32) (log *Log, folder string) {
 	named := l.Named(topic, index)
 	for _, dir := range s.Recovery.LogDirs {

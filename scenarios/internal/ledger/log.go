@@ -35,7 +35,7 @@ type Log struct {
 	replicas map[int32]*replica
 }
 
-// Term is a leader epoch with the last state that the partition had in it.
+// Term is one leader epoch of a partition. It holds the partition's last metadata in that epoch.
 type Term struct {
 	*meta.Partition
 	// Began is the metadata offset at which the epoch began.
@@ -47,7 +47,7 @@ type Rule struct {
 	MinISR int
 	// Synced is set if only synced records count (flush.messages=1).
 	Synced bool
-	from   int64 // the metadata offset
+	from   int64 // the metadata offset at which the rule took effect
 }
 
 // Batch is a batch as its leader wrote it.
@@ -64,7 +64,7 @@ type Batch struct {
 	Stored Stored
 
 	written nodeSet
-	held    nodeSet // the nodes that wrote this batch or a successor
+	held    nodeSet // the nodes that wrote this batch, or a later one that leads back to it through Prev
 	synced  nodeSet
 	durable nodeSet // the nodes that synced this batch and all before it
 
@@ -81,14 +81,14 @@ func (s nodeSet) has(node int32) bool { return s&(1<<(node&63)) != 0 }
 func (s *nodeSet) add(node int32)     { *s |= 1 << (node & 63) }
 
 type replica struct {
-	// ends holds the batch that the node wrote last, by the offset after it.
+	// ends maps an end offset (last offset + 1) to the batch ending there that the node wrote most recently.
 	ends map[int64]*Batch
 	tips []Tip
 	// files holds the segment that each batch was last written to.
 	files map[*Batch]*segment
 }
 
-// Tip is the end of a node's log at a moment at which it led.
+// Tip is the end of a node's log at some moment while the node was leader.
 type Tip struct {
 	// Batch is the last one, or nil if there is none.
 	Batch *Batch
@@ -115,8 +115,8 @@ func (r *replica) addTip(event uint64, b *Batch, end int64) {
 	r.tips = append(r.tips, Tip{b, end, event})
 }
 
-// Tips returns each end that a node's log has had as leader, starting with the one that was current at the
-// trace event since.
+// Tips returns the successive ends of a node's log while it was leader. The first is the one that was current
+// at the given trace event number.
 func (l *Log) Tips(node int32, since uint64) []Tip {
 	tips := l.replica(node).tips
 	n := len(tips)
@@ -169,7 +169,8 @@ func (l *Log) wrote(node int32, stored *logfile.Batch, w *sim.World) (b *Batch, 
 		l.Batches, l.byEnd[end] = append(l.Batches, b), append(l.byEnd[end], b)
 		r.addTip(b.Event, b, end)
 	}
-	// Recovery writes the tail of a leftover folder again, while the replica has later batches in another one.
+	// Do not let a rewritten batch displace a newer one. Recovery may rewrite the tail of a leftover folder, while
+	// the replica's current folder has batches of a later epoch.
 	old := r.ends[end]
 	if first = !b.written.has(node); first || old == nil || old.Epoch <= b.Epoch || r.files[old] == nil || !r.files[old].holds(old) {
 		r.ends[end] = b
@@ -191,7 +192,7 @@ func (l *Log) EndsRepairedGap(b *logfile.Batch) bool {
 	return slices.ContainsFunc(l.Batches, func(x *Batch) bool { return x.Last >= b.Last })
 }
 
-// Term returns a leader epoch of the committed metadata, or nil.
+// Term returns the Term of a leader epoch, or nil if the committed metadata never had that epoch.
 func (l *Log) Term(epoch int32) *Term {
 	for i := len(l.Terms) - 1; i >= 0; i-- {
 		if l.Terms[i].LeaderEpoch == epoch {
@@ -218,15 +219,15 @@ func (b *Batch) WrittenBy(node int32) bool { return b.written.has(node) }
 // HeldBy reports whether a node has had the batch in its log, or a later one that follows from it.
 func (b *Batch) HeldBy(node int32) bool { return b.held.has(node) }
 
-// DurableOn reports whether a node has synced the batch and all that it wrote before it, down to the
-// log start.
+// DurableOn reports whether a node has synced b and all earlier batches that it wrote, back to the log start.
 func (b *Batch) DurableOn(node int32) bool {
 	if !b.held.has(node) {
 		return false
 	}
 	unknown := func(x *Batch) bool { return x != nil && !x.durable.has(node) && x.Last >= x.Log.Start }
 	for x := b; unknown(x); x = x.Prev {
-		// An earlier batch may have been lost, and then compacted away before the node fetched again.
+		// An earlier batch counts only if it is still in the node's files. It may have been lost, and then compacted
+		// away before the node fetched again.
 		if x == b && x.written.has(node) && !x.synced.has(node) || x.Unsynced(node) {
 			return false
 		}
@@ -300,7 +301,8 @@ func (l *Log) CommittedTo(end int64) error {
 	return err
 }
 
-// Containing returns the batches that have an offset. It lists those that end there first.
+// Containing yields the batches that contain offset; diverging leaders can each have one. Batches whose last
+// offset equals offset come first.
 func (l *Log) Containing(offset int64) iter.Seq[*Batch] {
 	return func(yield func(*Batch) bool) {
 		for _, b := range l.byEnd[offset+1] {

@@ -23,7 +23,7 @@ type Metadata struct {
 	Versions []*Version
 
 	l *Ledger
-	// voters are those in force after each batch, and newest is the last batch of each epoch.
+	// voters maps each batch to the voter set in force after it. newest maps each epoch to its last batch.
 	voters map[*Batch][]cluster.Voter
 	newest map[int32]*Batch
 	// acks holds the last batch of each epoch that a node has synced while it was in that epoch.
@@ -32,7 +32,7 @@ type Metadata struct {
 	elections map[int32][]Election
 }
 
-// ack names a node's metadata directory in an epoch.
+// ack is a map key that identifies one voter, by node and directory ID, in one quorum epoch.
 type ack struct {
 	cluster.Voter
 	epoch int32
@@ -50,7 +50,7 @@ type Version struct {
 	Time  clock.Instant
 }
 
-// Election is a node's durable quorum-state.
+// Election is the durable content of a node's "quorum-state" file.
 type Election struct {
 	Epoch  int32 `json:"leaderEpoch"`
 	Leader int32 `json:"leaderId"`
@@ -78,7 +78,7 @@ func (m *Metadata) End() int64 {
 	return 0
 }
 
-// Since returns the versions that have been the latest since a trace event.
+// Since returns the version that was current at the given trace event number, and all later ones.
 func (m *Metadata) Since(event uint64) []*Version {
 	n := len(m.Versions)
 	for n > 1 && m.Versions[n-1].Event >= event {
@@ -115,7 +115,7 @@ func metadataDir(s *harness.Server) string {
 	return s.Config.MetadataLogDir
 }
 
-// Election reads what a power loss would leave of a node's quorum-state.
+// Election returns the durable content of a node's "quorum-state" file: what would remain after a power loss.
 func (m *Metadata) Election(s *harness.Server) Election {
 	text, _ := s.Disk.ReadDurable(Folder(s) + "/quorum-state")
 	if all := m.elections[s.ID]; len(all) > 0 && bytes.Equal(all[len(all)-1].text, text) {
@@ -140,13 +140,14 @@ func (m *Metadata) InEpochSince(node, epoch int32, event uint64) bool {
 	return !slices.ContainsFunc(m.elections[node], func(e Election) bool { return e.Epoch > epoch && e.since < event })
 }
 
-// keysOf returns a node's keys as a dynamic and as a static voter.
+// keysOf returns a node's two map keys for an epoch: with its directory ID, for a dynamic quorum, and without,
+// for a static one.
 func keysOf(s *harness.Server, epoch int32) [2]ack {
 	directory, _ := s.DirectoryID(metadataDir(s))
 	return [2]ack{{cluster.Voter{ID: s.ID, Directory: directory}, epoch}, {cluster.Voter{ID: s.ID}, epoch}}
 }
 
-// Voted reports whether a voter's vote for a candidate in an epoch has been durable.
+// Voted reports whether voter has ever durably stored a vote for candidate in epoch.
 func (m *Metadata) Voted(voter cluster.Voter, epoch, candidate int32) bool {
 	vote, ok := m.votes[ack{voter, epoch}]
 	return ok && vote == candidate
@@ -156,7 +157,7 @@ func (m *Metadata) Voted(voter cluster.Voter, epoch, candidate int32) bool {
 func (m *Metadata) appended(b *Batch) {
 	for _, v := range slices.Backward(m.Versions[1:]) {
 		if v.Batch.Last+1 == b.Base && b.Epoch >= m.Latest().Epoch {
-			b.Prev = v.Batch // the leader may have it only in a snapshot
+			b.Prev = v.Batch // the leader may have that previous batch only in a snapshot
 		}
 		if v.Batch.Last < b.Base {
 			break
@@ -236,7 +237,8 @@ func (m *Metadata) records(b *Batch) (records []meta.Record) {
 	return records
 }
 
-// follow updates the terms and rules of the partitions.
+// follow updates each Log's leader epochs (Term) and commit settings (Rule) from a new version of the
+// metadata.
 func (l *Ledger) follow(v *Version) {
 	if len(v.Delta.Configs) > 0 {
 		clear(l.settings)
@@ -294,7 +296,7 @@ func (l *Ledger) updateRules(v *Version, topic *meta.Topic) {
 	}
 }
 
-// Settings returns a node's settings with the dynamic ones of an image.
+// Settings returns a node's configuration with the dynamic broker settings of image applied.
 func Settings(s *harness.Server, image *meta.Image) *config.Config {
 	own, shared := image.Config(meta.BrokerResource, strconv.Itoa(int(s.ID))), image.Config(meta.BrokerResource, "")
 	if len(own)+len(shared) == 0 {

@@ -11,7 +11,8 @@ func (b *Batch) Inherit(node int32) {
 	}
 }
 
-// EndsTransactionOf reports whether b is the first marker after a batch of the same producer, in some leader's log.
+// EndsTransactionOf reports whether b is the marker that ends the transaction of the given data batch: the
+// first marker of that producer after it, in some leader's log.
 func (b *Batch) EndsTransactionOf(data *Batch) bool {
 	if !b.IsControl() || b.ProducerID != data.ProducerID {
 		return false

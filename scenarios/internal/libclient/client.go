@@ -27,7 +27,7 @@ type History struct {
 	ops      []*contract.Op
 }
 
-// Begin adds an operation.
+// Begin records the start of an operation, and returns its entry in the history.
 func (h *History) Begin(op contract.Op) *contract.Op {
 	op.Call = h.Now()
 	h.ops = append(h.ops, &op)
@@ -42,7 +42,7 @@ func (h *History) Ops() (ops []contract.Op) {
 	return ops
 }
 
-// Client is one instance of a library.
+// Client is one instance of a simulated client library, such as one producer or consumer.
 type Client struct {
 	Env     client.Env
 	Library *Library
@@ -54,13 +54,13 @@ type Client struct {
 
 	conns        map[string]*client.Conn
 	coordinators map[coordinator]string
-	// answered is the connection of the last response, and code its error.
+	// answered is the connection on which the last response arrived, and code is that response's error code.
 	answered *client.Conn
 	code     int16
 	// committedOn is the connection of the last successful offset commit. Its coordinator was current at committedAt.
 	committedOn *client.Conn
 	committedAt time.Duration
-	// fencing has the fields of a fatal error that says that the client was fenced.
+	// fencing holds the details to record in the history if the client dies of a fencing error.
 	fencing contract.Op
 	closed  bool
 }
@@ -107,7 +107,7 @@ func (c *Client) die(key kmsg.Key, code int16) {
 	c.record(op)
 }
 
-// destination finds the broker for a request, or returns "".
+// destination returns the address of the broker to send a request to, or "" if it is unknown.
 type destination func(*task.T) string
 
 type coordinator struct {
@@ -139,7 +139,7 @@ func (c *Client) coordinator(k coordinator) destination {
 	}
 }
 
-// call repeats a request for as long as the library does.
+// call sends a request, and retries it for as long as c.Library treats the error as retriable.
 func (c *Client) call(t *task.T, to destination, req kmsg.Request) (kmsg.Response, reaction) {
 	for {
 		if resp, r := c.try(t, to, req); r != retry && r != reroute {

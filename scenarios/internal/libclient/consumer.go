@@ -60,8 +60,8 @@ func (c *Client) Seek(t *task.T, at *Cursor, end int64) bool {
 // Poll fetches once from the leader. An offset that is out of range moves the cursor to the end of the log.
 func (c *Client) Poll(t *task.T, at *Cursor) { c.poll(t, at, func() bool { return false }) }
 
-// poll implements Poll. After a successful fetch, it calls current to learn whether the response came from the
-// current leader.
+// poll implements Poll. After a successful fetch, it calls current() to learn whether the response came from
+// the current leader.
 func (c *Client) poll(t *task.T, at *Cursor, current func() bool) {
 	op := contract.Op{Kind: contract.Poll, Call: c.History.Now(), Partition: at.String(), From: at.Offset, ReadCommitted: at.ReadCommitted}
 	var r reaction
@@ -91,7 +91,7 @@ func (c *Client) ReadAll(t *task.T, p Partition, replica string) {
 	c.record(op)
 }
 
-// fetch reads from a replica, or from the leader if that is "".
+// fetch sends one Fetch to the broker whose address is replica, or to the leader if replica is "".
 func (c *Client) fetch(t *task.T, at *Cursor, replica string) ([]contract.Record, reaction) {
 	req, asked := kmsg.NewPtrFetchRequest(), []kmsg.FetchRequestTopicPartition{kmsg.NewFetchRequestTopicPartition()}
 	asked[0].Partition, asked[0].FetchOffset, asked[0].PartitionMaxBytes = at.Index, at.Offset, 1<<20
@@ -138,7 +138,8 @@ func (at *Cursor) advance(p *kmsg.FetchResponseTopicPartition) (out []contract.R
 	return out, int(end) == len(p.RecordBatches) || logfile.Partial(p.RecordBatches[end:])
 }
 
-// received takes a record's ID from its value, or from the header of a tombstone.
+// received converts a fetched record for the history. The ID is the record's value or, for a tombstone, the
+// key of its first header.
 func received(r logfile.Record) contract.Record {
 	out := contract.Record{ID: string(r.Value), Offset: r.Offset, Key: string(r.Key), Tombstone: r.Value == nil}
 	if out.Tombstone && len(r.Headers) > 0 {

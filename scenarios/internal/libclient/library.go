@@ -23,7 +23,8 @@ const (
 	reroute
 	// fail returns an error that the application survives. A transaction must then be aborted.
 	fail
-	// bump takes a new producer epoch. A transaction is aborted first. Other producers resend their batches.
+	// bump increments the producer epoch. A transactional producer aborts its transaction first. An idempotent one
+	// resends its batches.
 	bump
 	// sequence handles an out-of-order error: it stands for the Library's nextOutOfOrder or laterOutOfOrder.
 	sequence
@@ -41,7 +42,8 @@ type errs []*kerr.Error
 type rules struct {
 	version int16
 	named   map[reaction]errs
-	// retriable applies to the remaining errors that the protocol calls retriable, and other to the rest.
+	// For an error that rules.named does not list, the reaction is rules.retriable if the protocol calls the error
+	// retriable, and rules.other if not.
 	retriable, other reaction
 }
 
@@ -53,15 +55,15 @@ type Library struct {
 	apis          map[kmsg.Key]rules
 	// protocol1 is set if transactions use protocol version 1.
 	protocol1 bool
-	// drains is set if the producer sends one batch in each request, waits for all responses before it
-	// retries or bumps its epoch, and takes an acknowledgement to cover all earlier batches.
+	// drains selects librdkafka's producer behavior. It sends one batch per request, waits for all responses
+	// before it retries or bumps its epoch, and treats an acknowledgement as covering all earlier batches.
 	drains bool
 	// nextOutOfOrder is the reaction to OUT_OF_ORDER_SEQUENCE_NUMBER for the batch after the last
 	// acknowledged one, and laterOutOfOrder for any other.
 	nextOutOfOrder, laterOutOfOrder reaction
 }
 
-// noResponse stands for a timeout or a lost connection.
+// noResponse is the pseudo error code for a timeout or a lost connection.
 const noResponse = -100
 
 func (l *Library) react(key kmsg.Key, code int16) reaction {

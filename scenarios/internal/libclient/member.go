@@ -66,7 +66,7 @@ func (m *Member) send(t *task.T, req kmsg.Request) (kmsg.Response, reaction) {
 	return resp, r
 }
 
-// Heartbeat reports whether the member keeps its assignment.
+// Heartbeat sends a heartbeat, and returns false if the member must rejoin or has failed.
 func (m *Member) Heartbeat(t *task.T) bool {
 	_, r := m.send(t, &kmsg.HeartbeatRequest{Group: m.Group, MemberID: m.id, Generation: m.generation})
 	return r != rejoin && r != fatal
@@ -91,8 +91,8 @@ func (c *Client) endCommit(op *contract.Op, ok bool) bool {
 	return c.end(op, ok)
 }
 
-// Committed returns a group's committed position, with offset -1 if it has none. A client that
-// commits must keep to one group.
+// Committed returns a group's committed position, with offset -1 if it has none. If c also commits offsets, it
+// must use the same group for all commits and reads.
 func (c *Client) Committed(t *task.T, group string, p Partition) (at *Cursor, ok bool) {
 	op := contract.Op{Kind: contract.Committed, Call: c.History.Now(), Group: group, Partition: p.String(), Current: c.Settled}
 	resp, r := c.call(t, c.groupCoordinator(group), &kmsg.OffsetFetchRequest{RequireStable: true, Groups: []kmsg.OffsetFetchRequestGroup{{

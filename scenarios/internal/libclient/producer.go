@@ -73,7 +73,7 @@ func (p *Producer) refresh(t *task.T) {
 	p.finished.Raise()
 }
 
-// Send queues one batch of records with an event time.
+// Send queues one batch, whose records have the timestamp unixMilli.
 func (p *Producer) Send(t *task.T, to Partition, unixMilli int64, records ...contract.Record) {
 	if !p.Alive() || p.TransactionalID != "" && !p.addPartition(t, to) {
 		return
@@ -130,7 +130,7 @@ func (p *Producer) complete(b *batch, code int16, offset int64, now clock.Instan
 	case r == retry:
 	case r == reroute:
 		p.Env.Outdated()
-	case r == fatal, r == fail && !transactional: // an application stops at a record that cannot be delivered
+	case r == fatal, r == fail && !transactional: // the application exits if a record cannot be delivered
 		p.die(kmsg.Produce, code)
 	case transactional:
 		if !p.Library.drains {

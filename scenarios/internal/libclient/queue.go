@@ -38,7 +38,8 @@ type queue struct {
 	batches []*batch
 	// identity is the producer ID and epoch under which the batches got their sequence numbers.
 	identity
-	// next is the sequence of the next new batch, and acknowledged follows the last acknowledged one.
+	// next is the sequence number for the next new batch. acknowledged is the sequence number just after the last
+	// acknowledged batch.
 	next, acknowledged int32
 	// draining is set from a failure until the next batch is sent.
 	draining bool
@@ -70,7 +71,7 @@ func (q *queue) ready(l *Library, current identity, now clock.Instant) *batch {
 	return q.batches[i]
 }
 
-// take numbers a ready batch and marks it as sent.
+// take assigns a sequence number to a ready batch, if it needs one, and marks it as in flight.
 func (q *queue) take(b *batch, l *Library, current identity) {
 	if q.identity != current && (l.drains || b.sequence < 0) {
 		q.restart(current)

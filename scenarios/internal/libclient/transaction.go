@@ -82,7 +82,8 @@ func (p *Producer) Commit(t *task.T) bool {
 	return p.end(op, !p.txn.failed && p.endTxn(t, true))
 }
 
-// Abort aborts the transaction, with the batches that were not sent. A failure is fatal.
+// Abort aborts the transaction, and discards the batches that have not been sent. If the abort fails, the
+// producer dies.
 func (p *Producer) Abort(t *task.T) {
 	op := p.begin(contract.Op{Kind: contract.AbortTxn, Txn: p.txn.name})
 	p.txn.failed = true

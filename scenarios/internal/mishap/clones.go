@@ -9,7 +9,8 @@ import (
 	"seedlog/sim/simnet"
 )
 
-// clonedNode copies each node in turn: the quorum's leader, the other voters and a broker.
+// clonedNode starts a copy of each running node in turn, which must exit. The nodes include the quorum's
+// leader, the other voters and a broker.
 func clonedNode(w *world) {
 	nodes := w.cluster(4)
 	w.create("orders", nodes...)

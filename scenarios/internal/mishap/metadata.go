@@ -24,7 +24,7 @@ func (w *world) loseMajority() (survivors, others []*machine) {
 	w.raiseEpoch(n)
 	w.create("orders", survivors...)
 	for _, m := range n {
-		m.Kill() // a power loss may take the folder of an empty replica
+		m.Kill() // not a power loss, which could lose the folder of an empty replica
 	}
 	if w.rng.IntN(2) == 0 {
 		w.empty(others...)
@@ -36,7 +36,7 @@ func (w *world) loseMajority() (survivors, others []*machine) {
 	return survivors, others
 }
 
-// raiseEpoch restarts the nodes up to two times.
+// raiseEpoch restarts the nodes zero to two times, to raise the quorum epoch by a random amount.
 func (w *world) raiseEpoch(nodes []*machine) {
 	for range w.rng.IntN(3) {
 		w.crash(nodes...)
@@ -134,7 +134,7 @@ func wrongMetadataLog(w *world) {
 	m.settings["metadata.log.dir"] = "/data"
 
 	m.restore(metadataLog, nil)
-	m.Disk.RemoveFile("/data/metadata-history") // as with an earlier release
+	m.Disk.RemoveFile("/data/metadata-history") // earlier releases did not write this file
 	w.requireExit(m, "has no records")
 	m.restore("/data", current)
 	w.serves("orders", m)

@@ -74,7 +74,8 @@ func (w *world) await(what string, done func() bool) {
 	}
 }
 
-// add returns a machine with an empty disk. The first nodes are the voters, and all are brokers.
+// add returns a new machine with an empty disk. Every node is a broker, and those with id <= w.voters are also
+// voters.
 func (w *world) add(name string, id int32) *machine {
 	s := map[string]string{
 		"node.id": fmt.Sprint(id), "log.dirs": "/data", "process.roles": "broker", "controller.listener.names": "CONTROLLER",
@@ -110,7 +111,8 @@ func (w *world) cluster(n int32) (nodes []*machine) {
 	return nodes
 }
 
-// format formats what is not formatted, always in the same way, as a container's entry point does.
+// format formats those of m's directories that are not formatted yet. It uses the same options every time, as
+// a container's entry point does.
 func (w *world) format(m *machine) error {
 	spec := quorum.FormatSpec{
 		LogDirs: strings.Split(m.settings["log.dirs"], ","), NodeID: m.id, ClusterID: harness.ClusterID, Voters: quorum.NoVoters, IgnoreFormatted: true,
@@ -172,7 +174,7 @@ func (w *world) requireExit(m *machine, text string) {
 	}
 }
 
-// do runs a client to its end.
+// do runs work as a client task, and waits for it to return.
 func (w *world) do(work func(*task.T, *peer.Client)) {
 	if w.err != nil {
 		return
@@ -195,7 +197,7 @@ func (w *world) create(topic string, replicas ...*machine) {
 		assignment[0].Replicas = append(assignment[0].Replicas, m.id)
 	}
 	w.await(topic+" is created", func() bool {
-		w.do(func(t *task.T, c *peer.Client) { // the metadata shows the outcome
+		w.do(func(t *task.T, c *peer.Client) { // ignore the response, since the metadata is checked below
 			_, _ = c.Do(t, replicas[0].Addr(), &kmsg.CreateTopicsRequest{Version: 7, TimeoutMillis: 2000, Topics: []kmsg.CreateTopicsRequestTopic{
 				{Topic: topic, NumPartitions: -1, ReplicationFactor: -1, ReplicaAssignment: assignment},
 			}}, t.Now().Add(5*time.Second))

@@ -13,7 +13,7 @@ import (
 	"seedlog/scenarios/client"
 )
 
-// setting is a configuration with values that no other check depends on.
+// setting is a configuration key, with values that can be set without affecting any other check.
 type setting struct {
 	name   string
 	values []string
@@ -37,7 +37,7 @@ var (
 	}
 )
 
-// Administer changes topics that are in use and the brokers' settings, and describes the cluster.
+// Administer repeatedly alters the given topics and the brokers' settings, and sends describe requests.
 func (c *Client) Administer(topics []*client.Topic) {
 	for c.pause(time.Second) {
 		conn, topic := c.dialAny(), pick(c.Rand, topics...)
@@ -141,7 +141,8 @@ func (c *conn) checkOverrides(topic *client.Topic, settings int) {
 	}
 }
 
-// use writes to a topic and reads it, and has admin delete it under a waiting fetch.
+// use writes to a topic and reads it. It then deletes the topic over the connection admin, while a fetch is
+// waiting.
 func (c *Client) use(topic *client.Topic, admin *conn) {
 	for left := c.Rand.IntN(6); left >= 0 && c.rest(500*time.Millisecond); left-- {
 		v := &logView{conn: c.dialLeader(topic, 0), topic: topic, epoch: -1}

@@ -10,8 +10,8 @@ import (
 	"seedlog/checker/logfile"
 )
 
-// manyWaiters parks fetches on many connections at the end of the log. The node's audit reports
-// any of them that an append fails to wake.
+// manyWaiters sends long-polling fetches for the log end offset on many connections. The node's own assertions
+// report any fetch that an append fails to wake.
 func (v *logView) manyWaiters() {
 	req := v.fetchRequest(max(v.listOffset(-1, v.epoch).Offset, 0))
 	req.MinBytes, req.MaxWaitMillis = 1, 1000

@@ -93,7 +93,7 @@ func (c *Client) version(oldest, newest int16) int16 {
 	return oldest + int16(c.Rand.IntN(int(newest-oldest)+1))
 }
 
-// pause is like rest, but shorter in a run with a profile.
+// pause is like [Client.rest], but divides d by four in a run with a harness.Profile.
 func (c *Client) pause(d time.Duration) bool {
 	if c.Run.Profile != nil {
 		d /= 4
@@ -108,7 +108,7 @@ func (c *Client) rest(d time.Duration) bool {
 
 func pick[T any](rng *rand.Rand, from ...T) T { return from[rng.IntN(len(from))] }
 
-// is reports whether code is that of one of the errors.
+// The function "is" reports whether code matches one of errs.
 func is(code int16, errs ...*kerr.Error) bool {
 	return slices.ContainsFunc(errs, func(e *kerr.Error) bool { return e.Code == code })
 }
@@ -116,7 +116,8 @@ func is(code int16, errs ...*kerr.Error) bool {
 // now returns the number of trace events so far.
 func (c *Client) now() uint64 { return c.Run.World.Trace.Count() }
 
-// lostSince reports whether a topic has had a permitted data loss since the given result of now.
+// lostSince reports whether a topic has had a permitted data loss since the trace event count was events (see
+// [Client.now]).
 func (c *Client) lostSince(topic *client.Topic, events uint64) bool {
 	return c.Run.LostSince(topic.Name, events)
 }

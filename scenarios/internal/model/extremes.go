@@ -23,23 +23,24 @@ var anonymous = client.BatchSpec{ProducerID: -1, ProducerEpoch: -1, BaseSequence
 type extremeWriter struct {
 	*Client
 	topic *client.Topic
-	// compacted means that records need keys, and may be gone.
+	// compacted means that the topic is compacted, so records need keys and may be removed.
 	compacted bool
 	// headerOnly means that the topic has compression.validation=header.
 	headerOnly bool
-	budget     int // bytes
+	budget     int // the number of bytes left to write
 	acked      []extremeBatch
 }
 
 type extremeBatch struct {
 	offset  int64
 	records []client.Record
-	sentAt  uint64 // the number of trace events
+	sentAt  uint64 // the trace event count when the batch was sent
 }
 
-// CheckExtremes writes empty, largest and very many records with any timestamp. They must be accepted
-// and read back unchanged. The topic must accept any timestamp and keep its records, and its
-// max.message.bytes must be its MaxBatchBytes.
+// CheckExtremes writes empty records, records of the largest size, and batches with very many records, all
+// with arbitrary timestamps. They must be accepted and read back unchanged. The caller must configure the
+// topic to accept any timestamp and to retain its records, with max.message.bytes equal to
+// topic.MaxBatchBytes.
 func (c *Client) CheckExtremes(topic *client.Topic, compacted, headerOnly bool) {
 	w := &extremeWriter{Client: c, topic: topic, compacted: compacted, headerOnly: headerOnly, budget: 100<<10 + topic.MaxBatchBytes}
 	for c.rest(time.Second) {
@@ -67,7 +68,7 @@ func (w *extremeWriter) size(most int) int {
 	return int(harness.LogUniform(w.Rand, 1, int64(max(most, 1))))
 }
 
-// content returns nil, an empty slice, or up to most bytes.
+// content randomly returns nil, an empty slice, or a slice no longer than its argument.
 func (w *extremeWriter) content(most int) []byte {
 	return pick(w.Rand, nil, []byte{}, bytes.Repeat([]byte{byte(w.Rand.Uint32())}, w.size(most)))
 }
@@ -167,8 +168,8 @@ func (w *extremeWriter) readBack(sent extremeBatch) {
 	}
 }
 
-// commitLongest commits an extreme offset with the longest metadata, for a group with a long id. One
-// byte more must be refused.
+// commitLongest commits an extreme offset with metadata of the maximum length, for a group with a long id. The
+// broker must refuse metadata that is one byte longer.
 func (w *extremeWriter) commitLongest() {
 	const metadataMax = 4096 // offset.metadata.max.bytes
 	group := strings.Repeat("e", pick(w.Rand, 1, 255, 256, 1000))

@@ -24,13 +24,13 @@ type group struct {
 	members           []*member
 	generation        int32
 	leader            string
-	offset            int64 // committed last, or -1
+	offset            int64 // the last committed offset, or -1
 	topic             string
 	// began is the number of trace events at the start. loads is the number of coordinator loads when the group's
 	// state was last known.
 	began uint64
 	loads int64
-	// lost is set once the state is unknown.
+	// lost is set once the model no longer knows the group's state.
 	lost   bool
 	serial int
 }
@@ -40,7 +40,7 @@ type member struct {
 	id                       string
 	instance                 *string
 	subscription, assignment []byte
-	// renewed is a time before the coordinator last renewed the session.
+	// renewed is a lower bound on the time at which the coordinator last renewed the member's session.
 	renewed clock.Instant
 }
 
@@ -65,7 +65,8 @@ func (g *group) coordinatorLoads() int64 {
 	return probes["group-shard-loaded"] + probes["group-append-refused"]
 }
 
-// known reports whether no session can have expired and no state can have been lost.
+// known reports whether the model still knows the group's state. It does not once a session may have expired,
+// or the coordinator may have lost or reloaded state.
 func (g *group) known() bool {
 	expired := func(m *member) bool { return g.T.Now().Sub(m.renewed) > g.session-g.session/100 }
 	reloaded := g.loads >= 0 && g.loads != g.coordinatorLoads()
@@ -73,7 +74,8 @@ func (g *group) known() bool {
 	return !g.lost
 }
 
-// must reports a violation unless ok, and returns whether the group can go on.
+// group.must reports a violation if ok is false while the group's state is known. It returns whether the test
+// of this group can continue.
 func (g *group) must(ok bool, invariant, format string, args ...any) bool {
 	if !g.lost {
 		if g.Rec.Count(checker.ModelGroups, 1); !g.known() {
@@ -91,7 +93,7 @@ func unavailable(code int16) bool {
 	return code == noResponse || kerr.IsRetriable(kerr.ErrorForCode(code))
 }
 
-// expect compares an error code with want, which is nil for success.
+// expect checks that code is the error "want", or success if that is nil.
 func (g *group) expect(code int16, want *kerr.Error, what string) bool {
 	g.lost = g.lost || unavailable(code)
 	return g.must(kerr.TypedErrorForCode(code) == want, checker.GenerationsIncrease, "%s returns %s, want %v", what, client.CodeName(code), want)
@@ -128,7 +130,8 @@ func (g *group) idle() {
 	g.expect(g.retried(m, g.syncAgain, g.generation), nil, "a repeated SyncGroup")
 }
 
-// stale sends a request of another generation or of an unknown member.
+// stale checks that the coordinator rejects a request with the previous generation, and one from an unknown
+// member.
 func (g *group) stale() {
 	m, request := pick(g.Rand, g.members...), pick(g.Rand, g.refusedHeartbeat, g.commit, g.syncAgain)
 	g.expect(g.retried(m, request, g.generation-1), kerr.IllegalGeneration, "a request of the previous generation")
@@ -188,7 +191,8 @@ func (g *group) fallSilent() {
 	}
 }
 
-// rejoin has the leader join again, or another member with a new subscription.
+// rejoin triggers a rebalance with a JoinGroup from a random member. A member other than the leader changes
+// its subscription for that.
 func (g *group) rejoin() {
 	m := pick(g.Rand, g.members...)
 	if g.loads = g.coordinatorLoads(); m.id != g.leader {
@@ -217,8 +221,9 @@ func (g *group) restartStatic() {
 	g.expect(pick(g.Rand, g.refusedHeartbeat, g.commit)(&old, g.generation), kerr.FencedInstanceID, "a request of a replaced static member")
 }
 
-// rebalance takes the group to its next generation. joining is a member that has already sent its JoinGroup,
-// or nil. within is how long the coordinator may take to announce the rebalance to the others.
+// rebalance takes the group to its next generation. The argument "joining" is a member that has already sent
+// its JoinGroup, or nil. The argument "within" is how long the coordinator may take to announce the rebalance
+// to the others.
 func (g *group) rebalance(joining *member, within time.Duration) {
 	others := slices.DeleteFunc(slices.Clone(g.members), func(m *member) bool { return m == joining })
 	g.awaitRebalance(others, within)
@@ -285,7 +290,8 @@ func (g *group) refusedHeartbeat(m *member, generation int32) int16 {
 	return code
 }
 
-// wasLoading reports whether the coordinator may have been loading since coordinatorLoads returned loads.
+// wasLoading reports whether the coordinator may have been loading at any time since an earlier call of
+// coordinatorLoads. loads is that call's result.
 func (g *group) wasLoading(m *member, loads int64) bool {
 	if !unavailable(g.describe(m).ErrorCode) && loads == g.coordinatorLoads() {
 		return false

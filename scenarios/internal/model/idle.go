@@ -37,8 +37,9 @@ func (c *conn) commit(group string, topic *client.Topic, p kmsg.OffsetCommitRequ
 // committed offset.
 type Remains struct{ Record, Producer, Offset bool }
 
-// LeaveRemains writes a record as an idempotent producer to an empty topic, and commits an offset for a
-// group of the topic's name. It may be repeated until it reports success.
+// LeaveRemains creates state that should later expire. It writes one record to an empty topic, using an
+// idempotent producer, and commits an offset for a group named after the topic. The caller may retry it until
+// it returns true.
 func (c *Client) LeaveRemains(topic *client.Topic) bool {
 	leader := c.dialLeader(topic, 0)
 	defer leader.close()

@@ -24,7 +24,7 @@ func (w *extremeWriter) writeMangled() {
 	records := slices.Repeat([]client.Record{r}, 1+w.Rand.IntN(3))
 	batch := client.EncodeDamaged(spec, records, w.Rand.IntN(3) == 0, w.mangle)
 	if w.headerOnly && !w.compacted && spec.Codec != client.Uncompressed {
-		pick(w.Rand, unsetMaxTimestamp, claimMillions, breakCRC)(batch) // otherwise the broker may accept the batch without reading its records
+		pick(w.Rand, unsetMaxTimestamp, claimMillions, breakCRC)(batch) // damage the header too, since the broker may otherwise accept the batch without reading its records
 	}
 	leader := w.dialLeader(w.topic, 0)
 	defer leader.close()
@@ -50,7 +50,7 @@ func unsetMaxTimestamp(batch []byte) {
 	client.Seal(batch)
 }
 
-// claimMillions sets the last offset delta and the count of records.
+// claimMillions changes a batch's header to claim about four million records.
 func claimMillions(batch []byte) {
 	binary.BigEndian.PutUint32(batch[23:], 1<<22-1)
 	binary.BigEndian.PutUint32(batch[57:], 1<<22)

@@ -16,8 +16,8 @@ import (
 	"seedlog/scenarios/internal/harness"
 )
 
-// logView is a committed prefix of a log, read from one process in one leader epoch. While the
-// epoch and the log start stay the same, it determines the result of every lookup.
+// logView is a committed prefix of a log, read from one process in one leader epoch. While the epoch and the
+// log start stay the same, the correct result of every lookup can be computed from the view.
 type logView struct {
 	*conn
 	topic                *client.Topic
@@ -51,9 +51,9 @@ func (c *Client) checkPartition(topic *client.Topic, index int32) *logView {
 	return v
 }
 
-// servesLostRecords reports whether got, the result of a fetch at offset, may be records that the partition
-// has lost in a permitted data loss. A broker other than the newest leader serves those until it truncates its
-// log.
+// servesLostRecords reports whether the given batches, fetched at offset, may hold records that the partition
+// has lost in a permitted data loss. A broker other than the newest leader serves such records until it
+// truncates its log.
 func (v *logView) servesLostRecords(offset int64, got []logfile.Batch) bool {
 	took := func(l checker.Loss) bool { return offset >= l.Offset && (len(got) == 0 || got[0].Epoch < l.Epoch) }
 	if v.Run.Monitor == nil || !slices.ContainsFunc(v.Run.LossesOf(v.name()), took) {
@@ -158,7 +158,7 @@ func (v *logView) offsetForEpoch(epoch, current int32) kmsg.OffsetForLeaderEpoch
 func (v *logView) byTime() {
 	at := pick(v.Rand, v.records...).Timestamp - v.Rand.Int64N(2)
 	if at < 0 {
-		return // negative times have other meanings
+		return // ListOffsets treats negative timestamps as special values
 	}
 	want := v.records[slices.IndexFunc(v.records, func(r logfile.Record) bool { return r.Timestamp >= at })]
 	if got := v.listOffset(at, v.epoch); got.ErrorCode == 0 && (got.Offset != want.Offset || got.Timestamp != want.Timestamp) {
@@ -174,7 +174,8 @@ func (v *logView) largestTime() {
 	}
 }
 
-// afterAllTimes checks that a lookup by time finds only committed records.
+// afterAllTimes looks up a timestamp later than every record in the view, and checks that any record found is
+// below the high watermark.
 func (v *logView) afterAllTimes() {
 	at := slices.MaxFunc(v.records, func(a, b logfile.Record) int { return cmp.Compare(a.Timestamp, b.Timestamp) }).Timestamp + 1
 	if got, latest := v.listOffset(at, v.epoch), v.listOffset(-1, v.epoch); at >= 0 && got.ErrorCode == 0 && latest.ErrorCode == 0 && got.Offset >= latest.Offset {
@@ -182,8 +183,8 @@ func (v *logView) afterAllTimes() {
 	}
 }
 
-// finishedEpoch draws an epoch that ends within the view. It returns the last batch up to that
-// epoch and the epoch's end.
+// finishedEpoch picks a random leader epoch that ends within the view. It also returns the last batch of that
+// or an earlier epoch, and the epoch's end offset.
 func (v *logView) finishedEpoch() (epoch int32, last logfile.Batch, end int64, ok bool) {
 	first, newest := v.batches[0].Epoch, v.batches[len(v.batches)-1].Epoch
 	if first >= newest {
@@ -204,7 +205,8 @@ func (v *logView) epochEnd() {
 	}
 }
 
-// divergence fetches as a reader that has a record which the leader does not have (KIP-595).
+// divergence checks that the leader reports a diverging epoch (KIP-595) when a fetch claims to have a record
+// beyond the end of that epoch.
 func (v *logView) divergence() {
 	epoch, last, end, ok := v.finishedEpoch()
 	if !ok {
@@ -234,7 +236,7 @@ func (v *logView) byOffset() {
 	}
 }
 
-// fencing sends requests with a leader epoch that is over or has not begun (KIP-320).
+// fencing checks that requests with a past or future leader epoch are rejected (KIP-320).
 func (v *logView) fencing() {
 	const far = 10_000
 	wrong, other := pick(v.Rand, v.epoch-1, v.epoch+far), v.conn
@@ -252,7 +254,7 @@ func (v *logView) fencing() {
 	}
 }
 
-// longPoll checks that a fetch that finds nothing waits for its whole time.
+// longPoll checks that a fetch that finds no records waits for its full MaxWaitMillis.
 func (v *logView) longPoll() {
 	req, sent := v.fetchRequest(v.highWatermark), v.T.Now()
 	req.MinBytes, req.MaxWaitMillis = 1, 1+v.Rand.Int32N(100)

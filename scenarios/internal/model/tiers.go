@@ -13,7 +13,7 @@ import (
 	"seedlog/scenarios/internal/harness"
 )
 
-// The timestamps with which ListOffsets asks for the borders of the tiers.
+// The special ListOffsets timestamps that return the boundaries between local and remote storage.
 const (
 	earliestLocal   = -4
 	latestTiered    = -5
@@ -61,7 +61,8 @@ func (v *logView) tierBorders() {
 	}
 }
 
-// CheckTiers reads the partitions of tiered topics as CheckReads does, and looks at the borders of their tiers.
+// CheckTiers is like CheckReads, for tiered topics. It also checks the offsets at which the local log starts
+// and the remote log ends.
 func (c *Client) CheckTiers(topics []*client.Topic) {
 	for c.pause(time.Second) {
 		topic := pick(c.Rand, topics...)

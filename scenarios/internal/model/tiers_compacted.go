@@ -11,8 +11,9 @@ import (
 	"seedlog/scenarios/client"
 )
 
-// CheckOnceCompacted fills partition 0 of a compacted topic on a healed broker, and tiers it after a compaction.
-// A fetch at any evicted offset must then reach the next record that is the latest of its key.
+// CheckOnceCompacted fills partition 0 of a compacted topic after the faults have ended, and enables tiered
+// storage once the partition has been compacted. A fetch at any offset that is then only in the object store
+// must reach the next record that compaction had to keep.
 func (c *Client) CheckOnceCompacted(topic *client.Topic) {
 	latest := c.writeKeys(topic)
 	if latest == nil {

@@ -25,14 +25,15 @@ type topicModel struct {
 	partitions int32               // the highest count requested
 	values     map[string][]string // by setting
 	listed     int                 // entries appended to listSetting
-	// reassigned is set once an operator has moved a partition, which has more replicas meanwhile.
+	// reassigned is set once an operator has reassigned one of the topic's partitions. During a reassignment, a
+	// partition has extra replicas.
 	reassigned bool
 }
 
 const listSetting = "follower.replication.throttled.replicas"
 
-// CheckTopicChanges grows a topic and changes its settings. It checks that the brokers show
-// nothing that was not requested, or that was only validated.
+// CheckTopicChanges adds partitions to a topic and changes its settings. It checks that the brokers show only
+// changes that were requested, and none from a ValidateOnly request.
 func (c *Client) CheckTopicChanges(name string) {
 	m := &topicModel{name: name, replicas: 1 + c.Rand.IntN(min(3, len(c.Run.Servers))), partitions: 1, values: map[string][]string{}}
 	c.Run.Observe(func(_ *harness.Server, e event.Event) {
@@ -82,7 +83,8 @@ func (m *topicModel) change(s setting) {
 	m.alterTopic(config, validateOnly)
 }
 
-// appendToList adds so many entries that a few calls exceed the longest string of the protocol.
+// appendToList appends entries to listSetting, so many that after a few calls its value would exceed the
+// protocol's maximum string length.
 func (m *topicModel) appendToList() {
 	entries := make([]string, 1200)
 	for i := range entries {

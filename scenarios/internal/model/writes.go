@@ -115,8 +115,8 @@ func (w *writer) produce(batch []byte) (code int16, offset int64) {
 	}
 }
 
-// knowsProducer reports whether the broker that answered acknowledged the last batch. Another may be
-// a former leader that lacks it.
+// knowsProducer reports whether the connected broker is the one that acknowledged the producer's last batch.
+// Any other broker may be a former leader that lacks that batch.
 func (w *writer) knowsProducer() bool {
 	return len(w.acked) > 0 && w.acked[len(w.acked)-1].by.addr == w.leader.addr
 }
@@ -202,12 +202,12 @@ func (w *writer) invalid() {
 	}
 }
 
-// TimestampAfterMaxMs is the message.timestamp.after.max.ms that CheckWrites expects. It is far more
-// than clocks jump.
+// TimestampAfterMaxMs is the message.timestamp.after.max.ms that CheckWrites expects. It is far larger than
+// any simulated clock jump.
 const TimestampAfterMaxMs = 1 << 36
 
-// deleteRecords deletes the producer's records, which must not make any replica forget it
-// (KIP-360), or tries to delete beyond the log end.
+// deleteRecords sends DeleteRecords, either for the producer's records or for an offset beyond the log end.
+// Replicas must keep the producer's state even if all its records are deleted (KIP-360).
 func (w *writer) deleteRecords() {
 	const toHighWatermark, beyond = -1, 1 << 62
 	offset := pick(w.Rand, beyond, pick(w.Rand, w.acked...).offset)
@@ -229,7 +229,7 @@ func (w *writer) readBack() {
 	if v == nil {
 		return
 	}
-	const producerAt, recordsAt = 43, 61 // the header's producer id, epoch, sequence and record count
+	const producerAt, recordsAt = 43, 61 // the header bytes between these positions hold the producer id, epoch, sequence and record count
 	for _, a := range w.acked {
 		i := slices.IndexFunc(v.batches, func(b logfile.Batch) bool { return b.Last >= a.offset })
 		if i >= 0 && a.offset >= v.start && !bytes.Equal(v.batches[i].Raw[producerAt:recordsAt], a.bytes[producerAt:recordsAt]) {

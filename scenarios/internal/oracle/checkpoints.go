@@ -43,8 +43,8 @@ func (g *Recovery) checkCrashState() {
 	}
 }
 
-// CheckHighWatermarks checks I14 in cleanly stopped directories: each replica's high watermark is within its
-// log. After a crash it may be above the log end.
+// CheckHighWatermarks checks that each replica's checkpointed high watermark is within its log (I14). It skips
+// directories that were not shut down cleanly, where the watermark may be above the log end.
 func (g *Recovery) CheckHighWatermarks() {
 	for _, dir := range g.LogDirs {
 		if _, clean := g.Files.ReadFile(dir + "/.kafka_cleanshutdown"); !clean {
@@ -91,8 +91,8 @@ func validCheckpoint(b string) bool {
 	return err == nil && len(lines) == n+3 && !slices.Contains(lines[:n+2], "")
 }
 
-// checkAfterRecovery checks I16 and I32 after a start. Torn tails are removed, corrupt logs are untouched, and
-// the replicas of existing topics are still there.
+// checkAfterRecovery checks the disk after a node has started (I16, I32). Torn tails must have been removed,
+// corrupt logs must be untouched, and the replicas of existing topics must still be there.
 func (g *Recovery) checkAfterRecovery() {
 	for _, path := range slices.Sorted(maps.Keys(g.expected)) {
 		rec, after := g.expected[path], g.ParseLogs(path)
@@ -107,8 +107,8 @@ func (g *Recovery) checkAfterRecovery() {
 	}
 }
 
-// checkCorrupt checks a log that recovery reported as corrupt (I16). The damage must be below the recovery
-// point or follow a clean shutdown; a torn tail does not count.
+// checkCorrupt checks that recovery was right to report a log as corrupt (I16). That requires damage below the
+// recovery point, or in a log that was shut down cleanly. Recovery must not report a torn tail as corruption.
 func (g *Recovery) checkCorrupt(e event.Storage) {
 	path := fmt.Sprintf("%s/%s-%d", e.Dir, e.Topic, e.Partition)
 	if g.s.Disk.HadFlaws(path) {

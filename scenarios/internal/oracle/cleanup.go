@@ -22,8 +22,8 @@ import (
 	"seedlog/storage"
 )
 
-// Cleanup checks each step of retention (I24) and compaction (I23) against the disk, at the rename
-// that commits it.
+// Cleanup checks each step of retention (I24) and compaction (I23) against the disk. It does so at the moment
+// of the file rename that makes the step take effect.
 type Cleanup struct {
 	r *Oracle
 	// Policies are, by topic, the settings that were requested. Topics with retention need an entry.
@@ -32,7 +32,8 @@ type Cleanup struct {
 
 	starts map[string]int64 // the highest permitted log start offset, by partition
 	passes map[replicaName]*pass
-	// decisions holds what retention has decided on each replica and has not stored yet.
+	// decisions holds each replica's retention decisions whose new log start offset is not in the checkpoint file
+	// yet.
 	decisions map[replicaName][]decision
 	// idle holds the logs as they were at NoteIdle.
 	idle map[replicaName]*store.Partition
@@ -46,20 +47,22 @@ type replicaName struct {
 // pass is a compaction in progress.
 type pass struct {
 	task *task.T
-	// nowMs and jumpedMs are the machine's clock when it began.
+	// nowMs and jumpedMs are the machine's wall time and the sum of its clock jumps when the pass began.
 	nowMs, jumpedMs int64
 	// images are the metadata images that the node has used since the pass began.
 	images []*meta.Image
 }
 
-// decision is retention's decision to delete up to an offset, with the node's settings then.
+// decision records that retention chose to delete the records below offset, and the settings that the node had
+// at that moment.
 type decision struct {
 	offset   int64
 	policies []store.Policy
 	whole    bool // a segment began at the offset
 }
 
-// WatchCleanup starts the checks on all nodes. The caller passes on their events and facts.
+// WatchCleanup starts the checks of [Cleanup] on all nodes. The caller must forward the nodes' events to
+// HandleEvent and their facts to HandleFact.
 func (r *Oracle) WatchCleanup() *Cleanup {
 	c := &Cleanup{r: r, Policies: map[string][]store.Policy{}, starts: map[string]int64{}, passes: map[replicaName]*pass{}}
 	c.decisions = map[replicaName][]decision{}
@@ -191,9 +194,9 @@ func durableEnd(s *Node, dir string, p *store.Partition) int64 {
 	return p.LogEndOffset()
 }
 
-// committed checks that the records that retention or compaction relied on are committed. It passes the offset
-// below to the Monitor as if s had reported it as a high watermark, so every electable replica must reach it
-// (I3).
+// committed checks that the records that retention or compaction relied on, those with offset < below, are
+// committed. It reports that bound to the Monitor as a high watermark of s, so every electable replica must
+// reach it (I3).
 func (c *Cleanup) committed(s *Node, name string, below int64) {
 	if g, log := c.r.Monitor, c.r.Rec.Index(name); g != nil && log >= 0 && below > g.Replicas.HighWatermark(name) {
 		g.onResponse(client.Told{Log: log, Below: below, By: s.Addr(), Epoch: -1})
@@ -230,9 +233,10 @@ func (c *Cleanup) startsStored(s *Node, path string) {
 	}
 }
 
-// decidedWith returns the retention settings under which a replica decided to raise its log start above the
-// offset from. It sets Exact if the new log start, to, was a segment boundary at the time of the decision. The
-// disk may no longer show that boundary, because tiering may have evicted the segment.
+// decidedWith returns the retention settings under which a replica decided to raise its log start. The
+// arguments "from" and "to" are the old and the new log start. It sets Policy.Exact if the new one was a
+// segment boundary at the time of the decision. The disk may no longer show that boundary, because tiering may
+// have evicted the segment.
 func (c *Cleanup) decidedWith(name replicaName, from, to int64) (policies []store.Policy) {
 	c.decisions[name] = slices.DeleteFunc(c.decisions[name], func(d decision) bool { return d.offset <= from })
 	for _, d := range c.decisions[name] {
@@ -244,7 +248,7 @@ func (c *Cleanup) decidedWith(name replicaName, from, to int64) (policies []stor
 	return policies
 }
 
-// NoteIdle reads the logs of the topics with retention, once nothing more is appended.
+// NoteIdle saves the current logs of the topics with retention, for Verify. Call it once appends have ended.
 func (c *Cleanup) NoteIdle() {
 	c.idle = map[replicaName]*store.Partition{}
 	for _, s := range c.r.nodes {
@@ -273,7 +277,7 @@ func (c *Cleanup) Verify(idleSinceMs map[int32]int64) {
 			eviction, evicted := s.Recovery.Eviction(dir)
 			if len(policies) == 1 && !policies[0].Compact && !evicted {
 				nowMs := idleSinceMs[s.ID]
-				if c.r.Rec.TopicConfigs(topicOf(name))["remote.storage.enable"] != "" { // the leader's clock decides
+				if c.r.Rec.TopicConfigs(topicOf(name))["remote.storage.enable"] != "" { // a tiered log expires by its leader's clock, so use the slowest clock
 					nowMs = slices.Min(slices.Collect(maps.Values(idleSinceMs)))
 				}
 				c.r.Verdict.Merge(p.CheckRetainedSince(cmp.Or(c.idle[replicaName{s.ID, name}], p), policies[0], nowMs))

@@ -22,7 +22,7 @@ type ClusterJudge struct {
 	Dead map[int]bool
 	// Interval and Segment are index.interval.bytes and segment.bytes, for the topics in which they never changed.
 	Interval, Segment map[string]int64
-	// ProducersExpire means that producer state may be gone.
+	// ProducersExpire means that producer state may have expired during the run.
 	ProducersExpire bool
 	// Deprecated: StartsKept has no effect. Every acknowledged deletion must hold.
 	StartsKept bool
@@ -34,7 +34,7 @@ type ClusterJudge struct {
 	Reader int
 }
 
-// Verdict judges directories and history of nodes that stopped cleanly.
+// Verdict checks the nodes' log directories and the clients' history. The nodes must have stopped cleanly.
 func (j *ClusterJudge) Verdict() checker.Verdict {
 	h, topics, offsets, v := j.Rec.Take()
 	starts := make(map[string]int64)

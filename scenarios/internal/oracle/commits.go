@@ -8,7 +8,8 @@ import (
 	"seedlog/storage"
 )
 
-// Committed checks a high watermark that a node is setting.
+// Committed is called when s raises a high watermark. It checks that the records below it are sufficiently
+// replicated.
 func (g *Monitor) Committed(s *Node, e storage.HighWatermarkRaised) {
 	if e.Topic == metadataTopic {
 		g.metadataCommitted(s, e)
@@ -39,7 +40,8 @@ func (g *Monitor) Committed(s *Node, e storage.HighWatermarkRaised) {
 	g.flushVerdict()
 }
 
-// metadataCommitted checks I35: a majority of the voters has synced what a node calls committed.
+// metadataCommitted checks that a majority of the voters has synced the metadata log up to the high watermark
+// that s is setting (I35).
 func (g *Monitor) metadataCommitted(s *Node, e storage.HighWatermarkRaised) {
 	if g.r.Count(checker.MetadataCommits, 1); e.Offset <= g.Quorum.Committed() {
 		return

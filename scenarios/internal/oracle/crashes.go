@@ -48,8 +48,8 @@ func (g *Monitor) stoppedCleanly(s *Node) bool {
 	return true
 }
 
-// markUnclean records that a server will register as uncleanly stopped, because it lost a directory or marker
-// before it served.
+// markUnclean records that a server will register as uncleanly stopped, because it lost a log directory or a
+// clean-shutdown marker before it began to serve.
 func (g *Monitor) markUnclean(s *Node) {
 	g.Replicas.Crashed(s.ID, func(string) bool { return false })
 }

@@ -10,8 +10,8 @@ import (
 // Catalog maps the directory name of each partition in the metadata to its topic id.
 type Catalog map[string][16]byte
 
-// CheckDirectories checks I32 for directories: each belongs to a topic of the metadata, by its id, and
-// each partition has one.
+// CheckDirectories checks a single broker's partition directories (I32). Each directory must match a partition
+// of c by name and topic id, and each partition of c must have a directory.
 func (g *Recovery) CheckDirectories(c Catalog) {
 	found := make(map[string]bool)
 	for _, path := range g.Dirs() {

@@ -10,7 +10,8 @@ import (
 	"seedlog/storage"
 )
 
-// HandleEvent watches the node's events.
+// HandleEvent updates the oracle's state for one of the node's events, and runs the checks that the event
+// triggers.
 func (s *Node) HandleEvent(e event.Event) {
 	switch e.Name() {
 	case "node-state":
@@ -93,7 +94,7 @@ func (s *Node) HandleEvent(e event.Event) {
 // opened notes a log that was recovered or created.
 func (s *Node) opened(e event.Storage) {
 	if name := fmt.Sprintf("%s-%d", e.Topic, e.Partition); s.serves && s.Disk.HadFlaws(e.Dir+"/"+name) {
-		s.r.Rec.Reload(s.Addr(), name) // after a repair
+		s.r.Rec.Reload(s.Addr(), name) // a log reopened after a repair rebuilds its producer state
 	}
 	folder := fmt.Sprintf("%s/%s-%d", e.Dir, e.Topic, e.Partition)
 	delete(s.Recovery.rebuilding, folder)

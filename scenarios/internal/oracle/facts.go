@@ -50,7 +50,7 @@ func (r *Oracle) LossesOf(partition string) checker.Losses { return r.ledger.Of(
 // noteLoss notes a permitted loss that clients of a partition may notice.
 func (r *Oracle) noteLoss(partition string) { r.lostAt[topicOf(partition)] = r.World.Trace.Count() }
 
-// LostSince reports whether a topic has had a permitted loss since a number of trace events.
+// LostSince reports whether a topic has had a permitted data loss at or after the given trace event number.
 func (r *Oracle) LostSince(topic string, events uint64) bool {
 	at, lost := r.lostAt[topic]
 	return lost && at >= events
@@ -98,7 +98,8 @@ func (s *Node) noteProducerWrite(partition string, offset int64) {
 	}
 }
 
-// wroteMs is the earliest wall time at which a broker can have applied the batch at an offset.
+// wroteMs returns the earliest wall time, on any broker's clock, at which the batch at offset can have been
+// appended.
 func (c *producerClock) wroteMs(partition string, offset int64) int64 {
 	for _, x := range c.reached[partition] {
 		if x.offset >= offset {
@@ -138,13 +139,14 @@ func partitionOfFolder(name string) string {
 // TopicOfFolder returns the topic of a partition's folder. It also accepts the folder of a future replica.
 func TopicOfFolder(path string) string { return topicOf(partitionOfFolder(Base(path))) }
 
-// ProducerExpired calls ExpiredBetween. It ignores the record timestamp argument, on which expiry does not
-// depend.
+// ProducerExpired is like ExpiredBetween. Its second argument, a record timestamp, is ignored because expiry
+// does not depend on it.
 func (r *Oracle) ProducerExpired(partition string, _, after, upTo int64) bool {
 	return r.ExpiredBetween(partition, after, upTo)
 }
 
-// ForgottenSince describes how this node's replica may have expired a producer whose last batch is at an offset.
+// ForgottenSince describes when this node's replica may have expired a producer's state. The argument "after"
+// is the offset of the producer's last batch.
 func (s *Node) ForgottenSince(partition string, producer, after int64) store.Forgetting {
 	lastMs := s.r.producerClock.wroteMs(partition, after)
 	f := store.Forgetting{RemovedAt: math.MaxInt64}
@@ -160,8 +162,8 @@ func (s *Node) ForgottenSince(partition string, producer, after int64) store.For
 	return f
 }
 
-// ExpiredBetween reports whether some replica may have expired a producer whose last batch is at the offset
-// after. It considers only expiries at which the replica's log end was in (after, upTo].
+// ExpiredBetween reports whether some replica may have expired a producer's state while its log end offset was
+// in (after, upTo]. The lower bound is the offset of the producer's last batch.
 func (r *Oracle) ExpiredBetween(partition string, after, upTo int64) bool {
 	lastMs := r.producerClock.wroteMs(partition, after)
 	return slices.ContainsFunc(r.expiries[partition], func(e expiry) bool { return after < e.logEnd && e.logEnd <= upTo && lastMs <= e.idleMs })

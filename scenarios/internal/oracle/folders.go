@@ -22,7 +22,8 @@ type watched struct {
 	snapshots map[string]bool
 }
 
-// read updates the log. Once a process serves, only a failed sync can explain a torn header.
+// read updates w from the disk. It tolerates torn batch headers only while the process is not serving yet, or
+// after a failed sync has dropped data.
 func (w *watched) read(s *Node, path string) (kept int, changed bool) {
 	return w.Update(s.Segments, path, s.r.archives[Base(path)], !s.serves || s.dropped())
 }
@@ -74,8 +75,8 @@ func (g *Monitor) scanNode(i int, s *Node) {
 	}
 }
 
-// identify reads the folder's topic id, and reports whether it has one. A topic that was deleted and recreated
-// since the last scan has the same path.
+// identify updates w.id with the folder's topic id, and reports whether there is one. The id can change,
+// because a topic that was deleted and recreated since the last scan has the same path.
 func (w *watched) identify(s *Node, path string) bool {
 	_, named, _, ok := s.Disk.Appended(path+"/partition.metadata", w.named)
 	if ok && named == w.named {

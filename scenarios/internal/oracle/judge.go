@@ -34,13 +34,14 @@ type Judge struct {
 	Interval map[string]int64
 	// Segment is segment.bytes, for the topics in which it never changed.
 	Segment map[string]int64
-	// ProducersExpire means that producer state may be gone.
+	// ProducersExpire means that producer state may have expired during the run.
 	ProducersExpire bool
-	// Expired, if set, narrows ProducersExpire like [store.Options.Expired], for a partition.
+	// Expired, if set, decides for each producer whether it may have expired, which is more exact than
+	// ProducersExpire. It is [store.Options.Expired] with an added partition argument.
 	Expired func(partition string, lastMs, after, upTo int64) bool
 	// Deprecated: StartsKept has no effect. Every acknowledged deletion must hold.
 	StartsKept bool
-	// Reader is the client that read everything at the end, if Final.
+	// If Final is set, Reader is the ID of the client that read every log at the end of the run.
 	Reader int
 	Final  bool
 
@@ -86,14 +87,15 @@ func Base(path string) string { return path[strings.LastIndexByte(path, '/')+1:]
 // Parent returns the directory of a path.
 func Parent(path string) string { return path[:strings.LastIndexByte(path, '/')] }
 
-// Parse parses a partition directory as it is on the disk now, with its remote records, and restores
-// what compaction was seen to remove.
+// Parse parses a partition directory as it is on the disk now. The result also includes the partition's
+// records in the object store, and those that compaction was seen to remove.
 func (j *Judge) Parse(path string) (*store.Partition, checker.Verdict) {
 	p, v := j.parse(path, func(string) bool { return true })
 	return j.bothTiers(path, p), v
 }
 
-// ParseLogs is like Parse, without remote records and without the derived files, of which an index in use may be large.
+// ParseLogs is like Parse, but reads only the local .log files. That is cheaper, because an active segment's
+// indexes may be large.
 func (j *Judge) ParseLogs(path string) *store.Partition {
 	if j.node != nil {
 		return j.node.Segments.Partition(path).Restored(j.archives[Base(path)])
@@ -160,7 +162,7 @@ func (j *Judge) Recovered(path string) store.Recovered {
 	return j.ParseLogs(path).Recover(point, start, clean)
 }
 
-// Verdict judges directories and history of a broker that stopped cleanly.
+// Verdict checks the broker's log directories and the clients' history. The broker must have stopped cleanly.
 func (j *Judge) Verdict() checker.Verdict {
 	h, topics, offsets, v := j.Rec.Take()
 	dead := make(map[string]bool)
@@ -218,7 +220,7 @@ func (j *Judge) forgottenIn(partition string) func(producer, lastMs, after int64
 
 func topicOf(partition string) string { return partition[:strings.LastIndexByte(partition, '-')] }
 
-// resolve is a log's final content by offset.
+// resolve converts a partition's final content to a history.Log, whose records are indexed by offset.
 func resolve(p *store.Partition, start int64) history.Log {
 	if p == nil {
 		return history.Log{}

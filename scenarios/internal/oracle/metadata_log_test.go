@@ -7,8 +7,9 @@ import (
 	"seedlog/scenarios/client"
 )
 
-// A snapshot covers a log's start if it ends within the log. One that ends above counts only if the log is
-// empty, as after a power loss between emptying and removing the last segment.
+// A snapshot covers a log's start if it ends within the log. A snapshot that ends above the log end is
+// accepted only if the log is empty. That happens if power is lost between emptying and removing the last
+// segment.
 func TestASnapshotCoversTheLogStart(t *testing.T) {
 	const dir = "/data/" + MetadataDir
 	for _, c := range []struct {

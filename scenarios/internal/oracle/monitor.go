@@ -13,8 +13,8 @@ import (
 	"seedlog/scenarios/internal/disklog"
 )
 
-// Monitor incrementally reads all servers' logs from their disks during a run, and passes them to package
-// cluster.
+// Monitor incrementally reads all servers' logs from their disks during a run, and passes them to the checks
+// in package checker/cluster.
 type Monitor struct {
 	r          *Oracle
 	Quorum     *cluster.Quorum
@@ -47,7 +47,7 @@ func NewMonitor(r *Oracle, voters []cluster.Voter) *Monitor {
 func (g *Monitor) Refresh() {
 	g.refreshMetadata()
 	for i, s := range g.r.nodes {
-		g.scanNode(i, s) // after the metadata, which identifies their topics
+		g.scanNode(i, s) // scan partitions after the metadata, which is needed to identify their topics
 	}
 }
 
@@ -63,8 +63,8 @@ func (g *Monitor) refreshMetadata() {
 	}
 }
 
-// loadSnapshot continues the committed metadata from a server's newest snapshot, when no log has the next
-// records.
+// loadSnapshot advances the monitor's copy of the committed metadata to a server's newest snapshot. It is used
+// when no node's log still has the next records.
 func (g *Monitor) loadSnapshot(s *Node) {
 	for _, dir := range s.Recovery.LogDirs {
 		path, newest := dir+"/"+MetadataDir, ""
@@ -92,8 +92,8 @@ func (g *Monitor) Check() {
 	g.flushVerdict()
 }
 
-// usable reports whether a replica's files must still have what it has fetched. On a node with a failed
-// directory, that applies only to folders in which no write was dropped.
+// usable reports whether the checks may rely on a replica's files to hold everything that it has fetched. If
+// the node has a failed directory, they may do so only if no write to the replica's folder was dropped.
 func (g *Monitor) usable(node int32, name string) bool {
 	s := g.r.nodes[node-1]
 	if s.Gone || !s.Offline && !s.dropped() {
@@ -161,7 +161,7 @@ func (g *Monitor) checkSnapshots(s *Node, w *watched, path string) {
 	}
 }
 
-// vote reads the durable quorum state.
+// vote reads the epoch and vote in a node's durable "quorum-state" file, and passes them to g.Quorum.
 func (g *Monitor) vote(s *Node, path string) {
 	b, ok := s.Disk.ReadDurable(path + "/quorum-state")
 	if !ok {
@@ -174,8 +174,9 @@ func (g *Monitor) vote(s *Node, path string) {
 	}
 }
 
-// began records a new leader's start offset, which is checked once the metadata on disk has its epoch. It
-// ignores a lagging broker that starts to lead a deleted topic whose name was reused.
+// began records that s began to lead a partition in epoch, at offset. That offset is checked once the metadata
+// on disk has the epoch. A lagging broker is ignored if it starts to lead a deleted topic whose name was
+// reused.
 func (g *Monitor) began(s *Node, name string, epoch int32, offset int64) {
 	g.Refresh()
 	if id, ok := g.Replicas.ID(name); ok && (!g.has(s, name, id) || s.knowsAnother(name, id)) {
@@ -196,7 +197,7 @@ func (s *Node) knowsAnother(name string, id cluster.ID) bool {
 	return t != nil && cluster.ID(t.ID) != id
 }
 
-// has reports whether a server has a directory of the topic's partition.
+// Monitor.has reports whether s has a folder with the given partition name and topic id.
 func (g *Monitor) has(s *Node, name string, id cluster.ID) bool {
 	for _, dir := range s.Recovery.LogDirs {
 		if w := g.logs[s.ID-1][dir+"/"+name]; w != nil && w.id == id {

@@ -33,7 +33,7 @@ const watchedDir = "/data/t-0"
 
 func segmentPath(base int64) string { return fmt.Sprintf("%s/%020d.log", watchedDir, base) }
 
-// logBytes returns n batches of one record each, starting at offset from.
+// logBytes encodes n batches of one record each, with the offsets [from, from+n).
 func logBytes(from, n int64, epoch byte) (b []byte) {
 	for i := range n {
 		one := client.Encode(client.BatchSpec{ProducerID: -1, ProducerEpoch: -1, BaseSequence: -1}, []client.Record{{Value: []byte{byte(from + i), epoch}}})
@@ -52,8 +52,8 @@ func ledBytes(from, n int64) []byte {
 	return b
 }
 
-// A topic that is deleted and recreated between two scans reuses its path. The contents belong to the new
-// topic.
+// A topic that is deleted and recreated between two scans reuses its path. The monitor must attribute the
+// folder's contents to the new topic.
 func TestARecreatedTopicReusesItsPath(t *testing.T) {
 	s := stoppedNode(t)
 	g := monitorFor(s, "/data")
@@ -90,8 +90,8 @@ func monitorFor(s *Node, dirs ...string) *Monitor {
 	return g
 }
 
-// A directory that fails while a replica is being created keeps a folder without a log. The replica is the one
-// created in another directory, whichever is scanned last.
+// A log directory that fails while a replica is being created keeps a folder without a log. The monitor must
+// treat the folder that was then created in another directory as the replica, in either scan order.
 func TestAHalfCreatedFolderIsNotTheReplica(t *testing.T) {
 	const metadata = "version: 0\ntopic_id: BwAAAAAAAAAAAAAAAAAAAA"
 	for _, dirs := range [][]string{{"/data", "/more"}, {"/more", "/data"}} {
@@ -255,8 +255,8 @@ func TestWhatTheDiskDropsIsSeenFirst(t *testing.T) {
 	}
 }
 
-// A clean shutdown does not count toward the crashes that permit a loss. It requires a marker with the
-// broker's current epoch in every directory.
+// A clean shutdown does not count toward the crashes that permit a data loss. A shutdown is clean only if
+// every directory has a clean-shutdown marker with the broker's current epoch.
 func TestACleanStopIsNoCrash(t *testing.T) {
 	const marker = `{"version":0,"brokerEpoch":7}`
 	for _, c := range []struct {
@@ -292,7 +292,7 @@ func TestACleanStopIsNoCrash(t *testing.T) {
 	}
 }
 
-// failSync repeatedly writes a file and fails its sync with SyncForgets, until enough returns true.
+// failSync repeatedly writes a file and fails its sync with SyncForgets, until enough() returns true.
 func failSync(t *testing.T, w *sim.World, d *simdisk.Disk, path string, content []byte, enough func() bool) {
 	t.Helper()
 	ended := false
@@ -318,13 +318,13 @@ func failSync(t *testing.T, w *sim.World, d *simdisk.Disk, path string, content 
 	}
 }
 
-// Segments may disappear while a snapshot that replaces them is being installed. Without such a snapshot,
-// committed records are lost.
+// Segments of the metadata log may disappear while a snapshot that replaces them is being installed. If there
+// is no such snapshot, the monitor must report that committed records were lost.
 func TestASnapshotTakesTheLogsPlace(t *testing.T) {
 	const dir = "/data/" + MetadataDir
 	segment := func(base int64) string { return fmt.Sprintf("%s/%020d.log", dir, base) }
 	for _, c := range []struct {
-		snapshot string // its name, if there is one
+		snapshot string // the snapshot's file name, or ""
 		segments []int64
 		ok       bool
 	}{
@@ -370,8 +370,9 @@ func TestASnapshotTakesTheLogsPlace(t *testing.T) {
 	}
 }
 
-// After a permitted data loss, a broker that has not led since may still report the old log. Its response
-// proves offsets committed only if they are below the lost ones. The leader's response always does.
+// After a permitted data loss, a broker that has not led since may still report the old log. The monitor
+// accepts such a broker's high watermark only if it does not reach into the lost offsets. It always accepts
+// the current leader's.
 func TestOldLeadersResponsesAreIgnoredAboveALoss(t *testing.T) {
 	const log, name, cutAt, epoch = 0, "t-0", 9, 3
 	for _, c := range []struct {

@@ -28,11 +28,14 @@ type Node struct {
 	Segments *disklog.Reader
 	// forgets is how many failed syncs had dropped data when the process started.
 	forgets int64
-	// recoveredFrom has, by folder, how many failed syncs preceded the last process that recovered its log.
+	// recoveredFrom holds, for each folder, the number of failed syncs that had dropped data before the start of
+	// the last process to recover that folder's log.
 	recoveredFrom map[string]int
-	// born is when the process started. An earlier process answered older requests.
+	// born is the event number at which the process started. A request sent before that may have been answered by
+	// an earlier process.
 	born history.Stamp
-	// deletedAt is when each partition's replica was last deleted. The deleted replica served any older requests.
+	// deletedAt holds the event number at which each partition's replica was last deleted. A request sent before
+	// that may have been served by the deleted replica.
 	deletedAt map[string]history.Stamp
 	// Offline is set if the process lost a directory and must be restarted.
 	Offline bool
@@ -46,7 +49,8 @@ type Node struct {
 	serves bool
 	// bootedAt is the end of the committed metadata when the process started.
 	bootedAt int64
-	// images holds the metadata that the process acts on: one image, or two while it applies the second.
+	// images holds the metadata that the process acts on: normally one image, but both the old and the new one
+	// while it applies a change.
 	images []*meta.Image
 	// movedTo holds the log directories to which the process has moved replicas, by partition.
 	movedTo map[string]string
@@ -85,7 +89,7 @@ func (s *Node) BeforeBoot(cfg *config.Config) {
 	s.Recovery.beforeBoot()
 }
 
-// Where returns a path for messages, with the machine's name if there are several.
+// Where formats path for a failure message. It adds the machine's name if the run has several nodes.
 func (s *Node) Where(path string) string {
 	if len(s.r.nodes) == 1 {
 		return path

@@ -37,7 +37,8 @@ type Oracle struct {
 	partitions map[string]int32
 	// archives hold what compaction changed, by partition.
 	archives map[string]*store.Archive
-	// localStarts has the highest offset below which each replica has left its records to the object store.
+	// localStarts holds the highest local log start offset that each replica has had. The replica serves lower
+	// offsets from the object store.
 	localStarts map[replicaName]int64
 	// topics lists the topics that are never deleted.
 	topics     func() []*client.Topic

@@ -23,16 +23,17 @@ type Recovery struct {
 	Pending  bool
 	// forgotten is how many failed syncs had dropped data before the boot.
 	forgotten int
-	// before is the total size of the logs in each log directory when the process started.
+	// The total size of the logs in each log directory when the process started.
 	before     map[string]int64
 	lastLeader leaderRecord
-	// topicIDs are those of the folders before the boot. A folder whose creation was cut short has none.
+	// topicIDs holds each folder's topic id from before the boot. A folder whose creation was interrupted has
+	// none.
 	topicIDs map[string]string
-	// rebuilding are the folders from which a fault may have taken derived files, until their logs are
-	// loaded. Each has the base offsets of the segments that lost an index.
+	// rebuilding holds the folders that may have lost derived files to a fault, and whose logs have not been
+	// loaded since. The values are the base offsets of the segments that lost an index.
 	rebuilding map[string][]int64
-	// witnesses holds each partition's log as it was before a fault that may lose records. The loss shows only at
-	// the next crash.
+	// witnesses holds each partition's log as it was before a fault that may lose records. It is kept because the
+	// loss is not recorded until the next crash.
 	witnesses map[string]witness
 }
 
@@ -117,7 +118,7 @@ func (g *Recovery) forgetRemoved() {
 	})
 }
 
-// damaged reports whether a fault changed stored bytes below the path.
+// damaged reports whether a fault has corrupted any file in the directory at path or its subdirectories.
 func (g *Recovery) damaged(path string) bool {
 	for _, d := range g.s.Disk.Damages() {
 		if strings.HasPrefix(d.Path, path+"/") {
@@ -152,8 +153,8 @@ func (g *Recovery) afterLoad(dir string) {
 	}
 }
 
-// AfterBoot checks a single broker's recovered logs once it is ready. If a sync failed during recovery,
-// unsynced data may be missing.
+// AfterBoot checks a single broker's recovered logs once the broker is ready. It tolerates missing unsynced
+// data if a sync failed during recovery.
 func (g *Recovery) AfterBoot() {
 	if !g.Pending || g.r.Monitor != nil {
 		return
@@ -199,7 +200,8 @@ func (g *Recovery) crashed(power, stopped bool) {
 	}
 	clear(g.witnesses)
 	for _, name := range g.r.ledger.Logs() {
-		// A log that commits only what is synced may lose nothing.
+		// Record the cut as a permitted data loss, unless the log syncs records before it commits them. Such a log
+		// must not lose any committed record.
 		if synced := g.Rec.OffsetsSynced && g.Rec.TopicConfigs(topicOf(name))["flush.messages"] == ""; !synced {
 			before := len(g.r.LossesOf(name))
 			if g.r.ledger.Lost(name, ends[name], int64(at), 0); len(g.r.LossesOf(name)) > before {

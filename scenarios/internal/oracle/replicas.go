@@ -14,7 +14,8 @@ import (
 	"seedlog/scenarios/internal/disklog"
 )
 
-// Acknowledged records the end offset of a write that was acknowledged to a script as committed.
+// Acknowledged records that a scripted scenario's write to the named partition was acknowledged as committed.
+// The last argument is the offset after that write.
 func (g *Monitor) Acknowledged(name string, below int64) {
 	g.Replicas.Told(name, below)
 	g.Refresh()
@@ -72,7 +73,8 @@ func folderDurableBelow(s *Node, path string, below int64) bool {
 	return true // the log starts above the offset
 }
 
-// processLog identifies one log in one process. The topic id is zero if the event does not include it.
+// processLog identifies one log in one boot of a node. id is the topic id, or zero in keys built from node
+// events, which lack it.
 type processLog struct {
 	node  int32
 	boots int
@@ -80,7 +82,7 @@ type processLog struct {
 	id    [16]byte
 }
 
-// reportedMark is the highest high watermark that a process had reported for a log at an event.
+// reportedMark is the highest high watermark that a process had reported for a log by a given event number.
 type reportedMark struct {
 	at            history.Stamp
 	highWatermark int64
@@ -141,8 +143,8 @@ type followerStart struct {
 	end   int64
 }
 
-// follows records where a follower starts. If that is below a high watermark that the process has reported,
-// this is a new log with the same name.
+// follows records a replica's log end offset when it becomes a follower. If that is below a high watermark
+// that the process has reported, the log is a new one with the same name, so the old watermarks are discarded.
 func (g *Monitor) follows(s *Node, e replica.FollowerBegan) {
 	name := fmt.Sprintf("%s-%d", e.Topic, e.Partition)
 	g.followers[processLog{node: s.ID, boots: s.Boots, name: name}] = followerStart{e.LeaderEpoch, e.Offset}
@@ -167,8 +169,8 @@ func (g *Monitor) diverged(s *Node, e replica.LogDiverged) {
 	g.followers[v] = followerStart{e.LeaderEpoch, e.To}
 }
 
-// ReportedHighWatermark checks I6 for a high watermark of partition 0 that the node has just
-// returned to a request sent at asked.
+// ReportedHighWatermark checks that the high watermark which the node has just returned for partition 0 has
+// not decreased (I6). The last argument is the event number at which the request was sent.
 func (s *Node) ReportedHighWatermark(topic *client.Topic, highWatermark int64, asked history.Stamp) {
 	if g := s.r.Monitor; g != nil {
 		g.checkWatermark(processLog{s.ID, s.Boots, topic.Name + "-0", topic.ID}, highWatermark, asked, s.r.Rec.Stamp())

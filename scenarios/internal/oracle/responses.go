@@ -17,11 +17,12 @@ type cut struct {
 	offset int64
 }
 
-// risesPerCheck is how often clients may see a high watermark rise before all logs are compared.
+// risesPerCheck is the number of high watermark increases, as seen by clients, between two comparisons of all
+// logs.
 const risesPerCheck = 8
 
-// onResponse records the offset that a response showed as committed, unless it describes the log before a
-// permitted loss.
+// onResponse records the high watermark that a response showed, and returns the responding broker's role. It
+// does not record one that describes the log as it was before a permitted data loss.
 func (g *Monitor) onResponse(told client.Told) client.Teller {
 	name := g.r.Rec.Name(told.Log)
 	if told.Below > g.Replicas.HighWatermark(name) {
@@ -67,7 +68,7 @@ func (g *Monitor) coordinates(group, addr string) bool {
 	return leader >= 0 && g.addr(leader) == addr
 }
 
-// ledIn returns the newest epoch that the broker at an address had led before the event asked, or -1.
+// ledIn implements [client.Recorder.LedIn].
 func (g *Monitor) ledIn(log int, addr string, asked history.Stamp) int32 {
 	i := slices.IndexFunc(g.r.nodes, func(s *Node) bool { return s.Addr() == addr })
 	if i < 0 {
@@ -86,14 +87,15 @@ func (g *Monitor) reelected(log int, addr string, after int32, offset int64) boo
 // addr is where clients reach a node.
 func (g *Monitor) addr(id int32) string { return g.r.nodes[id-1].Addr() }
 
-// before reports whether the request was sent before the loss, or the response is from an older leader epoch.
+// cut.before reports whether a response may predate the loss c: its request was sent earlier, or it has an
+// older leader epoch.
 func (c cut) before(told client.Told) bool {
 	return told.Asked < c.at || told.Epoch >= 0 && told.Epoch < c.epoch
 }
 
-// stranded reports whether told shows offsets that were lost in c, and comes from a broker that had not led
-// since that loss. An old leader or a follower serves its old log until it learns of the new leader. Ignoring
-// a follower's response hides no violation, since its high watermark comes from a leader.
+// stranded reports whether a response shows offsets that were lost in c, and comes from a broker that had not
+// led since that loss. An old leader or a follower serves its old log until it learns of the new leader.
+// Ignoring a follower's response hides no violation, since its high watermark comes from a leader.
 func (g *Monitor) stranded(name string, c cut, told client.Told) bool {
 	if told.Below <= c.offset {
 		return false

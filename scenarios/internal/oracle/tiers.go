@@ -35,8 +35,8 @@ func PartitionOfFolder(path string) int32 {
 	return int32(index)
 }
 
-// retained returns the log as retention saw it while the log start offset was from: the remote segments from
-// that offset on, followed by the folder's local segments.
+// retained returns the log as retention saw it, given the log start offset at that time. It consists of the
+// remote segments from that offset on, followed by the folder's local segments.
 func (g *Recovery) retained(folder string, from int64) *store.Partition {
 	local, log := g.ParseLogs(folder), g.RemoteLog(folder)
 	if log == nil || len(local.Segments) == 0 {
@@ -47,14 +47,14 @@ func (g *Recovery) retained(folder string, from int64) *store.Partition {
 		whole = *local.After(RemoteSegments(log.Segments, from, first))
 	}
 	whole.Segments = slices.Clip(whole.Segments)
-	for _, s := range log.Segments { // replicas roll at different offsets
+	for _, s := range log.Segments { // also add the remote segment boundaries, since the uploading replica may have rolled at other offsets
 		whole.Segments = append(whole.Segments, store.Segment{Base: s.End})
 	}
 	return &whole
 }
 
-// RemoteSegments returns the remote segments' batches for the offsets [from, to). It returns nil if they end
-// before to.
+// RemoteSegments returns the remote segments' batches for the offsets [from, to). It returns nil if the
+// segments do not reach the end of that range.
 func RemoteSegments(uploaded []*remote.Segment, from, to int64) (segments []store.Segment) {
 	next := int64(-1)
 	for _, s := range uploaded {
@@ -93,8 +93,8 @@ func (s *Node) ProducerOptions(partition string) store.Options {
 	return store.Options{ProducersExpire: true, Forgotten: s.Recovery.forgottenIn(partition)}
 }
 
-// RestartsFromRemote notes that a replica loads its producer state from the remote log at offset end. It may
-// then lack any producer that another replica has expired.
+// RestartsFromRemote notes that a replica loads its producer state from the remote log, as of the given
+// offset. It may then lack any producer that another replica has expired.
 func (s *Node) RestartsFromRemote(partition string, end int64) {
 	s.mayExpireProducers(partition, end)
 	for _, e := range s.r.expiries[partition] {
@@ -134,8 +134,8 @@ func (s *Node) Tiering(image *meta.Image, topic string) config.TopicTiering {
 	return s.Config.Topic(image.Config(meta.TopicResource, topic).Map()).Tiering
 }
 
-// TieringInForce returns a topic's settings in the metadata that the process acts on. It reports false
-// while they change.
+// TieringInForce returns a topic's tiered storage settings in the metadata that the process acts on. ok is
+// false if the process has no metadata yet, or is applying a change to those settings.
 func (s *Node) TieringInForce(topic string) (t config.TopicTiering, ok bool) {
 	if len(s.images) == 0 {
 		return t, false

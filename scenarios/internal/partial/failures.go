@@ -1,5 +1,5 @@
-// Package partial causes partial failures, in which a broker runs and still cannot do its work, and measures
-// how a cluster copes. Random faults, drills and scripted scenarios share it.
+// Package partial causes partial failures, in which a broker keeps running but cannot do its work, and
+// measures how a cluster copes. Random faults, package deadline and scripted scenarios use it.
 package partial
 
 import (
@@ -12,8 +12,8 @@ import (
 // Failure injects a failure into one broker for a time. The returned function ends it early, if possible.
 type Failure func(r *harness.Run, victim *harness.Server, d time.Duration) (heal func())
 
-// Unreachable drops what other nodes send to the victim's broker listener. Clients still reach it, and it
-// reaches everybody.
+// Unreachable drops what other nodes send to the victim's broker listener. Clients still reach the victim, and
+// its own outgoing connections work.
 func Unreachable(r *harness.Run, victim *harness.Server, _ time.Duration) (heal func()) {
 	others := slices.DeleteFunc(slices.Clone(r.Servers), func(s *harness.Server) bool { return s == victim })
 	for _, s := range others {
@@ -49,7 +49,7 @@ func cutOff(r *harness.Run, victim, spared *harness.Server) (heal func()) {
 	return func() { each(r.World.Net.Heal) }
 }
 
-// HangDisk makes every call on the victim's disk wait until the time is over.
+// HangDisk blocks every call on the victim's disk until d has passed.
 func HangDisk(r *harness.Run, victim *harness.Server, d time.Duration) (heal func()) {
 	r.Prompt = false
 	victim.Disk.StallFor(d)

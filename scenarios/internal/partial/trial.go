@@ -23,8 +23,8 @@ type Trial struct {
 type Outcome struct {
 	// Outage is the longest time for which a partition acknowledged no write.
 	Outage time.Duration
-	// Elections is the most leader epochs that a partition of the topic has begun, and ElectionsElsewhere
-	// the most of any other.
+	// Elections is the largest number of leader elections in any partition of the trial's topic.
+	// ElectionsElsewhere is the same for all other topics.
 	Elections, ElectionsElsewhere int32
 	// VictimLeads means that the victim still leads a partition of the topic.
 	VictimLeads bool
@@ -56,7 +56,8 @@ func (x Trial) Run(r *harness.Run) (o Outcome, ok bool) {
 		w.longestGap = 0
 	}
 	victim, epochs := r.Servers[x.Brokers[0]-1], leaderEpochs(r)
-	// A disk hangs by the victim's clock, which may run fast. The failure must outlast the inspection.
+	// Add a margin so that the failure outlasts o.inspect. A disk's stall is timed by the victim's clock, which
+	// may run fast.
 	defer x.Failure(r, victim, x.Lasts+x.Lasts/1000)()
 	r.World.Run(r.Aborted, x.Lasts-time.Millisecond)
 	for _, w := range writers {

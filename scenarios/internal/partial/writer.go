@@ -72,7 +72,8 @@ func (w *writer) findLeader(t *task.T) {
 	}
 }
 
-// call returns nil after an error of the connection, and goes on to the next broker.
+// call sends req and returns the response. After a connection error it returns nil, and switches to the next
+// broker for later calls.
 func (w *writer) call(t *task.T, req kmsg.Request) (resp kmsg.Response) {
 	var err error
 	if w.conn == nil {

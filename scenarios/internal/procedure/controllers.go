@@ -9,8 +9,8 @@ import (
 	"seedlog/scenarios/internal/harness"
 )
 
-// replaceController follows "Remove a controller" and "Add a controller" of cluster.md with one node.
-// A static quorum is converted first.
+// replaceController removes one voter and adds it back, following "Remove a controller" and "Add a controller"
+// in cluster.md. It first converts a static quorum to a dynamic one.
 func (o *Operator) replaceController() bool {
 	s := o.anyServer()
 	if !s.Voter || !o.convertQuorum() {
@@ -67,7 +67,7 @@ func (o *Operator) describeQuorum() *kmsg.DescribeQuorumResponseTopicPartition {
 	return &resp.Topics[0].Partitions[0]
 }
 
-// removeVoter reports whether the node is no voter any more.
+// removeVoter tries to remove s from the voters, and reports whether s is no longer a voter.
 func (o *Operator) removeVoter(s *harness.Server, dir [16]byte) bool {
 	q := o.describeQuorum()
 	switch {

@@ -12,8 +12,9 @@ import (
 	"seedlog/scenarios/internal/harness"
 )
 
-// CordonDirectory cordons one of a broker's log directories for good. It then creates a few topics on
-// that broker, whose replicas must be in another directory and must not be allowed to move (R14).
+// CordonDirectory returns a procedure that permanently cordons one of a broker's log directories, and then
+// creates a few topics on that broker. Their replicas must be placed in another directory, and moves into the
+// cordoned one must be refused (R14).
 func CordonDirectory(s *harness.Server, dir string) Procedure {
 	topics := 0
 	return Procedure{Name: "directory-cordon", Follow: func(o *Operator) bool {
@@ -47,8 +48,9 @@ func (o *Operator) describeDirs(s *harness.Server, topic string) []kmsg.Describe
 	return nil
 }
 
-// checkCordon checks a new replica's directory, and reports whether it reached a verdict. A directory that is
-// online has been online since the boot.
+// checkCordon checks that a new replica is not in the cordoned directory. It returns false if it cannot tell
+// yet. An offline directory stays offline until a restart, so one that is online now was available when the
+// replica was placed.
 func (o *Operator) checkCordon(s *harness.Server, cordoned, topic string, boots int) bool {
 	dirs := o.describeDirs(s, topic)
 	at := slices.IndexFunc(dirs, func(d kmsg.DescribeLogDirsResponseDir) bool { return len(d.Topics) > 0 })

@@ -19,7 +19,7 @@ func diskFailed(err error) bool {
 	return slices.ContainsFunc([]error{disk.ErrIO, disk.ErrNoSpace, disk.ErrReadOnly, disk.ErrTooManyFiles}, func(e error) bool { return errors.Is(err, e) })
 }
 
-// format formats the node's new directories. After a failure it calls empty and tries again.
+// format formats the node's new directories. After a failure it calls empty() to clear them, and tries again.
 func (o *Operator) format(s *harness.Server, empty func()) {
 	for {
 		spec, err := o.Run.Cluster.FormatSpec(s)
@@ -38,7 +38,8 @@ func (o *Operator) format(s *harness.Server, empty func()) {
 	}
 }
 
-// hasForeignFiles reports whether somebody else's files, which must survive, are in a folder.
+// hasForeignFiles reports whether a folder has files that a fault has placed there as another program's. Those
+// must not be deleted.
 func hasForeignFiles(s *harness.Server, folder string) (found bool) {
 	s.Disk.Walk(func(path string, _ int64) {
 		found = found || strings.HasPrefix(path, folder+"/") && strings.Contains(path, oracle.ForeignPrefix)
@@ -110,8 +111,8 @@ func otherDir(s *harness.Server, folder string) string {
 	return dirs[(1+slices.Index(dirs, oracle.Parent(folder)))%len(dirs)]
 }
 
-// mayMove reports whether a folder is the node's only one of its partition, and needs nothing from the
-// checkpoints that it leaves behind.
+// mayMove reports whether a folder can safely be moved to another log directory by hand. It must be the node's
+// only folder of its partition, and must not depend on the old directory's checkpoint files.
 func mayMove(r *harness.Run, s *harness.Server, folder string) bool {
 	name, log := oracle.Base(folder), s.Recovery.ParseLogs(folder)
 	for _, dir := range s.Recovery.LogDirs {
@@ -129,8 +130,8 @@ func mayMove(r *harness.Run, s *harness.Server, folder string) bool {
 		!s.DiskLostData() && !s.Disk.HadFlaws(folder) && !hasForeignFiles(s, folder) && !s.SpaceLimited && !s.Recovery.Rebuilding(folder)
 }
 
-// abandonMove starts a throttled move between log directories, and gives it up as disks.md says: it
-// deletes the future replica of the stopped broker.
+// abandonMove starts a throttled move between log directories, and abandons it as disks.md describes: it stops
+// the broker and deletes the future replica.
 func (o *Operator) abandonMove() bool {
 	s := o.anyServer()
 	folders := s.Recovery.Dirs()

@@ -29,8 +29,8 @@ func Rebalance() Procedure {
 	}}
 }
 
-// Decommission does what `seedlog cluster decommission` does, and then takes the broker back. It is
-// always the same broker, because a delayed request may cordon it again.
+// Decommission does to s what `seedlog cluster decommission` does, and then removes the cordon. A run uses the
+// same broker every time, because a delayed request may cordon it again later.
 func Decommission(s *harness.Server) Procedure {
 	return Procedure{Name: "decommission", Follow: func(o *Operator) bool {
 		cordon := func(value *string) bool {
@@ -101,7 +101,8 @@ func moving(p *cluster.Partition) bool { return len(p.Adding)+len(p.Removing) > 
 
 func (o *Operator) nothingMoves() bool { return !slices.ContainsFunc(o.metadata().Partitions, moving) }
 
-// startMoves reports whether the controller has answered. It may have refused some of the moves.
+// startMoves requests the reassignments, and reports whether a response arrived. The controller may have
+// refused some of them.
 func (o *Operator) startMoves(moves []placement.Move) bool {
 	req := &kmsg.AlterPartitionAssignmentsRequest{Version: 1, TimeoutMillis: 1000}
 	for _, m := range moves {
@@ -129,13 +130,14 @@ func (o *Operator) throttleMoves() (remove func()) {
 	return func() { o.setBrokerConfig(o.anyServer(), "", name, nil) }
 }
 
-// setBrokerConfig sets or removes a setting of a broker or, for "", of all, and reports whether that succeeded.
+// setBrokerConfig sends a [BrokerConfigRequest] to the given server, and reports whether it succeeded.
 func (o *Operator) setBrokerConfig(at *harness.Server, broker, name string, value *string) bool {
 	resp, ok := o.callAt(at, BrokerConfigRequest(broker, name, value)).(*kmsg.IncrementalAlterConfigsResponse)
 	return ok && resp.Resources[0].ErrorCode == 0
 }
 
-// BrokerConfigRequest sets a setting of a broker or, for "", of all. nil removes it.
+// BrokerConfigRequest returns a request that changes one setting of a broker, or the cluster-wide default if
+// broker is "". A nil value removes the setting.
 func BrokerConfigRequest(broker, name string, value *string) *kmsg.IncrementalAlterConfigsRequest {
 	change := kmsg.IncrementalAlterConfigsRequestResourceConfig{Name: name, Value: value}
 	if value == nil {

@@ -18,7 +18,7 @@ import (
 // Procedure is one of the manual's procedures.
 type Procedure struct {
 	Name string
-	// Applies reports whether the run's nodes permit it.
+	// Applies reports whether the procedure is possible with the run's nodes.
 	Applies func(r *harness.Run) bool
 	// Follow performs the procedure, and reports whether it completed.
 	Follow func(o *Operator) bool
@@ -40,13 +40,14 @@ func (o *Operator) Work(p Procedure) {
 	}
 }
 
-// sleep reports whether the operator should go on.
+// sleep waits for d. It returns false if the task is stopping or the faults have ended.
 func (o *Operator) sleep(d time.Duration) bool { return o.T.Sleep(o.T.Now().Add(d)) && !o.Enough() }
 
 // stepTimeout is how long a step may take.
 const stepTimeout = 15 * time.Second
 
-// retry repeats a step until it succeeds.
+// retry calls step until it returns true. It gives up and returns false after stepTimeout, or when the faults
+// end.
 func (o *Operator) retry(step func() bool) bool {
 	for until := o.T.Now().Add(stepTimeout); !step(); {
 		if o.T.Now() > until || !o.sleep(200*time.Millisecond) {
@@ -58,7 +59,7 @@ func (o *Operator) retry(step func() bool) bool {
 
 func (o *Operator) anyServer() *harness.Server { return o.Run.Servers[o.Rand.IntN(len(o.Run.Servers))] }
 
-// callAt returns a broker's response, or nil.
+// callAt sends req to s on a new connection, and returns the response, or nil after an error.
 func (o *Operator) callAt(s *harness.Server, req kmsg.Request) kmsg.Response {
 	until := o.T.Now().Add(o.RequestTimeout)
 	conn, err := client.Dial(o.T, o.Net, s.Addr(), o.Name, until)
@@ -91,7 +92,8 @@ func (o *Operator) leader(topic *client.Topic) *harness.Server {
 	return o.anyServer()
 }
 
-// onMachine runs fn outside all tasks, as the faults do, and waits for it.
+// onMachine runs fn as a scheduler callback, outside any task, so that fn can act on machines as a fault does.
+// It waits until fn has returned.
 func (o *Operator) onMachine(fn func()) {
 	done := false
 	o.Run.World.Sched.At(o.Run.World.Now(), func() {
@@ -107,8 +109,8 @@ func (o *Operator) await(done func() bool) {
 	}
 }
 
-// whileStopped stops a node cleanly, calls work, and starts the node again. Nothing else starts it
-// meanwhile. It reports false if work does, or if the node did not stop cleanly.
+// whileStopped stops a node cleanly, calls work(), and starts the node again. Nothing else starts the node
+// meanwhile. The result is true if the node stopped cleanly and work() returned true.
 func (o *Operator) whileStopped(s *harness.Server, work func() bool) bool {
 	inc, held := s.Incarnation(), false
 	if !s.Ready() || s.Stopping() || o.Run.Stopping {

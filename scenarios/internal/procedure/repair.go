@@ -43,11 +43,11 @@ func RepairOffline(topic *client.Topic) Procedure {
 type damage struct {
 	server  *harness.Server
 	segment string
-	base    int64 // of the segment
+	base    int64 // the segment's base offset
 	batch   logfile.Batch
-	at      int64 // within the batch; -1 for no damage
+	at      int64 // the byte's position within the batch, or -1 for no damage
 	loses   bool
-	// others are the batches around it.
+	// others holds the undamaged batches around the damaged one.
 	others []logfile.Batch
 }
 
@@ -116,7 +116,8 @@ func (o *Operator) repair(x *damage) bool {
 	return true
 }
 
-// check compares a repair with the damage. The other checks see to it that no other batch has changed.
+// check verifies that the repair tool's findings and the resulting segment fit the damage x. The run's other
+// checks verify that no other batch has changed.
 func (x *damage) check(found []storage.Salvaged, dryRun bool, written, damaged []byte) error {
 	now, _ := x.server.Disk.ReadFile(x.segment)
 	switch {
@@ -137,7 +138,8 @@ func (x *damage) check(found []storage.Salvaged, dryRun bool, written, damaged [
 	return nil
 }
 
-// salvage runs the tool, and sometimes kills it. It reports whether the tool succeeded.
+// salvage runs the offline repair tool on a folder, and sometimes kills it midway. ok reports whether the tool
+// succeeded.
 func (o *Operator) salvage(s *harness.Server, folder string, dryRun bool) (found []storage.Salvaged, ok bool) {
 	var err error
 	returned, ended := false, false

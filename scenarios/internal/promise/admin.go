@@ -66,7 +66,8 @@ func createdAsAsked(v *ledger.Version, t *meta.Topic, asked *kmsg.CreateTopicsRe
 	return hasConfigs(v.Config(meta.TopicResource, t.Name), want)
 }
 
-// hasConfigs reports whether the settings have the wanted values. nil stands for none.
+// hasConfigs reports whether have[name] equals want[name] for every name in the map. A nil value means that
+// the setting must be unset.
 func hasConfigs(have meta.Config, want map[string]*string) bool {
 	for name, value := range want { //order: any mismatch gives the same result
 		if got, set := have.Get(name); set != (value != nil) || strings.TrimSpace(got) != strings.TrimSpace(text(value)) {
@@ -102,7 +103,9 @@ func partitionsCreated(m *message, req *kmsg.CreatePartitionsRequest, resp *kmsg
 	}
 }
 
-// requireConfigs requires that a resource has had the wanted settings.
+// requireConfigs requires that, at some moment since the request was sent, the committed metadata gave the
+// resource the settings in the map "want". The function "also" is a further test that the same settings must
+// pass.
 func (m *message) requireConfigs(kind kmsg.ConfigResourceType, name string, want map[string]*string, also func(meta.Config) bool) {
 	if kind == kmsg.ConfigResourceTypeBrokerLogger { // logger levels are not stored in the metadata
 		return
@@ -152,8 +155,8 @@ func configsAltered(m *message, req *kmsg.IncrementalAlterConfigsRequest, resp *
 	}
 }
 
-// listEdited reports whether a list has all elements of an APPEND, or none of a SUBTRACT. It is true
-// for other operations.
+// listEdited reports whether c has taken effect on a list-valued setting. After an APPEND the list must have
+// all of c's elements, and after a SUBTRACT none of them. The result is true for other operations.
 func listEdited(have meta.Config, c kmsg.IncrementalAlterConfigsRequestResourceConfig) bool {
 	appends := c.Op == kmsg.IncrementalAlterConfigOpAppend
 	if !appends && c.Op != kmsg.IncrementalAlterConfigOpSubtract {
@@ -211,7 +214,8 @@ func partitionsReassigned(m *message, req *kmsg.AlterPartitionAssignmentsRequest
 	}
 }
 
-// movesTo reports whether a partition has or is getting the replicas. nil cancels a reassignment.
+// movesTo reports whether p has the given replicas, or is being reassigned to them. If replicas is nil, as in
+// a cancellation, it reports whether no reassignment is in progress.
 func movesTo(p *meta.Partition, replicas []int32) bool {
 	if replicas == nil {
 		return len(p.AddingReplicas)+len(p.RemovingReplicas) == 0

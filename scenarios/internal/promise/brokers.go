@@ -34,8 +34,8 @@ func (w *watcher) checkBrokers(v *ledger.Version) {
 	}
 }
 
-// replaced checks that a new process inherits no leadership, and that it stays eligible only if its
-// predecessor shut down cleanly (KIP-966).
+// replaced checks the registration of a broker's new process. The broker must not remain a leader. With ELR
+// enabled, it may stay in an ISR or ELR only if its previous process shut down cleanly (KIP-966).
 func replaced(v *ledger.Version, b *meta.Broker, clean bool) error {
 	distrusted := !clean && v.Feature(meta.ELRVersionFeature) > 0
 	for t := range v.Topics() {

@@ -75,7 +75,8 @@ func number(s string) int64 {
 	return n
 }
 
-// eachEntry judges the offsets of a checkpoint file.
+// eachEntry calls test with the log and offset of each entry in the checkpoint file at path, and fails the run
+// if test returns an error.
 func (w *watcher) eachEntry(s *harness.Server, path, invariant string, test func(*ledger.Log, int64) error) {
 	file, _ := s.Disk.ReadFile(path)
 	entries(file, func(f []string) {
@@ -97,7 +98,8 @@ func syncedTo(s *harness.Server, log *ledger.Log, offset int64) error {
 			return nil
 		}
 	}
-	// The node may have lost that batch in a crash, and fetched again after compaction had removed it.
+	// A durable later batch is enough. The node may have lost the batch just below offset in a crash, and fetched
+	// again after compaction had removed it.
 	if slices.ContainsFunc(log.Batches, func(b *ledger.Batch) bool { return b.Base >= offset && b.DurableOn(s.ID) }) {
 		return nil
 	}
@@ -137,7 +139,7 @@ func epochStored(s *harness.Server, b *ledger.Batch) error {
 	return fmt.Errorf("%v is written before its epoch is durable in leader-epoch-checkpoint", b)
 }
 
-// startsAt checks that a log start offset has been durable on a node.
+// startsAt returns an error unless s has at some time durably stored a log start offset of at least offset.
 func (w *watcher) startsAt(s *harness.Server, log *ledger.Log, offset int64) error {
 	key := replicaKey{s.ID, log}
 	if w.replicas.starts[key] < offset {

@@ -17,8 +17,8 @@ import (
 
 // controllerState is what the checks of the controller's responses remember.
 type controllerState struct {
-	// attempts holds when each numbered request was first sent. A repetition gets the
-	// response to the first attempt.
+	// attempts holds the trace event at which each request with a request number was first sent. The controller
+	// answers a retry with its response to that first attempt.
 	attempts map[attempt]uint64
 	// clean holds the broker epochs that a clean-shutdown marker has named.
 	clean map[int64]bool
@@ -44,8 +44,8 @@ func (w *watcher) watchController(tap *wiretap.Tap) {
 
 var errNotCommitted = errors.New("no metadata that was committed since the request shows this result")
 
-// requireChange fails the run unless shows returns true for some version of the metadata that was committed
-// after the request was sent.
+// requireChange fails the run unless shows(v) is true for some metadata version v that was committed after the
+// request was sent.
 func (m *message) requireChange(check checker.Check, subject any, shows func(*ledger.Version) bool) {
 	var err error
 	if !slices.ContainsFunc(m.l.Metadata.Since(m.Asked)[1:], shows) {
@@ -54,7 +54,8 @@ func (m *message) requireChange(check checker.Check, subject any, shows func(*le
 	m.require(check, checker.MetadataMatchesLog, subject, err)
 }
 
-// requireState is like requireChange, for a request that succeeds without a record if nothing has to change.
+// requireState is like requireChange, but also accepts the version that was current when the request was sent.
+// It is for requests that succeed without writing a record if nothing has to change.
 func (m *message) requireState(check checker.Check, subject any, shows func(*ledger.Version) bool) {
 	var err error
 	if !slices.ContainsFunc(m.l.Metadata.Since(m.Asked), shows) && !(m.deposed(shows) && m.r.Verdict.Excuse(check, checker.DeposedController)) {
@@ -63,9 +64,9 @@ func (m *message) requireState(check checker.Check, subject any, shows func(*led
 	m.require(check, checker.MetadataMatchesLog, subject, err)
 }
 
-// deposed reports whether a deposed controller could have given the response. For that, shows must hold for
-// the last metadata of an earlier quorum epoch, whose leader was still in that epoch when the request was
-// sent.
+// deposed reports whether a deposed controller could have given the response. For that, shows(v) must be true
+// for the last metadata version v of an earlier quorum epoch, whose leader was still in that epoch when the
+// request was sent.
 func (m *message) deposed(shows func(*ledger.Version) bool) bool {
 	all := m.l.Metadata.Versions
 	for i := len(all) - 2; i > 0; i-- {
@@ -81,7 +82,7 @@ type brokerID int32
 
 func (id brokerID) String() string { return fmt.Sprintf("broker %d", int32(id)) }
 
-// registered returns a broker if it has the epoch, and otherwise nil.
+// registered returns a broker's registration in v if it has the given broker epoch, and otherwise nil.
 func registered(v *ledger.Version, id int32, epoch int64) *meta.Broker {
 	if b := v.Broker(id); b != nil && b.Epoch == epoch {
 		return b

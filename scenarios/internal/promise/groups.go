@@ -21,9 +21,10 @@ import (
 
 // groupState is what the checks of groups remember.
 type groupState struct {
-	// recorded holds the trace event at which each classic member first appeared in a record.
+	// recorded holds the trace event at which each classic member first appeared in its group's record in
+	// __consumer_offsets.
 	recorded map[memberKey]uint64
-	// deleting counts the requests to delete an offset that have not succeeded yet.
+	// deleting counts, for each offset, the deletion requests that have not had a successful response.
 	deleting map[offsetKey]int
 	// unserved holds the trace event at which a member's Heartbeat last got no reply from a shard.
 	unserved map[memberKey]uint64
@@ -149,8 +150,8 @@ func heartbeatAccepted(m *message, req *kmsg.HeartbeatRequest, resp *kmsg.Heartb
 	})
 }
 
-// left checks a LeaveGroup response for consumer groups only. A classic group stores a departure with its next
-// generation.
+// The function "left" checks that the members in a successful LeaveGroup response are gone from the stored
+// group. It skips classic groups, which do not store a departure until their next generation.
 func left(m *message, req *kmsg.LeaveGroupRequest, resp *kmsg.LeaveGroupResponse) {
 	members := resp.Members
 	if resp.Version < 3 {

@@ -29,7 +29,8 @@ type commit struct {
 	instance      *string
 	generation    int32
 	producer      int64 // -1 outside a transaction
-	// asked holds the last entry for each partition, and accepted the partitions without an error.
+	// asked holds the requested offset for each partition; the last one, if a partition is listed twice. accepted
+	// lists the partitions that have no error in the response.
 	asked    map[coordinator.Partition]committedOffset
 	accepted []coordinator.Partition
 }
@@ -102,7 +103,8 @@ func (m *message) requireCommit(c *commit) {
 	})
 }
 
-// mayCommit checks the fencing of a commit against the stored group.
+// mayCommit returns an error if, by the stored state g, the coordinator should have rejected c's member or
+// generation.
 func (m *message) mayCommit(c *commit, g coordinator.Group) error {
 	generation, isMember := g.Generation(c.member)
 	switch recorded := m.groups.recorded[memberKey{c.group, c.member}]; {
@@ -125,7 +127,7 @@ func (m *message) mayCommit(c *commit, g coordinator.Group) error {
 	case g.IsStreams():
 		return unless(mayCommitTasks(c, g, c.accepted), "%s has not held the tasks since epoch %d", c.member, c.generation)
 	}
-	// KIP-1251: an older epoch may commit for partitions that the member still holds.
+	// KIP-1251: a member may commit with an older epoch, but only for partitions that it still holds.
 	foreign := slices.ContainsFunc(c.accepted, func(p coordinator.Partition) bool {
 		return !slices.ContainsFunc(m.l.Named(p.Topic, p.Index), func(log *ledger.Log) bool {
 			return g.Members[c.member].Holds(coordinator.Assigned{Topic: log.TopicID, Index: p.Index})
@@ -195,7 +197,8 @@ func offsetsDeleted(m *message, req *kmsg.OffsetDeleteRequest, resp *kmsg.Offset
 	}
 }
 
-// offsetKey names a committed offset, or with the zero Partition all those of a group.
+// offsetKey identifies a group's committed offset for one partition. The zero Partition stands for all of the
+// group's offsets.
 type offsetKey struct {
 	group string
 	coordinator.Partition
@@ -239,8 +242,9 @@ func (w *watcher) watchOffsetDeletions(tap *wiretap.Tap) {
 	})
 }
 
-// checkRemovedOffsets requires a reason for each offset that a batch removes: the deletion of its
-// topic or, while no member subscribes to the topic, a client's request or its expiry.
+// checkRemovedOffsets requires a reason for each committed offset that a batch removes. The deletion of its
+// topic is always a reason. A client's request or the offset's expiry is one only while no member subscribes
+// to the topic.
 func (w *watcher) checkRemovedOffsets(s *harness.Server, id string, before, after coordinator.Group) error {
 	var removed []coordinator.Partition
 	for p := range before.Offsets { //order: sorted below

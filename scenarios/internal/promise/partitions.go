@@ -19,7 +19,8 @@ import (
 
 var errNoPartition = errors.New("the committed metadata has never had the partition")
 
-// logs returns the partitions that a message may mean. A name can belong to several topics.
+// logs returns the partitions that a request or response may refer to. Without a topic id there can be
+// several, because a topic may have been recreated under the same name.
 func (w *watcher) logs(name string, id meta.UUID, index int32) []*ledger.Log {
 	if id == (meta.UUID{}) {
 		return w.l.Named(name, index)
@@ -42,7 +43,7 @@ func (m *message) requireOfLog(check checker.Check, invariant string, logs []*le
 func produced(m *message, req *kmsg.ProduceRequest, resp *kmsg.ProduceResponse) {
 	for _, t := range resp.Topics {
 		for _, p := range t.Partitions {
-			duplicate := p.ErrorCode == kerr.DuplicateSequenceNumber.Code // which clients take for success
+			duplicate := p.ErrorCode == kerr.DuplicateSequenceNumber.Code // clients treat this error as success
 			if p.ErrorCode != 0 && !duplicate {
 				continue
 			}
@@ -72,8 +73,8 @@ func sentBatches(req *kmsg.ProduceRequest, name string, id meta.UUID, index int3
 	return sent
 }
 
-// stored checks that the responding broker has the batch sent at offset, replicated and synced as far as acks
-// and flush.messages demand.
+// stored checks that the responding broker has the producer's batch at the given offset. The batch must be
+// replicated and synced as far as acks and flush.messages demand.
 func (m *message) stored(log *ledger.Log, sent *logfile.Batch, offset int64, acks int16) error {
 	absent := fmt.Errorf("the node has not written the batch at offset %d", offset)
 	same := slices.DeleteFunc(slices.Clone(log.EndingAt(offset+int64(sent.Count))), func(b *ledger.Batch) bool {
@@ -95,8 +96,8 @@ func (m *message) stored(log *ledger.Log, sent *logfile.Batch, offset int64, ack
 	})
 }
 
-// storedSomewhere is like stored, for a response without an offset. It checks the batch that has the last
-// sequence.
+// storedSomewhere is like stored, for a response without an offset. It finds the stored batch by the last
+// sequence number of the producer's batch.
 func (m *message) storedSomewhere(log *ledger.Log, sent *logfile.Batch, acks int16) error {
 	same := slices.DeleteFunc(slices.Clone(log.Batches), func(b *ledger.Batch) bool {
 		behind := (sent.LastSequence() - b.BaseSequence) & (1<<31 - 1)
@@ -105,7 +106,7 @@ func (m *message) storedSomewhere(log *ledger.Log, sent *logfile.Batch, acks int
 	return anyOf(same, errors.New("the duplicate was never written"), func(b *ledger.Batch) error { return m.stored(log, &b.Batch, b.Base, acks) })
 }
 
-// syncedIfDue requires that the sender has synced a batch if the topic counts only synced records.
+// syncedIfDue requires that the sender has synced b, if the topic has flush.messages=1.
 func (m *message) syncedIfDue(b *ledger.Batch) error {
 	if b.Log.Rule(b.Epoch).Synced && !b.DurableOn(m.sender.ID) {
 		return fmt.Errorf("flush.messages is 1, and the node has not synced its log up to %v", b)
@@ -184,7 +185,8 @@ func fetched(m *message, req *kmsg.FetchRequest, resp *kmsg.FetchResponse) {
 	}
 }
 
-// served checks the last whole batch of a response. Consumers get only committed ones.
+// served checks the last whole batch of a Fetch response. The sender must have had that batch and, if the
+// fetcher is a consumer, the batch must be committed.
 func (m *message) served(log *ledger.Log, records []byte, replica int32) error {
 	epoch, last := lastBatch(records)
 	switch b := log.Find(epoch, last); {

@@ -19,13 +19,14 @@ import (
 	"seedlog/scenarios/internal/wiretap"
 )
 
-// placements checks that cordoned brokers get no replicas (R14), and each move that a controller starts
-// by itself (R15).
+// placements checks that cordoned brokers get no new replicas (R14). It also checks each reassignment that a
+// controller starts by itself (R15).
 type placements struct {
 	*watcher
 	// heard holds, by controller and broker, when the last accepted heartbeat was sent.
 	heard map[[2]int32]clock.Instant
-	// automatic holds every target that a controller has chosen.
+	// automatic holds every reassignment that a controller has started by itself, keyed by partition and target
+	// replicas.
 	automatic map[string]bool
 }
 
@@ -68,12 +69,13 @@ func cordoned(image *meta.Image, id int32) bool {
 	set, _ := image.Config(meta.BrokerResource, strconv.Itoa(int(id))).Get(config.CordonedLogDirs)
 	b := image.Broker(id)
 	open := func(dir meta.UUID) bool { return !slices.Contains(b.CordonedLogDirs, dir) }
-	// After a downgrade, brokers can no longer report a change, so what they reported before does not hold.
+	// After a downgrade of metadata.version, brokers can no longer report their cordoned directories, so ignore
+	// what they reported before.
 	reported := b != nil && image.MetadataVersion() >= meta.MetadataVersion43IV0
 	return set == "*" || reported && len(b.CordonedLogDirs) > 0 && !slices.ContainsFunc(b.LogDirs, open)
 }
 
-// automaticMove is a new target for one partition.
+// automaticMove is a reassignment of one partition that a controller has started by itself.
 type automaticMove struct {
 	controller *harness.Server
 	before     *meta.Image

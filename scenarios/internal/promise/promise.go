@@ -32,7 +32,7 @@ type watcher struct {
 	cuts      map[*ledger.Log][]cut
 }
 
-// Watch starts all checks in a run that has no nodes yet.
+// Watch starts this package's checks. It must be called before the run creates its nodes.
 func Watch(r *harness.Run, l *ledger.Ledger, tap *wiretap.Tap) {
 	w := &watcher{r: r, l: l, snapshots: map[*harness.Server]int64{}}
 	w.watchAnomalies()
@@ -120,7 +120,7 @@ func (m *message) require(check checker.Check, invariant string, subject any, er
 // toController reports whether the exchange is on a controller listener.
 func (m *message) toController() bool { return strings.HasSuffix(m.Listener, ":9093") }
 
-// unless returns an error if a condition does not hold.
+// The function "unless" returns nil if its first argument is true, and otherwise the formatted error.
 func unless(holds bool, format string, args ...any) error {
 	if holds {
 		return nil
@@ -128,8 +128,8 @@ func unless(holds bool, format string, args ...any) error {
 	return fmt.Errorf(format, args...)
 }
 
-// anyOf returns nil if test passes for any element. Otherwise it returns the last element's error, or the
-// argument none if list is empty.
+// anyOf returns nil if test returns nil for any element of list, and otherwise the last element's error. For
+// an empty list it returns its second argument.
 func anyOf[E any](list []E, none error, test func(E) error) error {
 	err := none
 	for _, e := range list {

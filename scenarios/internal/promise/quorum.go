@@ -54,7 +54,8 @@ func (m *message) inEpoch(epoch int32) error {
 	return unless(e.Epoch >= epoch, "the message has epoch %d, but the node's durable epoch is %d", epoch, e.Epoch)
 }
 
-// votedFor checks that the sender can never vote for another candidate in an epoch.
+// votedFor checks that the sender has durably stored its vote for candidate, so that it cannot vote for
+// another in that epoch.
 func (m *message) votedFor(candidate, epoch int32) error {
 	m.l.Metadata.Election(m.sender)
 	return unless(m.l.Metadata.Voted(cluster.Voter{ID: m.sender.ID}, epoch, candidate), "the vote for %d in epoch %d is not durable", candidate, epoch)
@@ -114,7 +115,7 @@ func voted(m *message, req *kmsg.VoteRequest, resp *kmsg.VoteResponse) {
 	}
 }
 
-// led checks that the sender has durably become the leader of an epoch, or has moved on since.
+// led checks that the sender's durable quorum state shows it as the leader of epoch, or has a later epoch.
 func (m *message) led(epoch int32) error {
 	e := m.l.Metadata.Election(m.sender)
 	return unless(e.Epoch > epoch || e.Epoch == epoch && e.Leader == m.sender.ID, "the message has epoch %d, but quorum-state has leader %d in epoch %d", epoch, e.Leader, e.Epoch)

@@ -69,7 +69,8 @@ func (w *watcher) watchReplicas() {
 	})
 }
 
-// continues checks that a batch follows the same batches in every log (Raft's log matching).
+// continues checks Raft's log matching property: b must have the same predecessors in every log. The argument
+// "after" is the batch that precedes b in the node's file.
 func continues(b, after *ledger.Batch) error {
 	if after == nil || after.Last < b.Log.Start {
 		return nil
@@ -84,7 +85,8 @@ func continues(b, after *ledger.Batch) error {
 	return nil
 }
 
-// leads checks that a new batch is appended by the leader of its epoch, which has not moved on.
+// leads checks that s, which is appending the new batch b, is the leader of b's epoch and has not entered a
+// later one.
 func (w *watcher) leads(s *harness.Server, b *ledger.Batch) error {
 	switch t, now := b.Log.Term(b.Epoch), w.replicas.roles[replicaKey{s.ID, b.Log}]; {
 	case t == nil || t.Leader != s.ID:

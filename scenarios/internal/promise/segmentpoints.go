@@ -59,7 +59,7 @@ func (w *watcher) segmentPointHolds(s *harness.Server, path string) error {
 	folder := oracle.Parent(path)
 	for _, f := range p.durable {
 		name := fmt.Sprintf("%s/%020d%s", folder, p.base, f.suffix)
-		if _, exists := s.Disk.Size(name); exists && s.Disk.DurableEnd(name) < f.bytes { // retention may have removed it
+		if _, exists := s.Disk.Size(name); exists && s.Disk.DurableEnd(name) < f.bytes { // retention may have removed the file
 			return fmt.Errorf("it covers %d bytes of %s, and only %d are durable", f.bytes, name, s.Disk.DurableEnd(name))
 		}
 	}

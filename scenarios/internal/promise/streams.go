@@ -20,7 +20,7 @@ func tasksOf(lists ...[]kmsg.TaskIDs) (tasks []coordinator.Assigned) {
 	return coordinator.SortAssigned(tasks)
 }
 
-// hasTasks checks an assignment that a member of a streams group is shown.
+// hasTasks checks that the assignment in a response matches the stored tasks of the streams group's member id.
 func hasTasks(g coordinator.Group, id string, a kmsg.StreamsAssignment) error {
 	stored := g.Members[id]
 	unknown := func(task coordinator.Assigned) bool { return !slices.Contains(stored.Replicas, task) }

@@ -17,7 +17,7 @@ import (
 const (
 	// The record types of streams groups.
 	firstStreamsRecord, lastStreamsRecord = 17, 23
-	// streamsLoadRecords bounds the work of a load.
+	// streamsLoadRecords limits how many records overtakenLoads replays, to keep it cheap.
 	streamsLoadRecords = 400
 )
 
@@ -48,7 +48,8 @@ func (o overtakenLoads) Verify(r *harness.Run) {
 	}
 }
 
-// streamsRecords returns the first records of streams groups in the log's newest branch.
+// streamsRecords returns the first streamsLoadRecords records of streams groups. Where leaders' logs diverged,
+// it follows the log that ends in the most recently written batch.
 func streamsRecords(log *ledger.Log) (records []logfile.Record) {
 	var branch []*ledger.Batch
 	if n := len(log.Batches); n > 0 {
@@ -70,7 +71,8 @@ func streamsRecords(log *ledger.Log) (records []logfile.Record) {
 	return records
 }
 
-// loadOvertaken returns the loaded state, or the error, as text.
+// loadOvertaken splits records into runs of length stretch, and loads each key's last record in each run into
+// a new shard. It returns the resulting state, or the error, as text.
 func loadOvertaken(records []logfile.Record, stretch int) string {
 	shard := group.NewShard(group.DefaultConfig(), nil)
 	for i, r := range records {

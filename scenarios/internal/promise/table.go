@@ -2,14 +2,14 @@ package promise
 
 import "github.com/twmb/franz-go/pkg/kmsg"
 
-// api holds the checks for a node that sends a request or a response of one API.
+// api holds the checks that run when a node sends a request or a response of one Kafka API.
 type api struct {
 	key               kmsg.Key
 	request, response func(*message)
 }
 
-// apis lists the APIs whose messages promise something. Every served API is either here or in
-// withoutPromise.
+// apis lists the APIs whose messages imply a guarantee, such as that a write is durable, with their checks.
+// Every served API is either here or in withoutPromise.
 func apis() []api {
 	return []api{
 		// Partitions.
@@ -94,7 +94,8 @@ func apis() []api {
 	}
 }
 
-// withoutPromise lists the APIs on whose responses nobody may rely after a crash.
+// withoutPromise lists the APIs that have no check, because their responses guarantee nothing that must
+// survive a crash.
 func withoutPromise() []kmsg.Key {
 	return []kmsg.Key{
 		// These APIs affect only one connection.

@@ -18,7 +18,8 @@ import (
 	"seedlog/sim/simstore"
 )
 
-// watchTiers checks each change of the object store, and each time that a replica relies on it.
+// watchTiers checks each change to the object store. It also checks a replica whenever it evicts local
+// segments or restarts its log from the remote one.
 func (w *watcher) watchTiers() {
 	var written []remote.Location
 	w.r.Bucket.Live = w.live
@@ -89,7 +90,8 @@ func (w *watcher) manifestWritten(s *harness.Server, m *remote.Log, added []*rem
 	w.noteIfDisabled(m.Location)
 }
 
-// uploadedFrom checks that a segment has committed batches that the node has synced, and that they continue the remote log.
+// uploadedFrom checks a segment that s has uploaded. Its batches must be committed and synced on s, and must
+// continue the remote log m.
 func (w *watcher) uploadedFrom(s *harness.Server, log *ledger.Log, m *remote.Log, segment *remote.Segment) error {
 	var last *ledger.Batch
 	if before := m.BatchAt(segment.Base - 1); before != nil && segment.Base > max(m.Start, log.Start) {
@@ -121,13 +123,15 @@ func (w *watcher) uploadedFrom(s *harness.Server, log *ledger.Log, m *remote.Log
 	return cmp.Or(w.committed(checker.Uploads, last), unless(last.DurableOn(s.ID), "%v is uploaded before it is synced", last))
 }
 
-// isVersionOf reports whether stored is the batch, or what compaction was seen to make of it.
+// isVersionOf reports whether the stored batch equals b, or is a compacted form of b that the run has
+// observed.
 func (w *watcher) isVersionOf(b *ledger.Batch, stored logfile.Batch) bool {
 	same := func(x logfile.Batch) bool { return bytes.Equal(b.Raw, x.Raw) }
 	return same(stored) || slices.ContainsFunc(w.r.Archive(b.Log.String()).Restore(stored.Base, -1, []logfile.Batch{stored}), same)
 }
 
-// outcomesListed checks that all transactions of a segment have ended, and that it lists those that were aborted.
+// outcomesListed checks that every transaction with records in an uploaded segment has ended, and that the
+// segment lists the aborted ones.
 func outcomesListed(s *harness.Server, log *ledger.Log, segment *remote.Segment) error {
 	for _, uploaded := range segment.Batches {
 		b := log.Find(uploaded.Epoch, uploaded.Last)

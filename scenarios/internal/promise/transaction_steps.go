@@ -18,13 +18,15 @@ import (
 
 // transactionState is what the checks of transactions remember.
 type transactionState struct {
-	// owners holds the transactional id of each producer id that was issued, or "".
+	// owners maps each issued producer id to its transactional id, or to "" for an idempotent producer.
 	owners map[int64]string
-	// opened and prepared hold the records of __transaction_state that list a partition.
+	// opened and prepared hold the batches of __transaction_state that list a partition in an ongoing and in a
+	// prepared transaction, respectively.
 	opened   map[writeKey][]*ledger.Batch
 	prepared map[decision][]*ledger.Batch
 	markers  map[decision][]*ledger.Batch
-	// newest is the highest epoch in which a producer has written to a partition. The key's epoch is 0.
+	// newest holds the highest epoch in which each producer has written to each partition. The keys leave
+	// writeKey.epoch at 0.
 	newest map[writeKey]int16
 	// forced holds the markers that an operator has sent.
 	forced map[decision]bool
@@ -173,8 +175,9 @@ func (w *watcher) decided(key writeKey, commit bool) error {
 	return anyOf(records, absent, (*ledger.Batch).Committed)
 }
 
-// marked returns an error unless a transaction marker for key, with the outcome commit, was written at or
-// after the trace event since and is committed in its partition.
+// marked returns an error unless key's partition has a replicated marker for key's producer and epoch: a
+// COMMIT marker if commit is true, and otherwise an ABORT marker. The marker must have been written at or
+// after the given trace event number.
 func (w *watcher) marked(key writeKey, commit bool, since uint64) error {
 	absent := fmt.Errorf("%v has no new marker with commit=%v for producer %d in epoch %d", key.Partition, commit, key.producer, key.epoch)
 	return anyOf(w.transactions.markers[decision{key, commit}], absent, func(b *ledger.Batch) error {

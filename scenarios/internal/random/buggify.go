@@ -11,11 +11,12 @@ import (
 	"seedlog/sim/simdisk"
 )
 
-// auditEvery is the mean simulated time between two audits of a node.
+// auditEvery is the mean simulated time between two audits, in which a node checks its own in-memory state.
 const auditEvery = 150 * time.Millisecond
 
-// instrument connects the nodes' knobs, buggify points and audits to the run. Each name has its own
-// random stream, so adding one does not change the others.
+// instrument enables the test hooks in the nodes' code: knobs, which vary internal limits; buggify points,
+// which inject faults; and periodic audits. Each knob and point has its own random stream, so adding one does
+// not change the others.
 func instrument(r *harness.Run) {
 	hooks := r.World.Sched.Hooks()
 	knobs := make(map[string]int64)
@@ -55,7 +56,8 @@ func scheduleAudits(r *harness.Run) {
 	var audit func()
 	audit = func() {
 		for _, s := range r.Servers {
-			// A task that sleeps until it gets a descriptor is in the middle of a disk call.
+			// Delay the audit after the node has run out of file descriptors. A task that sleeps until it gets one is
+			// still in the middle of a disk call.
 			if n := s.Disk.Count(simdisk.TooManyFiles); n != refused[s] {
 				refused[s], busyUntil[s] = n, r.World.Now().Add(time.Second)
 			}

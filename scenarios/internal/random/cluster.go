@@ -12,7 +12,8 @@ import (
 	"seedlog/sim/sched"
 )
 
-// Cluster draws a cluster and everything else from the seed.
+// Cluster is the random scenario with several nodes. The seed chooses the nodes, settings, topics, workloads
+// and faults.
 func Cluster(r *harness.Run) {
 	rng := r.Rand("cluster")
 	sh := drawShape(rng)
@@ -118,7 +119,9 @@ func drawFailureTimeouts(r *harness.Run) {
 	r.Set("partial.failure.timeout.ms", strconv.FormatInt(timeout, 10))
 	r.Set("log.dir.failure.timeout.ms", strconv.FormatInt(harness.LogUniform[int64](rng, 500, 30_000), 10))
 	if timeout > 0 && rng.IntN(4) == 0 {
-		// As with the defaults, partial failures are detected long before followers lag. Preferred elections compete with handovers.
+		// As with the default settings, let brokers detect a partial failure long before followers count as lagging.
+		// Also make preferred leader elections frequent, so that they race with the leader changes that the failure
+		// causes.
 		r.Set("replica.lag.time.max.ms", strconv.FormatInt(2*timeout+5000, 10))
 		r.Set("leader.imbalance.check.interval.seconds", "1")
 	}
@@ -129,7 +132,7 @@ func known(name string) bool {
 	return config.CheckBroker(name, "1") == nil
 }
 
-// createClusterTopics makes topics of all replication factors.
+// createClusterTopics creates topics with random settings and replication factors.
 func createClusterTopics(r *harness.Run, rng *rand.Rand, sh harness.Shape) bool {
 	topics, partitions := drawWidth(r, rng, 3)
 	for i := range topics {

@@ -50,8 +50,8 @@ func Contract(r *harness.Run) {
 	}
 }
 
-// drawApps draws the applications. Most runs keep to one clause of the contract, and
-// favor the faults that threaten it.
+// drawApps chooses the applications at random. Most runs concentrate on one guarantee of docs/durability.md.
+// favorites then names the faults most likely to break that guarantee.
 func drawApps(rng *rand.Rand) (s apps.Spec, favorites []string) {
 	coin := func() bool { return rng.IntN(2) == 0 }
 	switch rng.IntN(7) {

@@ -9,7 +9,7 @@ import (
 // profile is a scenario of short runs that exercise one subsystem.
 type profile struct {
 	name, subject string
-	// nodes lists the sizes from which a run draws one. 1 is a single broker.
+	// nodes lists the cluster sizes from which a run picks one at random. Size 1 means a single broker.
 	nodes []int
 	harness.Profile
 }

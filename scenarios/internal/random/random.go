@@ -11,7 +11,8 @@ import (
 	"seedlog/scenarios/internal/workload"
 )
 
-// explore runs all workloads, faults and checks. boot starts the nodes and creates the topics.
+// explore runs a random scenario with its workloads, faults and checks. It calls boot() to start the nodes and
+// create the topics.
 func explore(r *harness.Run, rng *rand.Rand, boot func() bool) {
 	r.Choices = rng
 	instrument(r)
@@ -55,8 +56,8 @@ func explore(r *harness.Run, rng *rand.Rand, boot func() bool) {
 	})
 }
 
-// drawWidth draws the number of topics and the most partitions of each. Half of the runs put all
-// traffic and all faults on one or two partitions.
+// drawWidth randomly chooses the number of topics and the maximum number of partitions per topic. Half of the
+// runs put all traffic and all faults on one or two partitions.
 func drawWidth(r *harness.Run, rng *rand.Rand, mostTopics int) (topics int, partitions int32) {
 	if rng.IntN(2) == 0 {
 		return 1, 2

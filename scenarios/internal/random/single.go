@@ -27,7 +27,7 @@ func exploreSingle(r *harness.Run, rng *rand.Rand) {
 	})
 }
 
-// drawKnobs draws the broker's settings. They are small, so that runs reach the limits.
+// drawKnobs gives the broker random settings. Sizes and intervals are small, so that a short run reaches them.
 func drawKnobs(r *harness.Run, rng *rand.Rand) {
 	maybe := func(odds int, name string, v int64) {
 		if rng.IntN(odds) == 0 {
@@ -35,7 +35,8 @@ func drawKnobs(r *harness.Run, rng *rand.Rand) {
 		}
 	}
 	if r.Profile.Draws(rng, harness.SeveralDirs, 4) {
-		// With three directories, a replica can move between two that do not hold the metadata log, and so may fail.
+		// With three directories, a replica can move between two that do not hold the metadata log. Either of those
+		// can fail without stopping the node.
 		r.Set("log.dirs", []string{"/data,/more", "/data,/more,/third"}[r.Rand("log directories").IntN(2)])
 	}
 	maybe(1, "offsets.topic.num.partitions", 1+rng.Int64N(4))
@@ -94,7 +95,7 @@ func knobText(r *harness.Run) string {
 	return strings.Join(s, " ")
 }
 
-// createTopics makes one to four topics with drawn settings, and remembers them.
+// createTopics creates one to four topics with random settings, and adds them to r.Topics.
 func createTopics(r *harness.Run, rng *rand.Rand) bool {
 	topics, partitions := drawWidth(r, rng, 4)
 	for i := range topics {

@@ -26,7 +26,7 @@ type kind struct {
 	fromNode, toController bool
 }
 
-// original is a request that a node has answered.
+// original is a captured request that a node has answered, and that the Repeater may send again.
 type original struct {
 	kind
 	version  int16
@@ -57,12 +57,12 @@ type samples struct {
 	slots [4]*original
 }
 
-// Capture keeps samples of the requests on the network, and notes when a node may have forgotten
-// what they established.
+// Capture keeps samples of the requests on the network. It also records when a node may have lost the state,
+// such as epochs and members, that it needs to reject a stale copy of one.
 type Capture struct {
 	r     *harness.Run
 	kinds []*samples
-	// repeaters are the machines that repeat requests. They share the sandbox.
+	// repeaters names the client machines that run a Repeater. They all use Capture.sandbox.
 	repeaters  []string
 	sandbox    sandbox
 	topicIDs   map[string][16]byte
@@ -72,7 +72,8 @@ type Capture struct {
 	// expired is like forgotten, for the last time that a log may have expired producers.
 	expired map[state]uint64
 	trimmed map[string]bool // the topics whose log start has moved
-	// tooLargeAt is the last time that a coordinator could not store records for their size.
+	// tooLargeAt is the trace event count when a coordinator last failed to store records because they were too
+	// large.
 	tooLargeAt uint64
 }
 
@@ -137,7 +138,7 @@ func (c *Capture) pick(rng *rand.Rand) *original {
 	return oneOf(rng, c.kinds...).slots[oneOf(rng, 0, 0, 0, 1, 2, 3)]
 }
 
-// topicFields returns the name and id of each struct that has both.
+// topicFields returns the Topic and TopicID fields of each struct in message that has both.
 func topicFields(message any) (pairs [][2]reflect.Value) {
 	for _, id := range fields(message, "TopicID") {
 		if name := id.owner.FieldByName("Topic"); name.IsValid() {
@@ -200,7 +201,7 @@ func (c *Capture) observe(s *harness.Server, e event.Event) {
 		if (e.Kind == "log-recovered" || e.Kind == "log-truncated") && c.r.ProducersMayExpire() {
 			c.mayExpire(s, e.Topic) // loading a log drops expired producers
 		}
-	case coord.ShardLoaded: // a generation is stored only when its assignment is
+	case coord.ShardLoaded: // a reload loses any generation whose assignment was not stored yet
 		c.forget(s, "")
 	case coord.AppendRefused:
 		if errors.Is(e.Err, coord.ErrTooLarge) {

@@ -7,10 +7,10 @@
 //   - Stale: one field that Kafka fences by is made wrong, and the request goes to the node that
 //     accepted the original. It must be refused with Kafka's error. Its offsets and decisions are
 //     changed too, so that the other checks would see any effect.
-//   - Duplicate: a node's request arrives once more, unchanged and late. The protocols must bear that.
+//   - Duplicate: a node's request arrives once more, unchanged and late. Nodes must tolerate that.
 //   - Read: a request that changes nothing goes to any node.
 //   - Redirected: any other request gets a topic, group and transactional id that nobody else uses,
-//     or is only validated. It may take effect, and the other clients' histories stay whole.
+//     or is only validated. It may take effect, but cannot affect other clients.
 //
 // All but duplicates are encoded in any version that the node offers. Reads and redirected requests
 // may also have one field set to an extreme value. Every response must decode, and none may be

@@ -15,11 +15,13 @@ import (
 type fence struct {
 	name   string
 	fields []string
-	// only and except restrict the APIs. Without them, every API that has the field takes part.
+	// The list "only", if set, limits the fence to those APIs, and the list "except" excludes APIs. By default the
+	// fence applies to every API that has one of the fields.
 	only, except []kmsg.Key
 	// spoil makes one field wrong, or reports that it cannot.
 	spoil func(f field, rng *rand.Rand) bool
-	// prepare, if set, rules out the cases in which Kafka tolerates the wrong value.
+	// prepare, if set, handles the cases in which Kafka would tolerate the wrong value. It either changes req to
+	// avoid them, or returns false.
 	prepare func(req kmsg.Request) bool
 	needs   memory
 	errors  []*kerr.Error
@@ -36,7 +38,7 @@ const (
 	coordinatorMemory
 )
 
-// temporary are errors that a node may give before it looks at a fence.
+// temporary lists the errors that a node may return before it validates the stale field.
 var temporary = []*kerr.Error{
 	kerr.NotLeaderForPartition, kerr.LeaderNotAvailable, kerr.ReplicaNotAvailable, kerr.UnknownTopicOrPartition, kerr.UnknownTopicID,
 	kerr.NotCoordinator, kerr.CoordinatorNotAvailable, kerr.CoordinatorLoadInProgress, kerr.ConcurrentTransactions,
@@ -51,7 +53,7 @@ var (
 	memberErrors   = []*kerr.Error{kerr.UnknownMemberID, kerr.FencedInstanceID, kerr.GroupIDNotFound}
 	epochErrors    = append([]*kerr.Error{kerr.IllegalGeneration, kerr.StaleMemberEpoch, kerr.FencedMemberEpoch}, memberErrors...)
 	producerErrors = []*kerr.Error{kerr.InvalidProducerEpoch, kerr.ProducerFenced, kerr.InvalidProducerIDMapping}
-	// coordinated are the requests whose producer only the transaction coordinator checks.
+	// coordinated lists the APIs in which only the transaction coordinator validates the producer id and epoch.
 	coordinated = []kmsg.Key{kmsg.InitProducerID, kmsg.AddPartitionsToTxn, kmsg.AddOffsetsToTxn, kmsg.EndTxn}
 	ofQuorum    = []kmsg.Key{kmsg.Vote, kmsg.BeginQuorumEpoch, kmsg.EndQuorumEpoch}
 	// ofShareLeader are the requests that need share state before their topic is looked up.
@@ -84,7 +86,7 @@ var fences = []fence{
 	{name: "a future generation", fields: []string{"Generation", "MemberEpoch"}, spoil: raise, prepare: ofMember, errors: epochErrors},
 	{name: "an unknown member id", fields: []string{"MemberID"}, except: []kmsg.Key{kmsg.JoinGroup}, spoil: otherText, prepare: ofMember,
 		errors: append([]*kerr.Error{kerr.IllegalGeneration}, memberErrors...)},
-	// The epoch before the current one may mark a retry.
+	// Lower the epoch by at least 2, because the coordinator may accept the previous epoch as a retry.
 	{name: "an old producer epoch", fields: []string{"ProducerEpoch"}, except: []kmsg.Key{kmsg.WriteTxnMarkers}, spoil: lower(2, 0), needs: coordinatorMemory,
 		prepare: transactional, errors: producerErrors},
 	{name: "a future producer epoch", fields: []string{"ProducerEpoch"}, only: coordinated, spoil: raise, needs: coordinatorMemory, prepare: transactional, errors: producerErrors},
@@ -123,7 +125,8 @@ func (f *fence) refuses(code int16, otherVersion bool) bool {
 	return slices.ContainsFunc(f.errors, is) || slices.ContainsFunc(temporary, is) || otherVersion && slices.ContainsFunc(ofOtherVersion, is)
 }
 
-// poison changes what a request asks for, so that any effect of it breaks another check.
+// poison corrupts a request's offsets and inverts its decisions, so that another check fails if the node
+// wrongly applies the request.
 func poison(req kmsg.Request) {
 	for _, f := range fields(req, "Offset", "Commit", "Committed", "WantShutdown") {
 		if f.CanInt() {
@@ -138,11 +141,11 @@ func leaveSession(req *kmsg.FetchRequest) {
 	req.SessionID, req.SessionEpoch, req.ForgottenTopics = 0, -1, nil
 }
 
-// repairEpoch is a sentinel leader epoch that marks the Fetch of a repair.
+// repairEpoch is the sentinel leader epoch in a Fetch that a replica sends to repair its log.
 const repairEpoch = 0x7fff5eed
 
-// lower returns a function that sets a field to a random value in [max(least, 0), value-by], or reports that
-// it cannot. If least is -1, a field with that value is left unchanged.
+// lower returns a function that sets a field with value v to a random value in [max(least, 0), v-by], or
+// returns false if that range is empty. If least == -1, a field whose value is -1 is left unchanged.
 func lower(by, least int64) func(field, *rand.Rand) bool {
 	return func(f field, rng *rand.Rand) bool {
 		if least < 0 && f.Int() == least {
@@ -193,7 +196,8 @@ func lowerBatchEpoch(f field, _ *rand.Rand) bool {
 	return epoch > 0
 }
 
-// notOfMetadataLog leaves out the quorum's Fetch, where a wrong topic is INVALID_REQUEST.
+// notOfMetadataLog returns false for a Fetch of the metadata quorum, which answers a wrong topic id with
+// INVALID_REQUEST.
 func notOfMetadataLog(req kmsg.Request) bool {
 	fetch, ok := req.(*kmsg.FetchRequest)
 	return !ok || fetch.ClusterID == nil
@@ -208,7 +212,7 @@ func notAboveCurrentEpoch(req kmsg.Request) bool {
 	return true
 }
 
-// ofMember excludes requests that join a group or have no member id.
+// ofMember reports whether req comes from an existing group member: it has a member id and is not a join.
 func ofMember(req kmsg.Request) bool {
 	if heartbeat, ok := req.(*kmsg.StreamsGroupHeartbeatRequest); ok {
 		heartbeat.Topology = nil // only a join may have it
@@ -234,7 +238,8 @@ func notOwned(req kmsg.Request) bool {
 	return len(encodedFields(req, "TopicID")) == 0 && req.Key() != kmsg.ShareGroupHeartbeat.Int16()
 }
 
-// transactional leaves out InitProducerId without a transactional id, which ignores the old producer.
+// transactional returns false for an InitProducerId without a transactional id, because the broker ignores
+// that request's producer id and epoch.
 func transactional(req kmsg.Request) bool {
 	init, ok := req.(*kmsg.InitProducerIDRequest)
 	return !ok || init.TransactionalID != nil

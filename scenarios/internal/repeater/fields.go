@@ -15,7 +15,8 @@ type field struct {
 	owner reflect.Value
 }
 
-// fields lists the fields of a message with one of the names, or all of them, at any depth.
+// fields returns a message's fields that have one of the given names, at any depth. Without names, it returns
+// all fields.
 func fields(message any, names ...string) (found []field) {
 	var visit func(v reflect.Value)
 	visit = func(v reflect.Value) {
@@ -67,7 +68,7 @@ func setText(v reflect.Value, s string) {
 	}
 }
 
-// encoded reports whether a field is part of the request in its version.
+// encoded reports whether field f is sent on the wire in req's version.
 func encoded(req kmsg.Request, f field) bool {
 	before, old := req.AppendTo(nil), reflect.New(f.Type()).Elem()
 	old.Set(f.Value)

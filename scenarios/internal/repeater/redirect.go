@@ -114,7 +114,8 @@ func exaggerate(req kmsg.Request, rng *rand.Rand) {
 // longestWaitMs bounds the timeouts of requests, so that none outlives the run.
 const longestWaitMs = 1500
 
-// shortenWaits bounds how long a node holds the request, or a member or transaction that it starts.
+// shortenWaits caps the timeouts in req at longestWaitMs. That limits how long a node holds the request, and
+// how long a session or transaction that it starts can last.
 func shortenWaits(req kmsg.Request) {
 	for _, f := range fields(req) {
 		if f.CanInt() && (strings.HasSuffix(f.name, "TimeoutMillis") || f.name == "MaxWaitMillis") {

@@ -18,7 +18,7 @@ import (
 	"seedlog/scenarios/internal/harness"
 )
 
-// Repeater is the client. One task uses it.
+// Repeater is a client that sends captured requests again. It is not safe for concurrent use.
 type Repeater struct {
 	client.Env
 	run     *harness.Run
@@ -75,7 +75,8 @@ func (r *Repeater) repeat(t *task.T, o *original) {
 	}
 }
 
-// sendStale reports false if no fence fits the request.
+// sendStale sends a stale copy of o, and checks that the node rejects it. It returns false if no entry of
+// fences applies to the request.
 func (r *Repeater) sendStale(t *task.T, o *original) bool {
 	version := r.drawVersion(o)
 	if subject(r.inVersion(o, version)) != subject(o.request()) {
@@ -96,8 +97,8 @@ func (r *Repeater) sendStale(t *task.T, o *original) bool {
 	return false
 }
 
-// subject returns the groups and transactional ids of a request. A version that batches them has
-// other fields for them.
+// subject returns the group ids and transactional ids that req encodes, concatenated. They can be lost when
+// the version changes, because versions that batch several ids use other fields.
 func subject(req kmsg.Request) (names string) {
 	for _, f := range encodedFields(req, "Group", "TransactionalID") {
 		name, _ := text(f.Value)
@@ -106,8 +107,8 @@ func subject(req kmsg.Request) (names string) {
 	return names
 }
 
-// answeredWhileLoading reports whether a Heartbeat may have succeeded because its coordinator was
-// loading. Kafka accepts every one then.
+// answeredWhileLoading reports whether a Heartbeat may have succeeded because its coordinator was loading. As
+// in Kafka, a loading coordinator accepts every Heartbeat.
 func (r *Repeater) answeredWhileLoading(t *task.T, o *original, req kmsg.Request, resp kmsg.Response, sentAt uint64) bool {
 	heartbeat, ok := req.(*kmsg.HeartbeatRequest)
 	if !ok || !succeeded(resp) {
@@ -137,7 +138,8 @@ func (r *Repeater) judge(o *original, f *fence, req kmsg.Request, resp kmsg.Resp
 	r.Rec.Failf(checker.StaleRequestsFenced, o.listener, "%s with %s returns %s, want %s", describe(req), f.name, client.CodeName(codes[i]), f.errors[0].Message)
 }
 
-// sendHarmless sends a client's request as a read, or redirected.
+// sendHarmless sends a client's request again. Unless the request is read-only, it is first redirected to the
+// sandbox.
 func (r *Repeater) sendHarmless(t *task.T, o *original) {
 	req, listener := r.inVersion(o, r.drawVersion(o)), o.listener
 	if r.Rand.IntN(4) == 0 {
@@ -205,7 +207,7 @@ func (r *Repeater) inVersion(o *original, version int16) kmsg.Request {
 	return req
 }
 
-// connect reports whether there is a connection to the listener.
+// connect connects to the listener if necessary, and reports whether there is now a connection.
 func (r *Repeater) connect(t *task.T, listener string) bool {
 	if r.conns[listener] != nil {
 		return true

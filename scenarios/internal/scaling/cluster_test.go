@@ -42,7 +42,7 @@ type cluster struct {
 	conn     *client.Conn
 	spent    cost           // the disks' cost so far
 	events   map[string]int // by name
-	round    int            // counts the measurements, so that each can use new names
+	round    int            // the number of measurements so far, from which each derives unique names
 }
 
 // Draw implements simdisk.Latency. It counts the call, which takes no time.
@@ -67,7 +67,7 @@ func newCluster(t *testing.T, s size) *cluster {
 	return c
 }
 
-// config has every background job off, unless the row's settings turn it on.
+// config returns a broker's configuration. Background jobs are off, unless c.settings turns them on.
 func (c *cluster) config(id int) *config.Config {
 	const never = "2000000000"
 	props := map[string]string{
@@ -95,7 +95,7 @@ func (c *cluster) config(id int) *config.Config {
 	return cfg
 }
 
-// start stops the brokers if they run, the follower first, and starts them with more settings.
+// start stops any running brokers, the follower first, and starts both with the given extra settings.
 func (c *cluster) start(settings map[string]string) {
 	c.settings = settings
 	for _, m := range slices.Backward(c.world.Machines()) {
@@ -146,7 +146,7 @@ func (c *cluster) call(req kmsg.Request) (resp kmsg.Response) {
 	return resp
 }
 
-// must sends a request that has to succeed.
+// cluster.must sends a request, and fails the test if the response has an error code.
 func (c *cluster) must(req kmsg.Request) kmsg.Response {
 	c.t.Helper()
 	resp := c.call(req)
@@ -176,14 +176,15 @@ func firstError(v reflect.Value) (code int16) {
 	return code
 }
 
-// total is what has been spent so far.
+// total returns the disk calls and allocations so far.
 func (c *cluster) total() cost {
 	var m runtime.MemStats
 	runtime.ReadMemStats(&m)
 	return cost{c.spent.diskCalls, c.spent.diskBytes, int64(m.Mallocs), int64(m.TotalAlloc)}
 }
 
-// measure runs a row once, and fails if it did not do its work.
+// measure runs the test case r once and returns its cost. It fails the test if the case did not do the work
+// that it is meant to measure.
 func (c *cluster) measure(r row) cost {
 	if !maps.Equal(r.settings, c.settings) {
 		c.start(r.settings)

@@ -14,7 +14,7 @@ import (
 const (
 	// readers is the number of groups that have offsets of the topic "read".
 	readers = 20
-	// segmentSize is a topic setting under which each batch of fill gets a segment.
+	// segmentSize is a topic setting so small that each batch from cluster.fill gets its own segment.
 	segmentSize = "internal.segment.bytes=200"
 )
 
@@ -49,10 +49,10 @@ func (c *cluster) populate() {
 	c.wait(period)
 }
 
-// name is a name that is new in each measurement.
+// name returns a name with the given prefix that is unique to the current measurement.
 func (c *cluster) name(prefix string) string { return fmt.Sprintf("%s-%04d", prefix, c.round) }
 
-// each makes a list of n elements.
+// The function "each" returns element(0) through element(n-1).
 func each[T any](n int, element func(i int32) T) (list []T) {
 	for i := range int32(n) {
 		list = append(list, element(i))
@@ -107,7 +107,7 @@ func deleteTopic(name string) kmsg.Request {
 	return &kmsg.DeleteTopicsRequest{Version: 5, TimeoutMillis: 30_000, TopicNames: []string{name}}
 }
 
-// deleteRecords empties the first n partitions of a topic.
+// deleteRecords returns a request that empties the first n partitions of a topic.
 func deleteRecords(topic string, n int) kmsg.Request {
 	return &kmsg.DeleteRecordsRequest{Version: 2, TimeoutMillis: 30_000, Topics: []kmsg.DeleteRecordsRequestTopic{{
 		Topic: topic,
@@ -123,7 +123,7 @@ func setConfig(kind kmsg.ConfigResourceType, resource, name string, value any) k
 	}}}
 }
 
-// commit commits offsets of the first n partitions of a topic.
+// commit returns a request that commits an offset for each of the first n partitions of a topic.
 func commit(group, topic string, n int) *kmsg.OffsetCommitRequest {
 	return &kmsg.OffsetCommitRequest{Version: 9, Group: group, Generation: -1, Topics: []kmsg.OffsetCommitRequestTopic{{
 		Topic: topic,
@@ -137,7 +137,7 @@ func initProducer(id string) kmsg.Request {
 	return &kmsg.InitProducerIDRequest{Version: 4, TransactionalID: &id, TransactionTimeoutMillis: 60_000, ProducerID: -1, ProducerEpoch: -1}
 }
 
-// reassign gives the first n partitions of a topic other replicas.
+// reassign returns a request that assigns the first n partitions of a topic to the given replicas.
 func reassign(topic string, n int, replicas ...int32) kmsg.Request {
 	return &kmsg.AlterPartitionAssignmentsRequest{TimeoutMillis: 30_000, Topics: []kmsg.AlterPartitionAssignmentsRequestTopic{{
 		Topic: topic,
@@ -151,7 +151,8 @@ func electPreferred(topic string, n int) kmsg.Request {
 	return &kmsg.ElectLeadersRequest{Version: 2, TimeoutMillis: 30_000, Topics: []kmsg.ElectLeadersRequestTopic{{Topic: topic, Partitions: indexes(n)}}}
 }
 
-// moveReplicas moves broker 1's replicas of the first n partitions of a topic to a log directory.
+// moveReplicas returns a request that moves the receiving broker's replicas of the first n partitions of a
+// topic to dir.
 func moveReplicas(topic string, n int, dir string) kmsg.Request {
 	return &kmsg.AlterReplicaLogDirsRequest{Version: 2, Dirs: []kmsg.AlterReplicaLogDirsRequestDir{{
 		Dir: dir, Topics: []kmsg.AlterReplicaLogDirsRequestDirTopic{{Topic: topic, Partitions: indexes(n)}},

@@ -6,7 +6,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// every turns on the jobs whose intervals have these names.
+// The function "every" returns settings that set each named interval to periodMs, which turns on that
+// background job.
 func every(intervals ...string) map[string]string {
 	settings := map[string]string{}
 	for _, name := range intervals {

@@ -14,7 +14,7 @@ func requestRows() []row {
 
 func with(d ...dimension) []dimension { return d }
 
-// always is a request that is the same in each measurement.
+// The function "always" returns a row.request that sends req in every measurement.
 func always(req kmsg.Request) func(*cluster) kmsg.Request {
 	return func(*cluster) kmsg.Request { return req }
 }
@@ -212,13 +212,14 @@ func topicRows() []row {
 		{name: "DeleteRecords of a wide topic", grows: with(partitions), prepare: func(c *cluster) { c.fill("wide", c.size[partitions], 1) }, request: func(c *cluster) kmsg.Request {
 			return deleteRecords("wide", c.size[partitions])
 		}},
-		// The checkpoint has a line for each partition whose log start has moved.
+		// The cost grows with the partitions because the log start checkpoint has a line for each partition whose log
+		// start has moved.
 		{name: "DeleteRecords of a long log", grows: with(segments, partitions), prepare: func(c *cluster) { c.fill("long", 1, c.size[segments]) }, request: always(deleteRecords("long", 1))},
 	}
 }
 
 func replicaRows() []row {
-	// setReplicas prepares the topic "wide".
+	// setReplicas returns a row.prepare that reassigns the topic "wide" to the given replicas.
 	setReplicas := func(replicas ...int32) func(*cluster) {
 		return func(c *cluster) {
 			c.must(reassign("wide", c.size[partitions], replicas...))

@@ -13,10 +13,10 @@ import (
 type dimension string
 
 const (
-	partitions dimension = "partitions" // of the topic "wide"
-	segments   dimension = "segments"   // of the topic "long"
-	groups     dimension = "groups"     // each with an offset of the topic "small"
-	offsets    dimension = "offsets"    // of the topic "read", in each of a fixed number of groups
+	partitions dimension = "partitions" // the partitions of the topic "wide"
+	segments   dimension = "segments"   // the segments of the topic "long"
+	groups     dimension = "groups"     // groups that each have one committed offset, for the topic "small"
+	offsets    dimension = "offsets"    // the committed offsets for the topic "read" in each of a fixed number of groups
 	producers  dimension = "producers"  // transactional ids, and producer ids in the topic "small"
 )
 
@@ -29,23 +29,23 @@ func baseSize() size {
 // cost is what both brokers and the client spend on a row.
 type cost struct{ diskCalls, diskBytes, allocations, allocatedBytes int64 }
 
-// row is one request or background job.
+// row is one test case: a request or background job whose cost is measured.
 type row struct {
 	name string
 	// grows lists the dimensions that the work is proportional to.
 	grows []dimension
 	// settings turn a background job on. The brokers restart with them.
 	settings map[string]string
-	// prepare is not measured. It may be nil.
+	// prepare, if not nil, runs before each measurement. Its cost is not counted.
 	prepare func(c *cluster)
-	// request is measured, with all that follows from it within a period. A row without
-	// a request or an action measures a period of the background jobs.
+	// request returns the request to measure. The cost includes all work that the request causes within one
+	// period. If both request and action are nil, the row measures one period of the background jobs.
 	request func(c *cluster) kmsg.Request
 	// action is measured like a request. It may be nil.
 	action func(c *cluster)
 	// code is the error that the response may have.
 	code int16
-	// event must be emitted in each measured period, if it is set.
+	// event, if set, names a node event that must be emitted during each measurement.
 	event string
 }
 
@@ -101,7 +101,7 @@ func compare(t *testing.T, r row, d dimension, small, large cost) {
 		{"disk calls", small.diskCalls, large.diskCalls, 16},
 		{"disk bytes", small.diskBytes, large.diskBytes, 2 << 10},
 		{"allocations", small.allocations, large.allocations, 150},
-		// The simulated disk takes its memory in large pieces.
+		// Allow for more noise here, because the simulated disk allocates memory in large pieces.
 		{"allocated bytes", small.allocatedBytes, large.allocatedBytes, 48<<10 + small.allocatedBytes/4},
 	} {
 		if limit := m.small*percent/100 + m.noise; m.large > limit {
@@ -110,8 +110,8 @@ func compare(t *testing.T, r row, d dimension, small, large cost) {
 	}
 }
 
-// clientAPIs are sent by producers, consumers and brokers in the course of their own work. All other APIs
-// need a row.
+// clientAPIs lists the APIs that producers, consumers and brokers send in their normal work. They need no test
+// case in rows(), but every other API does.
 func clientAPIs() []kmsg.Key {
 	return []kmsg.Key{
 		kmsg.Produce, kmsg.Fetch, kmsg.JoinGroup, kmsg.SyncGroup, kmsg.Heartbeat, kmsg.ConsumerGroupHeartbeat, kmsg.SASLHandshake,

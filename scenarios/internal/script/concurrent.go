@@ -56,7 +56,8 @@ func (c *ConcurrentClients) Join() {
 	c.Must(c.left == 0, checker.TimelyResponses, "%d clients are still waiting for a response", c.left)
 }
 
-// FetchTogether makes many clients wait for one record. No later append can hide a missed wake-up.
+// FetchTogether checks that one append wakes many waiting fetches. It appends only once, so that no later
+// append can hide a missed wake-up.
 func (c *ConcurrentClients) FetchTogether(topic *client.Topic, end int64) {
 	for range 60 {
 		c.Spawn("wait", 1, func(t *task.T, p *client.Plain, _ int) error {

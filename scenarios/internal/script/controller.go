@@ -12,8 +12,8 @@ import (
 	"seedlog/scenarios/internal/harness"
 )
 
-// CallController runs fn with a connection to the active controller's listener. If a request gets no response,
-// the script fails and ask returns nil.
+// CallController runs fn, which can call ask(req) to send requests to the active controller's listener. If a
+// request gets no response, the script fails and the call returns nil.
 func (s *Script) CallController(what string, fn func(ask func(kmsg.Request) kmsg.Response)) {
 	c := s.Cluster.Controller()
 	if s.Failed || !s.Must(c != nil, checker.StepsSucceed, "there is no active controller") {
@@ -33,8 +33,9 @@ func (s *Script) CallController(what string, fn func(ask func(kmsg.Request) kmsg
 	s.Failed = s.Failed || !ok
 }
 
-// MoveController isolates the active controller, from, until another voter leads, and then reconnects it. It
-// cannot choose the winner: if that is not the server to, or to is nil, it waits a second before it returns.
+// MoveController isolates the active controller (the first argument) until another voter leads, and then
+// reconnects it. The second argument is the desired winner, or nil. MoveController cannot enforce that choice;
+// if another server wins, it waits a second before it returns.
 func (s *Script) MoveController(from, to *harness.Server) {
 	others := slices.DeleteFunc([]int32{1, 2, 3}, func(id int32) bool { return id == from.ID })
 	net := s.World.Net
@@ -58,7 +59,7 @@ func (s *Script) ProposeISR(topic *client.Topic, isr []int32, epochs []int64) (c
 	return s.ProposeAlteredISR(topic, isr, epochs, nil)
 }
 
-// ProposeAlteredISR is like ProposeISR, but lets spoil modify the request.
+// ProposeAlteredISR is like ProposeISR, but first passes the request to spoil(), which may modify it.
 func (s *Script) ProposeAlteredISR(topic *client.Topic, isr []int32, epochs []int64, spoil func(*kmsg.AlterPartitionRequest, *kmsg.AlterPartitionRequestTopicPartition)) (code int16) {
 	c := s.Cluster.Controller()
 	p := s.Partition(topic)

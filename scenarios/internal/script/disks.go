@@ -30,7 +30,7 @@ func LocateReplica(s *harness.Server, name string) (dir string, copied bool, log
 	return dir, copied, logs
 }
 
-// CheckLogs runs the store checker over what a stopped broker left.
+// CheckLogs runs the checks of package checker/store on the stopped broker's disk.
 func (s *Script) CheckLogs() {
 	s.Verdict.Merge(s.Recovery.Verdict())
 }

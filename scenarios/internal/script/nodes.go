@@ -16,8 +16,8 @@ var LoseAll = simdisk.Power{None: 1}
 // Node returns the server with a node id.
 func (s *Script) Node(id int32) *harness.Server { return s.Servers[id-1] }
 
-// Disconnect partitions a node from others in both directions. It then waits until their pending requests have
-// expired, so that none is served later.
+// Disconnect cuts the network between node id and the other given nodes, in both directions. It then waits
+// until their pending requests have expired, so that none is served later.
 func (s *Script) Disconnect(id int32, from ...int32) {
 	for _, o := range from {
 		s.World.Net.Partition(s.Node(id).Name, s.Node(o).Name)
@@ -113,7 +113,7 @@ func (s *Script) CrashAndRestart(power bool) bool {
 // CrashBroker kills the first node or cuts its power.
 func (s *Script) CrashBroker(power bool) { s.ServerOn(s.Broker).Crash(power) }
 
-// RestartBroker stops cleanly and starts again.
+// RestartBroker stops the first node cleanly and starts it again.
 func (s *Script) RestartBroker() bool { return s.StopBroker() && s.StartBroker() }
 
 // StopBroker stops the first node cleanly.

@@ -35,7 +35,7 @@ func (s *Script) LogEnds(topic *client.Topic) map[int32]int64 {
 	return s.Monitor.Replicas.Ends(topic.Name + "-0")
 }
 
-// AwaitEqualLogs waits until the replicas end at an offset, with the same batches.
+// AwaitEqualLogs waits until all replicas of partition 0 have the same batches and the given log end offset.
 func (s *Script) AwaitEqualLogs(topic *client.Topic, end int64) bool {
 	ok := s.Until(topic.Name+" has the same records on all replicas", 30*time.Second, func() bool {
 		p := s.Partition(topic)
@@ -50,7 +50,7 @@ func (s *Script) AwaitEqualLogs(topic *client.Topic, end int64) bool {
 	return ok
 }
 
-// AwaitLeader waits until one of the nodes leads.
+// AwaitLeader waits until one of the given nodes leads the topic's partition 0.
 func (s *Script) AwaitLeader(topic *client.Topic, by ...int32) bool {
 	return s.Until(topic.Name+" has the expected leader", 30*time.Second, func() bool {
 		p := s.Partition(topic)
@@ -73,8 +73,8 @@ func (s *Script) AwaitISR(topic *client.Topic, n int) bool {
 	return ok
 }
 
-// Produce sends n single-record batches for partition 0 to node id. Each must get the error want, or succeed
-// if want is nil.
+// Produce sends n single-record batches for partition 0 to node id. The last argument is the error that each
+// must get, or nil for success.
 func (s *Script) Produce(id int32, topic *client.Topic, acks int16, n int, want *kerr.Error) bool {
 	return s.ClientAt(id, "produce", func(t *task.T, p *client.Plain) {
 		p.Within = 10 * time.Second
@@ -131,7 +131,8 @@ func (s *Script) AwaitHighWatermark(id int32, topic *client.Topic, want int64) b
 	return s.Must(hw == want, checker.FetchCarriesOffsets, "the high watermark of %s is %d, want %d", topic.Name, hw, want)
 }
 
-// RetryWhileStale repeats ask while its error code shows that the broker's metadata is stale.
+// RetryWhileStale calls ask() again, for up to ten seconds, while the error code that it returns shows that
+// the broker's metadata is stale.
 func RetryWhileStale(t *task.T, ask func() int16) {
 	for until := t.Now().Add(10 * time.Second); ; {
 		switch kerr.ErrorForCode(ask()) {

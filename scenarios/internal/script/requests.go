@@ -45,7 +45,8 @@ func CreateOne(t *task.T, p *client.Plain, name string, timeoutMillis int32) (co
 // Reassign starts a reassignment through node 4, or cancels it if target is nil.
 func (s *Script) Reassign(topic *client.Topic, target []int32) { s.ReassignAt(4, topic, target, nil) }
 
-// ReassignAt is like Reassign on a chosen node, and expects the partition's error to be want.
+// ReassignAt is like Reassign, but sends the request to node id. The last argument is the expected error, or
+// nil for success.
 func (s *Script) ReassignAt(id int32, topic *client.Topic, target []int32, want *kerr.Error) {
 	s.ClientAt(id, "reassign", func(t *task.T, p *client.Plain) {
 		req := kmsg.NewPtrAlterPartitionAssignmentsRequest()

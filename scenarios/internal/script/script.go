@@ -51,7 +51,7 @@ func (s *Script) NoError(err error, what string) bool {
 	return s.Must(err == nil, checker.StepsSucceed, "%s: %v", what, err)
 }
 
-// ExpectCode expects an error code.
+// ExpectCode fails the script unless got == want.Code. A nil error stands for code 0.
 func (s *Script) ExpectCode(got int16, want *kerr.Error, what string) bool {
 	code := int16(0)
 	if want != nil {
@@ -84,7 +84,8 @@ func (s *Script) Topic(name string, partitions int32, configs ...[2]string) *cli
 // Wait lets simulated time pass.
 func (s *Script) Wait(d time.Duration) { s.World.Run(nil, d) }
 
-// Batch encodes n records of the given size with timestamp now, numbered from first.
+// Batch encodes n records, each with a value of size bytes and the given timestamp. The value of record i
+// starts with the number first+i.
 func Batch(now int64, spec client.BatchSpec, n, size int, first int) []byte {
 	records := make([]client.Record, n)
 	for i := range records {
@@ -109,8 +110,8 @@ func Cluster(r *harness.Run, sh harness.Shape, fn func(s *Script)) {
 	for name, value := range map[string]string{ //order: into a map
 		"broker.heartbeat.interval.ms": "200", "broker.session.timeout.ms": "1500", "controller.quorum.election.timeout.ms": "300",
 		"controller.quorum.fetch.timeout.ms": "1000", "auto.leader.rebalance.enable": "false",
-		"fast.failover.enable":       "false", // scripts act between a kill and the end of its session
-		"partial.failure.timeout.ms": "0",     // scripts cut links to keep followers behind
+		"fast.failover.enable":       "false", // scripts act after a broker is killed and before its session expires
+		"partial.failure.timeout.ms": "0",     // scripts cut links to make followers lag, which must not move leadership
 	} {
 		if _, ok := r.Settings[name]; !ok {
 			r.Set(name, value)
@@ -146,7 +147,8 @@ func allReady(r *harness.Run) bool {
 // SixNodes is the cluster of most scripts: a quorum of three, and three brokers.
 func SixNodes(elr int16) harness.Shape { return harness.Shape{Nodes: 6, Voters: 3, ELR: elr, Racks: 6} }
 
-// Until lets time pass until the condition holds.
+// Until runs the simulation until cond returns true, and fails the script if that takes longer than
+// limit.
 func (s *Script) Until(what string, limit time.Duration, cond func() bool) bool {
 	if s.Failed {
 		return false
@@ -180,7 +182,7 @@ func (s *Script) ClientAt(id int32, what string, fn func(t *task.T, p *client.Pl
 	return !s.Failed
 }
 
-// On sets OnEvent to call fn for each node event with a name.
+// On replaces s.OnEvent with a hook that calls fn for each node event with the given name.
 func (s *Script) On(name string, fn func(*harness.Server)) {
 	s.OnEvent = func(server *harness.Server, e event.Event) {
 		if e.Name() == name {

@@ -16,8 +16,8 @@ import (
 // Call sends a request to a broker. It returns nil if there is no response.
 type Call func(t *task.T, e *client.Env, addr string, req kmsg.Request) kmsg.Response
 
-// Admin joins and leaves share groups of its own, alters and deletes their offsets, and deletes them.
-// Nobody fetches in these groups, so it knows which start offsets they may have.
+// Admin joins and leaves share groups that no other client uses. It also alters and deletes their offsets, and
+// deletes the groups. Nobody fetches in these groups, so Admin knows which start offsets they may have.
 type Admin struct {
 	client.Env
 	Topic *client.Topic
@@ -26,7 +26,7 @@ type Admin struct {
 	Think time.Duration
 
 	groups []*adminGroup
-	offset int64 // counts the offsets that it asked for, so that each is used once
+	offset int64 // a counter that gives each alteration a different start offset
 }
 
 // adminGroup is what an Admin knows of one group.
@@ -34,7 +34,7 @@ type adminGroup struct {
 	id   string
 	env  *client.Env
 	call Call
-	// coordinator is its address, or empty if that must be looked up.
+	// coordinator is the group coordinator's address, or "" if it must be looked up.
 	coordinator string
 	epochs      [3]int32
 	// starts has the last confirmed start offset of each partition, or noState.
@@ -42,7 +42,8 @@ type adminGroup struct {
 	// setAt has the event at which each partition's last confirmed alteration began. Initially it is the group's
 	// first use.
 	setAt []int64
-	// doubtful has the offsets of requests that failed, and may take effect at any time.
+	// doubtful holds, for each partition, the start offsets of requests with an unknown outcome, which may still
+	// take effect at any time.
 	doubtful [][]int64
 }
 
@@ -108,8 +109,8 @@ func (g *adminGroup) ask(t *task.T, req kmsg.Request) kmsg.Response {
 	return resp
 }
 
-// refused reports whether a request with this code had no effect. After any other error, the group
-// looks for its coordinator again.
+// refused reports whether code proves that the request had no effect. For any other error, it makes the next
+// request look up the coordinator again.
 func (g *adminGroup) refused(code int16) bool {
 	switch kerr.TypedErrorForCode(code) {
 	case nil:
@@ -144,7 +145,8 @@ func (a *Admin) heartbeat(t *task.T, g *adminGroup, member int) (partitions int)
 	return partitions
 }
 
-// leave removes the members that are known to have joined, or all.
+// leave sends a leaving heartbeat for each member that is known to have joined. If its last argument is true,
+// it does so for every member.
 func (g *adminGroup) leave(t *task.T, all bool) {
 	for member, epoch := range g.epochs {
 		if g.epochs[member] = 0; epoch > 0 || all {
@@ -230,8 +232,8 @@ func (a *Admin) describe(t *task.T, g *adminGroup) (starts []int64) {
 	return starts
 }
 
-// allows reports whether a partition may have a start offset. A member initializes a partition without state
-// at -1, or at 0 if the group knows its topic.
+// allows reports whether start is a possible start offset of the partition. When a member joins, a partition
+// without state is initialized at -1, or at 0 if the group already knows its topic.
 func (g *adminGroup) allows(partition int, start int64) bool {
 	possible := append([]int64{g.starts[partition]}, g.doubtful[partition]...)
 	return slices.Contains(possible, start) || start == 0 && slices.Contains(possible, noState)
@@ -246,14 +248,16 @@ type Result struct {
 	Wrong []Wrong
 }
 
-// Wrong is a partition with a wrong start offset. Only state stored since the event Since can affect it.
+// Wrong is a partition with a wrong start offset. Only a loss of state stored at or after the event number
+// Wrong.Since can explain that.
 type Wrong struct {
 	Partition int32
 	Since     int64
 }
 
-// Settle checks each group after the faults: a member gets all partitions, they have the offsets that were
-// confirmed, and deleting the group leaves no state. It returns a result for each group.
+// Settle checks each group after the faults have ended, and returns one result per group. A new member must be
+// assigned all partitions, the partitions must have the confirmed start offsets, and deleting the group must
+// leave no state.
 func (a *Admin) Settle(t *task.T, e client.Env, within time.Duration) (results []Result) {
 	a.Env = e
 	for _, g := range a.groups {

@@ -28,7 +28,7 @@ type Partition struct {
 	Index int32
 	// assigned is set once a member has been given the partition. Until then the group may initialize its state again.
 	assigned bool
-	// Pending describes why the last member could not finish the partition, or is empty.
+	// Pending describes why [Member.Drain] could not finish the partition, or is empty.
 	Pending string
 }
 
@@ -67,7 +67,7 @@ type link struct {
 	conn *client.Conn
 }
 
-// call returns nil and disconnects if there is no response.
+// call sends req and returns the response. If there is none, it disconnects and returns nil.
 func (l *link) call(t *task.T, e *client.Env, req kmsg.Request) kmsg.Response {
 	until := t.Now().Add(e.RequestTimeout)
 	if l.conn == nil && l.addr != "" {
@@ -106,8 +106,9 @@ func (m *Member) askCoordinator(t *task.T, req kmsg.Request) kmsg.Response {
 	return m.coordinator.call(t, &m.Env, req)
 }
 
-// heartbeat keeps the member in the group, which initializes the state of its partitions. A member also fetches what
-// others are assigned, which leaders allow, so that all compete for the same records.
+// heartbeat sends a ShareGroupHeartbeat, at most once a second. That keeps the member in the group, and makes
+// the coordinator initialize the partitions' share state. Members also fetch partitions that are assigned to
+// others, which leaders allow, so that all compete for the same records.
 func (m *Member) heartbeat(t *task.T) {
 	if t.Now() < m.heartbeatAt {
 		return

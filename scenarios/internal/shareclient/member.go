@@ -14,7 +14,8 @@ import (
 type Member struct {
 	client.Env
 	Group *Group
-	// One record in TroubleOdds is not accepted at once, and one offset in PoisonOdds is always released.
+	// With probability 1/TroubleOdds, a record is not accepted at once. A record with offset%PoisonOdds == 1 is
+	// always released.
 	TroubleOdds, PoisonOdds int
 	// Think is the longest pause between two rounds.
 	Think time.Duration
@@ -85,7 +86,8 @@ func (m *Member) sessionAt(addr string) *session {
 	return m.sessions[i]
 }
 
-// decide chooses the acknowledgement of a record. ok is false if it gets none now.
+// decide chooses how to acknowledge the record at offset. ok is false if the record is not to be acknowledged
+// yet.
 func (m *Member) decide(offset int64, renewal bool) (kind queue.Kind, ok bool) {
 	switch {
 	case offset%int64(m.PoisonOdds) == 1:

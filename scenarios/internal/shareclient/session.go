@@ -25,13 +25,14 @@ type session struct {
 	held               []held
 }
 
-// held is a record, or a gap, that has not been acknowledged yet.
+// held is an acquired record, or an acquired range of offsets without records, that has not been acknowledged
+// yet.
 type held struct {
 	p           *Partition
 	first, last int64
 	gap         bool
 	count       int16
-	notBefore   time.Duration // slow work keeps a lock until then
+	notBefore   time.Duration // the earliest time to acknowledge it, which simulates slow processing
 }
 
 func (s *session) close() { s.link.close() }
@@ -58,7 +59,8 @@ func (x *sent) add(h held, kind queue.Kind) {
 	x.batches = append(x.batches, kmsg.ShareFetchRequestTopicPartitionAcknowledgementBatch{FirstOffset: h.first, LastOffset: h.last, AcknowledgeTypes: []int8{int8(kind)}})
 }
 
-// takeAcks decides about the held records, and records the acknowledgements as sent.
+// takeAcks chooses acknowledgements for the records in s.held, adds them to the history, and returns them by
+// partition.
 func (s *session) takeAcks(now queue.Moment, renewal bool) (all []*sent) {
 	slices.SortStableFunc(s.held, func(a, b held) int { return cmp.Or(cmp.Compare(a.p.Name, b.p.Name), cmp.Compare(a.first, b.first)) })
 	s.held = slices.DeleteFunc(s.held, func(h held) bool {
@@ -177,7 +179,8 @@ func (s *session) fetchRequest(all []*sent) *kmsg.ShareFetchRequest {
 	return req
 }
 
-// fetch acknowledges and acquires, and reports whether records have arrived.
+// fetch sends a ShareFetch, which also carries the pending acknowledgements. It reports whether the response
+// had records.
 func (s *session) fetch(t *task.T) (delivered bool) {
 	now := s.Group.Now()
 	all := s.takeAcks(now, false)
@@ -201,11 +204,12 @@ func (s *session) fetch(t *task.T) (delivered bool) {
 	return delivered
 }
 
-// receive matches the acquired ranges with the leader's grants and with the batches, and holds them.
+// receive checks the acquired ranges of a response against the acquisitions that the leader reported
+// (queue.Grant) and against the returned batches. It adds the ranges to s.held.
 func (s *session) receive(p *Partition, got *kmsg.ShareFetchResponseTopicPartition, asked queue.Moment) {
 	batches, _, why := logfile.Scan(got.Records)
 	if why != "" {
-		s.Rec.Note(s.ID, "%s: %s", p.Name, why) // a fault has damaged the log; the locks expire
+		s.Rec.Note(s.ID, "%s: %s", p.Name, why) // a fault has damaged the log, so let the acquisition locks expire
 		return
 	}
 	for _, a := range got.AcquiredRecords {

@@ -18,8 +18,8 @@ import (
 )
 
 // overtakenCoordinator raises the leader epoch while a coordinator is blocked on its disk with writes queued.
-// The same broker loads a new coordinator. The old one must not append any more, because the new one would
-// miss those records.
+// The same broker loads a new coordinator. The old one must stop appending, because the new one would miss
+// those records.
 func overtakenCoordinator(r *harness.Run) {
 	r.Set("offsets.topic.num.partitions", "1")
 	script.Cluster(r, script.SixNodes(1), func(s *script.Script) {
@@ -150,7 +150,7 @@ func coordinatorsDisk(r *harness.Run) {
 	r.Set("offsets.topic.num.partitions", "1")
 	script.Single(r, func(s *script.Script) {
 		s.Topic("t", 1)
-		s.Topic("u", 2) // so that the next partition is not placed with the metadata log
+		s.Topic("u", 2) // makes the broker place __consumer_offsets in the log directory without the metadata log
 		s.Client("find", func(t *task.T, p *client.Plain) {
 			if s.FindCoordinator(t, p) {
 				readOffset(s, t, p)
@@ -194,9 +194,9 @@ func coordinatorsDisk(r *harness.Run) {
 	})
 }
 
-// longTexts checks that long strings do not harm a coordinator. A group id that fits no record is rejected,
-// and the longest client id still yields a valid member id. A group with the longest id is loaded, which takes
-// several reads, and its offsets can be deleted.
+// longTexts checks that long strings do not harm a coordinator. A group id too long for a record must be
+// rejected, and the longest client id must still yield a valid member id. The coordinator must be able to load
+// a group with the longest id, which takes several reads of its log, and to delete that group's offsets.
 func longTexts(r *harness.Run) {
 	r.Set("offsets.topic.num.partitions", "1")
 	r.Set("group.initial.rebalance.delay.ms", "0")
@@ -333,7 +333,7 @@ func countedPartitions(r *harness.Run) {
 				s.ExpectCode(s.CommitOffset(t, p, "", -1, 5), nil, "commit")
 			}
 		})
-		r.Set("offsets.topic.num.partitions", "7") // "g" would belong to partition 5
+		r.Set("offsets.topic.num.partitions", "7") // with 7 partitions, group "g" would map to partition 5
 		if s.Failed || !s.RestartBroker() {
 			return
 		}

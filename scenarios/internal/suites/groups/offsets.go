@@ -21,8 +21,8 @@ func isOffsetsSegment(path string) bool {
 	return strings.Contains(path, "/"+oracle.OffsetsTopic+"-") && strings.HasSuffix(path, ".log")
 }
 
-// deletedWhileLoading deletes a topic during a slow coordinator load. Its committed offsets must still be
-// removed.
+// deletedWhileLoading deletes a topic during a slow coordinator load. The topic's committed offsets must still
+// be removed.
 func deletedWhileLoading(r *harness.Run) {
 	r.Set("offsets.topic.num.partitions", "1")
 	script.Single(r, func(s *script.Script) {
@@ -169,8 +169,8 @@ func offsetsRetention(r *harness.Run) {
 	})
 }
 
-// uncommittedOffset checks that a new coordinator does not return offsets that it has loaded but that are not
-// committed yet (I27).
+// uncommittedOffset checks that a new coordinator does not return a consumer offset whose record it has
+// loaded, but which is still above the high watermark of __consumer_offsets (I27).
 func uncommittedOffset(r *harness.Run) {
 	r.Set("replica.lag.time.max.ms", "60000")
 	r.Set("offsets.topic.num.partitions", "1")
@@ -225,7 +225,7 @@ func recreatedOffsets(r *harness.Run) {
 					code := int16(0)
 					for range 100 {
 						code = s.CommitOffset(t, p, "", -1, offset)
-						if code != kerr.NotCoordinator.Code && code != kerr.UnknownTopicOrPartition.Code { // these errors mean that its metadata still lags
+						if code != kerr.NotCoordinator.Code && code != kerr.UnknownTopicOrPartition.Code { // these errors mean that the broker's metadata still lags
 							break
 						}
 						t.Sleep(t.Now().Add(100 * time.Millisecond))
@@ -248,7 +248,7 @@ func recreatedOffsets(r *harness.Run) {
 		s.AwaitISR(again, 2)
 		s.ClientAt(4, "read", func(t *task.T, p *client.Plain) {
 			got, code := readOffset(s, t, p)
-			for i := 0; i < 100 && got != -1 && !s.Failed; i++ { // its metadata may still lag
+			for i := 0; i < 100 && got != -1 && !s.Failed; i++ { // the broker's metadata may still lag
 				t.Sleep(t.Now().Add(100 * time.Millisecond))
 				got, code = readOffset(s, t, p)
 			}

@@ -40,8 +40,8 @@ func rejoiningLeader(r *harness.Run) {
 	})
 }
 
-// refusedGeneration checks I27 for a generation that is too large for the log. The group reverts to its stored
-// state, and its earlier members continue.
+// refusedGeneration makes a new generation's group metadata record too large for __consumer_offsets. The group
+// must revert to its stored state, and its earlier members must continue (I27).
 func refusedGeneration(r *harness.Run) {
 	r.Set("group.min.session.timeout.ms", "100")
 	r.Set("group.initial.rebalance.delay.ms", "0")
@@ -190,9 +190,9 @@ func joinRequest(session, rebalance time.Duration) *kmsg.JoinGroupRequest {
 	return req
 }
 
-// unassignedMember checks a generation without an assignment, in half of the runs after the broker has
-// reloaded it. Commits are rejected, and a member that heartbeats but never syncs is removed after the
-// rebalance timeout.
+// unassignedMember checks a generation whose leader never sends SyncGroup. Commits must be rejected, and the
+// member must be removed after the rebalance timeout although it heartbeats. In half of the runs, the broker
+// reloads the group first.
 func unassignedMember(r *harness.Run) {
 	r.Set("group.initial.rebalance.delay.ms", "0")
 	script.Single(r, func(s *script.Script) {
@@ -284,7 +284,7 @@ func subscribe(s *script.Script, t *task.T, p *client.Plain, m *subscriber) {
 	req := joinRequest(time.Second, 5*time.Second)
 	req.MemberID, req.Protocols = m.id, nil
 	if m.reads == "c" {
-		req.RebalanceTimeoutMillis = 1000 // the group's longest timeout applies
+		req.RebalanceTimeoutMillis = 1000 // must have no effect, since a group uses the longest timeout of its members
 	}
 	for _, name := range m.offers {
 		proto := kmsg.NewJoinGroupRequestProtocol()

@@ -53,8 +53,8 @@ func missedSettings(r *harness.Run) {
 	})
 }
 
-// manySettings checks that no request creates settings that are too long to describe, or too many for a
-// metadata batch that other nodes can fetch.
+// manySettings checks that the broker refuses a value too long for a DescribeConfigs response. It must also
+// refuse a request with so many settings that other nodes could not fetch the resulting metadata batch.
 func manySettings(r *harness.Run) {
 	const name, topic, broker = "follower.replication.throttled.replicas", kmsg.ConfigResourceTypeTopic, kmsg.ConfigResourceTypeBroker
 	script.Single(r, func(s *script.Script) {
@@ -187,7 +187,7 @@ func topicSettings(r *harness.Run) {
 		s.Topic("t", 1)
 		got := setting(s, "t", "retention.ms")
 		s.Must(got == "", checker.FilesMatchTopicID, "a new topic has its predecessor's retention.ms=%s", got)
-		s.Wait(time.Second) // a snapshot removes older ones when it is written
+		s.Wait(time.Second) // wait for the next snapshot, which triggers the deletion of older ones
 		var snapshots []string
 		for _, info := range s.Broker.Disk.List("/data/" + oracle.MetadataDir) {
 			if strings.HasSuffix(info.Name, ".checkpoint") {

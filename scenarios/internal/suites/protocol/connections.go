@@ -83,7 +83,7 @@ func sharedMemory(r *harness.Run) {
 					q := client.Open(t, p.Env)
 					defer q.Close()
 					q.RequestTimeout = 20 * time.Second
-					_, err := q.Call(t, q.Wide(quiet, 450, 9*time.Second)) // above 8 KiB, but small enough to be allowed to wait
+					_, err := q.Call(t, q.Wide(quiet, 450, 9*time.Second)) // the request is above 8 KiB, but small enough for the broker to let it long-poll
 					s.NoError(err, "fetch")
 					answered = true
 				})

@@ -67,7 +67,7 @@ func produceCodes(s *script.Script, t *task.T, p *client.Plain, topic, compacted
 	b[70] ^= 0xff
 	send(topic, 9, -1, b, kerr.CorruptMessage, "a wrong CRC")
 	b = fine()
-	b[60]++ // counts more records than there are
+	b[60]++ // raise the header's record count above the real one
 	client.Seal(b)
 	send(topic, 9, -1, b, kerr.InvalidRecord, "a wrong record count")
 	send(topic, 9, -1, append(fine(), fine()...), kerr.InvalidRecord, "two batches")
@@ -75,7 +75,7 @@ func produceCodes(s *script.Script, t *task.T, p *client.Plain, topic, compacted
 	spec := script.NoProducer
 	spec.Codec = client.Zstd
 	send(topic, 6, -1, script.Batch(now, spec, 2, 50, 0), kerr.UnsupportedCompressionType, "zstd below version 7")
-	for range 30 { // each needs 10 MiB to decompress, out of 256 MiB for all requests
+	for range 30 { // each takes 10 MiB of the shared 256 MiB for decompression, so a leak would exhaust it
 		b = script.Batch(now, spec, 2, 50, 0)
 		b[60]++
 		client.Seal(b)

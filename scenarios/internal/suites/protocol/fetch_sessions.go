@@ -23,8 +23,8 @@ type fetchSession struct {
 	maxBytes int32
 }
 
-// fetch sends one request in the session and returns the response. ask has the fetch offsets by partition, and
-// forget the partitions to remove.
+// fetch sends one request in the session and returns the response. The map "ask" has the fetch offsets by
+// partition. The list "forget" has the partitions to remove from the session.
 func (f *fetchSession) fetch(t *task.T, epoch int32, ask map[int32]int64, forget ...int32) *kmsg.FetchResponse {
 	req := kmsg.NewPtrFetchRequest()
 	req.Version, req.MaxBytes, req.SessionID, req.SessionEpoch = 11, f.maxBytes, f.id, epoch

@@ -13,7 +13,8 @@ import (
 )
 
 // promptAnswers checks that delayed requests complete when their condition is met, not at their deadline,
-// under any interleaving. Producers wait for shared syncs, and a consumer for their records.
+// under any interleaving. The delayed requests are Produces that wait for a shared sync, and Fetches that wait
+// for new records.
 func promptAnswers(r *harness.Run) {
 	rng := r.Rand("prompt")
 	script.Single(r, func(s *script.Script) {

@@ -40,7 +40,7 @@ func isolatedController(r *harness.Run) {
 			return s.Monitor.Quorum.State.Named(name+"-0") != nil
 		}
 		s.Must(code != 0 || known("alone"), checker.MetadataMatchesLog, "a topic's creation was acknowledged, but is not committed")
-		// No error may depend on the uncommitted topic either.
+		// An error response must not reveal the uncommitted topic either.
 		code = s.TryCreateTopic(4, "alone", 300)
 		s.Must(code != kerr.TopicAlreadyExists.Code || known("alone"), checker.MetadataMatchesLog, "CreateTopics returns TOPIC_ALREADY_EXISTS for a topic that is not committed")
 		s.Wait(5 * time.Second)
@@ -126,8 +126,8 @@ func describeVoters(s *script.Script, c *harness.Server) (voters []kmsg.Describe
 	return voters
 }
 
-// restartedController checks that a quorum leader that restarts at once does not resume its epoch, since it
-// may have lost records of it (KAFKA-10527).
+// restartedController checks that a quorum leader that restarts at once does not resume leading in its old
+// epoch, since it may have lost records that it wrote in that epoch (KAFKA-10527).
 func restartedController(r *harness.Run) {
 	script.Cluster(r, script.SixNodes(1), func(s *script.Script) {
 		for range 3 {
@@ -174,8 +174,9 @@ func deafVoter(r *harness.Run) {
 	})
 }
 
-// installingVoter checks that FetchSnapshot requests count as contact with a voter, which sends no Fetch
-// meanwhile (KIP-630). The script impersonates a slow voter.
+// installingVoter checks that the quorum leader counts FetchSnapshot requests as contact with a voter
+// (KIP-630). A voter sends no Fetch while it downloads a snapshot. The script impersonates a voter whose
+// download is slow.
 func installingVoter(r *harness.Run) {
 	r.Set("metadata.log.max.record.bytes.between.snapshots", "4000")
 	script.Cluster(r, script.SixNodes(1), func(s *script.Script) {
@@ -204,7 +205,8 @@ func installingVoter(r *harness.Run) {
 	})
 }
 
-// awaitSnapshotInstall fetches a leader's newest snapshot for a voter, piece by piece, again and again.
+// awaitSnapshotInstall starts a client that impersonates the given voter, and repeatedly downloads the
+// leader's newest snapshot in small pieces.
 func awaitSnapshotInstall(s *script.Script, leader *harness.Server, voter int32, done *bool) (left func() int) {
 	e, group := s.Env(time.Second)
 	group.Go("install", func(t *task.T) {
@@ -237,8 +239,7 @@ func awaitSnapshotInstall(s *script.Script, leader *harness.Server, voter int32,
 	return group.Len
 }
 
-// newestSnapshot is the path of the newest snapshot of the metadata that a server has, empty if it
-// has none.
+// newestSnapshot returns the path of a server's newest metadata snapshot, or "" if it has none.
 func newestSnapshot(n *harness.Server) (path string) {
 	dir := n.Recovery.LogDirs[0] + "/" + oracle.MetadataDir + "/"
 	for _, info := range n.Disk.List(dir[:len(dir)-1]) { // in the order of names
