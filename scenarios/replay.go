@@ -13,11 +13,11 @@ import (
 type (
 	// Reduction restricts a random run to some of its parts.
 	Reduction = harness.Reduction
-	// Part is a fault, client or topic that a run can do without.
+	// Part is a fault, client or topic that a Reduction can leave out of a run.
 	Part = harness.Part
 	// PartKind classifies parts.
 	PartKind = harness.PartKind
-	// Usage is what a part did in a run.
+	// Usage records the activity of one Part during a run.
 	Usage = harness.Usage
 	// Branch is an instant at which all random streams of a run are reseeded, so that the run continues
 	// differently.
@@ -43,7 +43,7 @@ type Replay struct {
 	Scenario string `json:"scenario"`
 	Seed     uint64 `json:"seed"`
 	Ops      int    `json:"ops,omitempty"`
-	// Branches and Schedule are those of Options.
+	// Branches and Schedule have the same meaning as in [Options].
 	Branches Branches `json:"branches,omitempty"`
 	Schedule uint64   `json:"schedule,omitempty"`
 	// Mutant names the patch of testdata/mutants that the run needs, if any.
@@ -59,7 +59,7 @@ func (r Replay) Options() Options {
 	return Options{Seed: r.Seed, Scenario: r.Scenario, Ops: r.Ops, Reduction: r.Reduction, Branches: r.Branches, Schedule: r.Schedule}
 }
 
-// Drift returns a line of warning if a run's trace is not the recorded one, or else "".
+// Drift returns a one-line warning if the trace hash of a rerun differs from r.Trace. Otherwise it returns "".
 func (r Replay) Drift(trace uint64) string {
 	if r.Trace == 0 || r.Trace == trace {
 		return ""
@@ -84,7 +84,7 @@ func ReadReplay(path string) (r Replay, err error) {
 	return r, nil
 }
 
-// Validate reports why the run cannot be executed, or nil.
+// Validate returns an error if r does not describe a run that can be executed.
 func (r Replay) Validate() error {
 	switch red := r.Reduction; {
 	case r.Scenario == "":

@@ -17,7 +17,7 @@ type (
 	Result = harness.Result
 	// FaultCount is how often a fault happened in a run.
 	FaultCount = harness.FaultCount
-	// Files is a broker's disk as a Judge reads it, simulated or real.
+	// Files gives a Judge read access to a broker's simulated or real disk.
 	Files = oracle.Files
 	// Judge compares the clients' history with the disk of a stopped broker.
 	Judge = oracle.Judge

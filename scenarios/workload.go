@@ -18,15 +18,15 @@ func DrawWorkload(rng *rand.Rand, topics []*client.Topic, env Surroundings) *Wor
 	return w
 }
 
-// DrawDurableWorkload is like DrawWorkload, with idempotent acks=all producers, so that no acknowledged
-// record may be lost or duplicated.
+// DrawDurableWorkload is like DrawWorkload, but all producers are idempotent and use acks=all. The brokers
+// must therefore neither lose nor duplicate an acknowledged record.
 func DrawDurableWorkload(rng *rand.Rand, topics []*client.Topic, env Surroundings) *Workload {
 	w := new(Workload)
 	w.clients.AddStandard(rng, topics, env, func(p *client.Producer) { p.Acks, p.Idempotent = -1, true })
 	return w
 }
 
-// DrawClusterWorkload draws the clients of DrawWorkload and the operators of a running cluster.
+// DrawClusterWorkload is like DrawWorkload, and adds clients that administer the running cluster of r.
 func DrawClusterWorkload(rng *rand.Rand, r *Run) *Workload {
 	w := DrawWorkload(rng, r.Topics, r.Env)
 	w.clients.AddOperators(rng, r)

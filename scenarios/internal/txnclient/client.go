@@ -18,7 +18,7 @@ import (
 	"seedlog/scenarios/internal/wiretap"
 )
 
-// attemptsMax is how often a request is tried.
+// attemptsMax is the maximum number of times that a request is sent.
 const attemptsMax = 12
 
 // Client sends requests to leaders and coordinators. One task uses it.
@@ -51,7 +51,8 @@ type destination interface {
 	find(t *task.T, c *Client) (addr string)
 }
 
-// Partition is a partition of a topic. As a destination it is its leader.
+// Partition is a partition of a topic. A request with a Partition as its destination goes to the partition's
+// leader.
 type Partition struct {
 	Topic *client.Topic
 	Index int32
@@ -64,7 +65,7 @@ func (p Partition) find(t *task.T, c *Client) string {
 	return addr
 }
 
-// broker is the destination with this address.
+// broker is a destination given by a broker's address.
 type broker string
 
 func (b broker) find(*task.T, *Client) string { return string(b) }
@@ -155,7 +156,7 @@ func (c *Client) sleep(t *task.T, lo, hi time.Duration) {
 
 func (c *Client) between(lo, hi int16) int16 { return lo + int16(c.Rand.IntN(int(hi-lo+1))) }
 
-// oneIn is true once in n calls, and never if n is 0.
+// oneIn returns true with probability 1/n, and never if n is 0.
 func (c *Client) oneIn(n int) bool { return n > 0 && c.Rand.IntN(n) == 0 }
 
 func pick[V any](c *Client, from []V) V { return from[c.Rand.IntN(len(from))] }

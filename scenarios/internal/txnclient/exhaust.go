@@ -12,8 +12,8 @@ import (
 )
 
 // RunNearExhaustion is like Run, but starts p.TxnID with a producer epoch near the maximum, which no run is
-// long enough to reach by itself. It writes such a record directly to __transaction_state, and waits until a
-// coordinator has loaded it. It returns false if the run ends first.
+// long enough to reach by itself. It writes a record with that epoch directly to __transaction_state, and
+// waits until a coordinator has loaded it. It returns false if the run ends first.
 func (p *Producer) RunNearExhaustion(t *task.T, stateTopic *client.Topic) bool {
 	p.plant(t, stateTopic)
 	for !p.Enough() {

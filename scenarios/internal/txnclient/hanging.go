@@ -6,8 +6,8 @@ import (
 	"seedlog/clock/task"
 )
 
-// AbortHanging aborts the transaction that is open from an offset, as an operator does with
-// kafka-transactions.sh. It reports whether the leader has acknowledged that.
+// AbortHanging aborts the open transaction that starts at the given offset of p, as an operator does with
+// kafka-transactions.sh. It reports whether the leader acknowledged the abort.
 func (c *Client) AbortHanging(t *task.T, p Partition, offset int64) bool {
 	indexes := []int32{p.Index}
 	resp, code := c.call(t, p, &kmsg.DescribeProducersRequest{Topics: []kmsg.DescribeProducersRequestTopic{{Topic: p.Topic.Name, Partitions: indexes}}})

@@ -26,7 +26,7 @@ type Producer struct {
 	TxnID   string // also the consumer group
 	V2      bool
 	Timeout time.Duration
-	Txns    int // how many transactions it tries
+	Txns    int // the number of transactions left to attempt
 	// The producer reads Input, and writes to Logs and to the compacted Tables.
 	Input        Partition
 	Logs, Tables []Partition
@@ -56,7 +56,8 @@ func (p *Producer) Run(t *task.T) {
 	}
 }
 
-// CommitOne reports whether a new instance of the producer, on another client, commits a transaction.
+// CommitOne restarts the producer on the client c, and tries up to five times to commit a transaction. It
+// reports whether it succeeded.
 func (p *Producer) CommitOne(t *task.T, c *Client) bool {
 	p.Client, p.Timeout, p.DuplicateOdds, p.CancelOdds = c, 10*time.Second, 0, 0
 	for range 5 {
@@ -126,7 +127,7 @@ func (p *Producer) transact(t *task.T) bool {
 	if p.retry != nil {
 		p.retry()
 		p.retry = nil
-		p.sleep(t, 100*time.Millisecond, 500*time.Millisecond) // the next epoch would fence what is in flight
+		p.sleep(t, 100*time.Millisecond, 500*time.Millisecond) // let requests in flight arrive before the next epoch fences them
 	}
 	return ended && (ok || p.V2)
 }
@@ -189,7 +190,8 @@ func (p *Producer) write(t *task.T, x *transaction.Txn, to Partition) bool {
 	return ok
 }
 
-// consume polls from the group's offset and adds the next offset to the transaction.
+// consume polls p.Input from the group's committed offset, and commits the new position as part of the
+// transaction x.
 func (p *Producer) consume(t *task.T, x *transaction.Txn) bool {
 	from, ok := p.StableOffset(t, p.TxnID, p.Input, p.Tables[0])
 	if !ok {
@@ -210,8 +212,8 @@ func (p *Producer) consume(t *task.T, x *transaction.Txn) bool {
 	return ok
 }
 
-// end commits or aborts x with EndTxn, and reports whether it succeeded. With p.V2, it sometimes has a
-// duplicate of the transaction marker delivered to partition later.
+// end commits or aborts x with EndTxn, and reports whether it succeeded. With p.V2, it sometimes also sends a
+// delayed duplicate of the transaction marker to the given partition.
 func (p *Producer) end(t *task.T, x *transaction.Txn, commit bool, partition Partition) bool {
 	if commit {
 		x.Outcome = transaction.InDoubt

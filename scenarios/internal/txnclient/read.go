@@ -87,7 +87,8 @@ func (c *Client) readCommitted(poll *transaction.Poll, r *kmsg.FetchResponseTopi
 // transaction has a pending offset for p.
 //
 // A deposed coordinator may answer with an old offset, as in Kafka. So the client first commits an offset for
-// the partition other, which succeeds only at an up-to-date coordinator, and then asks that same broker.
+// a different partition (the last argument), which succeeds only at an up-to-date coordinator. It then fetches
+// p's offset from that same broker.
 func (c *Client) StableOffset(t *task.T, group string, p, other Partition) (offset int64, ok bool) {
 	barrier := kmsg.NewPtrOffsetCommitRequest()
 	barrier.Version, barrier.Group = 7, group

@@ -6,7 +6,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// FirstError returns the first error code in a response, outer ones first, or 0.
+// FirstError returns the first nonzero error code in a response, or 0. It checks a struct's own code before
+// those of the structs nested in it.
 func FirstError(resp kmsg.Response) int16 { return firstError(reflect.ValueOf(resp).Elem()) }
 
 func firstError(v reflect.Value) (code int16) {

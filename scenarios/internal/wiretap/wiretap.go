@@ -35,7 +35,8 @@ type Exchange struct {
 	correlation int32
 }
 
-// Tap reassembles frames. It skips those that do not decode.
+// Tap reassembles the traffic of all connections into requests and responses. It skips frames that it cannot
+// decode.
 type Tap struct {
 	world                 *sim.World
 	conns                 map[uint64]*connection
@@ -51,7 +52,7 @@ type connection struct {
 // stream is one direction of a connection.
 type stream struct {
 	buf []byte
-	// began and beganAt are when the first byte of buf was sent.
+	// began and beganAt are the trace length and the time when the first byte of buf was sent.
 	began   uint64
 	beganAt clock.Instant
 	broken  bool // an invalid frame size was seen
@@ -98,7 +99,8 @@ func (t *Tap) sent(w simnet.Write) {
 	}
 }
 
-// fill takes bytes up to the end of the current frame, and returns its contents if it is complete.
+// fill appends bytes from b to s.buf, up to the end of the current frame. It returns the frame's contents if
+// the frame is now complete, and the unused rest of b.
 func (s *stream) fill(b []byte) (frame, rest []byte) {
 	take := func(size int) bool {
 		n := max(0, min(size-len(s.buf), len(b)))

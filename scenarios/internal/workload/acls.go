@@ -25,12 +25,13 @@ const (
 
 type aclList = []kmsg.DescribeACLsResponseResource
 
-// acls enables the authorizer in the runs with SASL. One client changes ACLs, which at times let
-// the tenant read and never let it change anything. It checks that:
+// acls enables the authorizer in the runs with SASL. One client keeps changing the ACLs of an unprivileged
+// user, the tenant. They sometimes let the tenant read, but never let it change anything. The workload checks
+// that:
 //
-//   - the tenant's fetch session follows the ACLs that its broker describes;
+//   - the tenant's fetches are authorized according to the ACLs that the same broker returns from DescribeAcls;
 //   - the tenant's other requests fail and have no effect;
-//   - in the end all brokers have the same ACLs, with every acknowledged creation.
+//   - in the end all brokers have the same ACLs, and no acknowledged creation has been lost.
 type acls struct {
 	r *harness.Run
 	// Each creation includes a new marker ACL that is never deleted, so no set of ACLs occurs twice.
@@ -147,7 +148,7 @@ func (w *acls) read(t *task.T, e *client.Env, addr string) {
 	}
 }
 
-// tenantMayRead applies Kafka's rules to every ACL in turn.
+// tenantMayRead reports whether the ACLs in list allow the tenant to read topic, by Kafka's rules.
 func tenantMayRead(list aclList, topic string) (allowed bool) {
 	for _, r := range list {
 		matches := r.ResourceName == topic || r.ResourceName == "*"

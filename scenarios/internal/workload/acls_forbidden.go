@@ -76,7 +76,8 @@ func firstErrorCode(v reflect.Value) (code int16) {
 	return code
 }
 
-// checkNoEffect looks for a topic, a configuration, a group or a quota that the tenant created.
+// checkNoEffect checks that the broker at addr has no topic, configuration, group or quota that the tenant
+// created.
 func (w *acls) checkNoEffect(t *task.T, e *client.Env, addr string) error {
 	resources, _ := callOnce(t, e, addr, &kmsg.ListConfigResourcesRequest{Version: 1}).(*kmsg.ListConfigResourcesResponse)
 	groups, _ := callOnce(t, e, addr, &kmsg.ListGroupsRequest{}).(*kmsg.ListGroupsResponse)

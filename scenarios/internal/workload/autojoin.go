@@ -6,8 +6,8 @@ import (
 	"seedlog/scenarios/internal/harness"
 )
 
-// autoJoin sets controller.quorum.auto.join.enable in half of the runs. Once the faults have ended,
-// every node with the setting must be a voter of a dynamic quorum, with its present disk.
+// autoJoin sets controller.quorum.auto.join.enable in half of the runs. If the quorum is dynamic, then after
+// the faults have ended every node with the setting must be a voter under its current directory id.
 type autoJoin struct{ joiners []*harness.Server }
 
 func (*autoJoin) Configure(*harness.Run) {}
@@ -21,7 +21,7 @@ func (w *autoJoin) Setup(r *harness.Run, _ *Clients) {
 		// Unless the run changes voters freely, only initial voters may join: faults replace the disks of other nodes
 		// without checking that the quorum can spare them.
 		if (s.Voter || r.Cluster.Voting == harness.ChangingVoters) && rng.IntN(4) > 0 {
-			s.Settings["controller.quorum.auto.join.enable"] = "true" // from its next start on
+			s.Settings["controller.quorum.auto.join.enable"] = "true" // takes effect at the node's next start
 			w.joiners = append(w.joiners, s)
 		}
 	}

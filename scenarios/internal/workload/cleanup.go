@@ -18,8 +18,9 @@ import (
 	"seedlog/sim/simdisk"
 )
 
-// cleanup runs retention and compaction often in half of the runs. It compacts the internal topics
-// and adds a keyed topic, whose policy may change. The standard clients use that topic too.
+// cleanup is a workload, active in half of the runs, that makes retention and compaction run frequently. It
+// has the internal topics compacted, and adds a topic with keyed records whose cleanup policy can change
+// during the run. The standard clients use that topic too.
 type cleanup struct {
 	rng       *rand.Rand // nil if the run does not have this workload
 	slow      bool       // see slowCompactions
@@ -77,9 +78,9 @@ func (w *cleanup) Setup(r *harness.Run, c *Clients) {
 	}
 }
 
-// slowCompactions makes compactions last for seconds, as those of large logs do, and now and then
-// pauses a broker during one. Its replica falls behind retention or loses its leadership, and is
-// truncated while the compacted segment waits for its swap.
+// slowCompactions makes compactions last for seconds, as those of large logs do, and sometimes pauses a broker
+// during one. The paused replica can fall behind its leader's log start offset or lose its leadership. Its log
+// is then truncated before the compacted segment has replaced the original segments.
 func (w *cleanup) slowCompactions(r *harness.Run) {
 	paused := false
 	after := func(d time.Duration, fn func()) { r.World.Sched.At(r.World.Now().Add(d), fn) }
@@ -136,7 +137,7 @@ func (w *cleanup) createTopic(r *harness.Run) *client.Topic {
 func createShared(r *harness.Run, rng *rand.Rand, topic *client.Topic, configs [][2]string) bool {
 	if r.Cluster != nil {
 		topic.Replication, topic.MinInsync = int16(min(3, len(r.Servers))), 2
-		if r.Settings["min.insync.replicas"] != "2" { // the run may lose data
+		if r.Settings["min.insync.replicas"] != "2" { // this run is allowed to lose data
 			topic.MinInsync, topic.Unclean = min(1+rng.IntN(2), len(r.Servers)), rng.IntN(2) == 0
 			if r.Focus == successorFault { // so that a new leader accepts writes while it is alone in the ISR
 				topic.MinInsync, topic.Unclean = 1, rng.IntN(4) > 0

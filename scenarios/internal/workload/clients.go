@@ -22,8 +22,8 @@ type Clients struct {
 // Surroundings returns the environment and the task group for a new client.
 type Surroundings func(timeout time.Duration) (client.Env, *task.Group)
 
-// Add adds a client that executes run. text describes the client, and its first word becomes the task's name.
-// run must return soon after the client's Env.Enough reports true.
+// Add adds a client whose task calls the given function. The function must return soon after the client's
+// Env.Enough reports true. The text argument describes the client, and its first word becomes the task's name.
 func (w *Clients) Add(group *task.Group, text string, run func(t *task.T)) {
 	w.text = append(w.text, text)
 	w.names = append(w.names, group.Name())

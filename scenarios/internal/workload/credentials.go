@@ -23,12 +23,11 @@ const (
 	intruderUser = "intruder"
 )
 
-// credentials enables SASL in a quarter of the runs. One client changes and deletes a user's SCRAM
-// password while another logs in with current, old and wrong ones. It checks that:
+// credentials enables SASL in a quarter of the runs. One client changes and deletes a user's SCRAM password
+// while another logs in with current, old and wrong ones. It checks that:
 //
-//   - a broker that has accepted a password never again accepts one that it replaced;
-//   - a request before a login, after a failed one or after the session's end has no response
-//     and no effect;
+//   - once a broker has accepted a new password, it never again accepts the passwords that the new one replaced;
+//   - a request before a login, after a failed one or after the session's end has no response and no effect;
 //   - in the end all brokers agree on a credential that the acknowledged changes allow.
 type credentials struct {
 	r          *harness.Run
@@ -45,7 +44,8 @@ type credentials struct {
 
 type credentialChange struct {
 	deletion bool
-	// acknowledged is false if the change may take effect at any later time, or never.
+	// acknowledged is set if the change got a successful response. Otherwise it can still take effect at any later
+	// time, or never.
 	acknowledged bool
 	// login uses the change's password. For a deletion, that password was never valid.
 	login func() sasl.Client
@@ -197,7 +197,7 @@ func (w *credentials) converged(t *task.T, e *client.Env) error {
 	return nil
 }
 
-// describe returns the change whose credential a broker has, or 0 if it has none.
+// describe returns the index in w.changes of the credential that the broker at addr has, or 0 if it has none.
 func (w *credentials) describe(t *task.T, e *client.Env, addr string) (index int, err error) {
 	p := client.OpenAt(t, e, addr)
 	defer p.Close()
@@ -230,7 +230,8 @@ func (w *credentials) mayRemain(index int) bool {
 	return false
 }
 
-// acceptsOnly tries the current password and the latest other one.
+// acceptsOnly checks that the broker at addr accepts the password of w.changes[current], and rejects the most
+// recent other password.
 func (w *credentials) acceptsOnly(t *task.T, e *client.Env, addr string, current int) error {
 	other := len(w.changes) - 1
 	for other > 0 && (other == current || w.changes[other].deletion) {

@@ -18,14 +18,14 @@ import (
 	"seedlog/sim/simdisk"
 )
 
-// damage inflicts bit rot and misdirected writes on segments, and removes segments of stopped nodes.
-// Damaged bytes must never be served.
-// They must be repaired if another replica has them, and reported otherwise.
+// damage inflicts bit rot and misdirected writes on segments, and removes segments of stopped nodes. A broker
+// must never serve damaged bytes. It must repair them if another replica has the records, and report them
+// otherwise.
 //
-// It removes damage that no node could undo, as an operator with a backup would:
-//   - when the node has reported it and no other replica has the offsets;
-//   - when it lies above the recovery point at a start, where it looks like a torn tail;
-//   - when its records are deleted.
+// The workload itself undoes damage that no node could repair, as an operator with a backup would. It does so:
+//   - when the node has reported the damage and no other replica has the records;
+//   - when a node starts with damage above the recovery point, where it looks like a torn tail;
+//   - when the damaged records have been deleted from the log.
 type damage struct {
 	r     *harness.Run
 	rng   *rand.Rand // nil in runs without damage
@@ -98,7 +98,8 @@ func (d *damage) schedule(mean time.Duration) {
 		if path == "" || accesses < 0 || d.readsMayLinger(s) {
 			return
 		}
-		// Only a file that nobody reads for a while leaves the page cache.
+		// Damage only a file that has not been accessed for a while. A file in use would stay in the page cache, which
+		// hides damage on the device.
 		d.after(200*time.Millisecond+time.Duration(d.r.World.Sched.Config().HoldMaxNs), func() {
 			if !d.r.Stopping && s.Disk.Accesses(path) == accesses && !d.readsMayLinger(s) {
 				d.inflict(s, path)
@@ -139,7 +140,8 @@ func (d *damage) inflict(s *harness.Server, path string) {
 	}
 	content := []byte{data[at] ^ 1<<d.rng.IntN(8)}
 	if d.rng.IntN(3) == 0 {
-		// Imitate either end of a misdirected write: zeros at its intended location, or other batches where it landed.
+		// Imitate one of the two effects of a misdirected write: zeros where the data should have gone, or foreign
+		// data where it landed.
 		site.kind, at = "misdirected-write", at/sectorBytes*sectorBytes
 		content = make([]byte, min(sectorBytes<<d.rng.IntN(4), end-at))
 		if other, _ := s.Disk.ReadFile(d.pickSegment(s)); len(other) > 1 && d.rng.IntN(2) == 0 {
@@ -150,7 +152,7 @@ func (d *damage) inflict(s *harness.Server, path string) {
 		return
 	}
 	if slices.ContainsFunc(d.sites, func(o *damageSite) bool { return o.server == s && o.overlaps(site) }) {
-		return // the node may still know the place as damaged, and would not report it again
+		return // the node might remember earlier damage to these offsets, and would not report it again
 	}
 	agrees := func(o *damageSite) bool {
 		return o.server == s && o.epoch == site.epoch && o.Path() == path && (o.index == site.index-1 || o.index == site.index+1)
@@ -163,7 +165,8 @@ func (d *damage) inflict(s *harness.Server, path string) {
 	d.r.Count(checker.DamagedBytes, 1)
 }
 
-// removeSegment takes the first segment of a log from a stopped node, if it lies below the recovery point.
+// removeSegment removes the first segment of one of a stopped node's logs. It picks only a segment below the
+// recovery point.
 func (d *damage) removeSegment(s *harness.Server) {
 	dirs := s.Recovery.Dirs()
 	for _, i := range d.rng.Perm(len(dirs)) {
@@ -199,9 +202,9 @@ func ascendingBatches(data []byte) ([]logfile.Batch, int64) {
 	return batches, end
 }
 
-// locate sets site.from and site.to to the offsets that writing content at position at of the segment would
-// damage. It returns false if no batch changes, or if no node could detect the damage: a batch is replaced by
-// another valid one, or its base offset changes where the log may have an offset gap.
+// locate sets site.from and site.to to the range of offsets that would be damaged by copying content over
+// data[at:]. It returns false if no batch changes, or if no node could detect the damage: a batch is replaced
+// by another valid one, or its base offset changes where the log may have an offset gap.
 func (site *damageSite) locate(batches []logfile.Batch, data []byte, at int64, content []byte) bool {
 	changed := slices.Concat(data[:at], content, data[at+int64(len(content)):])
 	for i, b := range batches {
@@ -304,7 +307,8 @@ func (d *damage) operate() {
 	d.after(time.Second, d.operate)
 }
 
-// hasCopy reports whether another replica, on s, has the offsets of the site intact.
+// hasCopy reports whether s is another server than the damaged one and has an intact copy of the site's
+// records.
 func (d *damage) hasCopy(s *harness.Server, site *damageSite) bool {
 	if s == site.server || s.Gone {
 		return false
@@ -347,7 +351,7 @@ func (d *damage) Check(r *harness.Run) {
 		}
 		return pending
 	})
-	r.World.Run(r.Aborted, 15*time.Second) // the next attempt of a repair finds what was restored
+	r.World.Run(r.Aborted, 15*time.Second) // let the nodes retry their repairs and find the restored data
 	for _, site := range d.sites {
 		r.CountFault(site.kind, site.Read)
 	}

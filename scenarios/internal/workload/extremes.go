@@ -50,8 +50,8 @@ func drawExtremes(r *harness.Run, c *Clients) {
 	addModelClient(r, c, "extremes "+policy, func(m *model.Client) { m.CheckExtremes(topic, policy == "compact", headerOnly) })
 }
 
-// gappedSegments returns a log as years of compaction leave it. The offsets of each segment span
-// nearly all that its index can hold.
+// gappedSegments returns segment contents, keyed by base offset, with the huge offset gaps that years of
+// compaction leave. A segment's offsets can span the full 31-bit range that its index supports.
 func gappedSegments(r *harness.Run, rng *rand.Rand, partition string) map[int64][]byte {
 	segments, next := map[int64][]byte{}, int64(0)
 	for range 1 + rng.IntN(4) {

@@ -126,7 +126,8 @@ func (s *watchedSession) poll(t *task.T, e *client.Env) bool {
 	return ok
 }
 
-// latest returns the end of a partition on this broker, or 0 if it does not lead.
+// latest returns the partition's latest offset from ListOffsets, or 0 if the session's broker is not its
+// leader.
 func (s *watchedSession) latest(t *task.T, e *client.Env, p *watchedPartition) int64 {
 	part := kmsg.NewListOffsetsRequestTopicPartition()
 	part.Partition, part.Timestamp = p.index, -1
@@ -139,7 +140,8 @@ func (s *watchedSession) latest(t *task.T, e *client.Env, p *watchedPartition) i
 	return 0
 }
 
-// compare describes a partition for which a full fetch differs from the session, if there is one.
+// compare sends a Fetch without a session and compares the result with what the session has reported. It
+// returns a description of one difference, or "".
 func (s *watchedSession) compare(t *task.T, e *client.Env) (difference string) {
 	req := s.request(0, -1)
 	for i := range s.parts {

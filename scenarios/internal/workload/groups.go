@@ -64,7 +64,8 @@ func (w *mixedGroups) Setup(r *harness.Run, c *Clients) {
 	add("committer", w.committer.Run)
 }
 
-// addMembers adds a group's supervisor and members. It returns a function that adds more clients like them.
+// addMembers adds clients for a group's supervisor and members. It returns a function that adds a further
+// client with the same request timeout.
 func addMembers(r *harness.Run, c *Clients, g *groupclient.Group, name string, members int) (add func(string, func(*task.T, *client.Env))) {
 	add = func(text string, run func(*task.T, *client.Env)) {
 		e, tasks := r.Env(g.Session + 3*time.Second) // longer than a rebalance

@@ -39,8 +39,9 @@ func requireNothingStuck(r *harness.Run) {
 	})
 }
 
-// removeSetAside asks each broker to delete the files that it has set aside, as an operator would, in half of
-// the runs. None of them may remain, and later checks verify that the logs are still complete.
+// removeSetAside asks each broker, in half of the runs, to delete its set-aside files: those that it moved out
+// of a log instead of deleting them. All of them must then be gone, and later checks verify that the logs are
+// still complete.
 func removeSetAside(r *harness.Run) {
 	if r.Rand("set aside").IntN(2) == 0 {
 		return

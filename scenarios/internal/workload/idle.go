@@ -59,7 +59,7 @@ func (w *longIdle) Check(r *harness.Run) {
 	w.expect(r, topic, "more than a week", model.Remains{})
 }
 
-// pass moves all clocks on, while the nodes run or while they are down.
+// pass advances the clocks of all nodes by d, either while the nodes run or while they are down.
 func (w *longIdle) pass(r *harness.Run, d time.Duration) {
 	r.NoteFault("", "%v pass", d)
 	if r.Cluster == nil && w.rng.IntN(4) == 0 { // a single broker is cheap enough to run for minutes, so that its timers advance too
@@ -86,8 +86,8 @@ func (w *longIdle) expect(r *harness.Run, topic *client.Topic, after string, wan
 	}
 }
 
-// ask retries step for up to a minute and reports whether it succeeded. If not, it fails the run with what as
-// the description, unless what is empty.
+// ask retries step for up to a minute and reports whether it succeeded. If it did not, and the description in
+// the "what" argument is not empty, ask also fails the run.
 func (w *longIdle) ask(r *harness.Run, what string, step func(*model.Client) bool) (ok bool) {
 	r.Do("idle", 5*time.Minute, func(t *task.T, e *client.Env) {
 		m := &model.Client{Env: *e, Run: r, T: t}

@@ -47,8 +47,8 @@ func drawModels(r *harness.Run, c *Clients) {
 	}
 }
 
-// createAged creates the write model's topic. In some runs its log starts just below a power of two,
-// as if retention had deleted years of records.
+// createAged creates the topic for the "write-model" client. In some runs its log start offset is just below a
+// power of two, as if retention had deleted years of records.
 func createAged(r *harness.Run, topic *client.Topic) {
 	rng := r.Rand("aged")
 	configs := [][2]string{

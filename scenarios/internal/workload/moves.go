@@ -17,8 +17,8 @@ import (
 	"seedlog/scenarios/internal/procedure"
 )
 
-// moves runs reassignment plans in a third of the cluster runs. The controller, an operator or both start
-// them.
+// moves runs reassignment plans in a third of the cluster runs. The plans are started by the controller's
+// automatic rebalancing, by an operator client, or by both.
 type moves struct {
 	automatic bool
 	// balances is set if automatic rebalancing must have finished by the end of the run.
@@ -83,7 +83,7 @@ func alterBroker(r *harness.Run, broker, name string, value *string) {
 func (w *moves) addOperator(r *harness.Run, rng *rand.Rand, c *Clients) {
 	s := oneOf(rng, r.Servers...)
 	possible := []procedure.Procedure{procedure.Rebalance(), procedure.Resize()}
-	cordoning := len(possible) // the procedures from this index on cordon s
+	cordoning := len(possible) // the procedures appended after this point cordon the broker s
 	if len(r.Servers) > 3 {
 		possible = append(possible, procedure.Decommission(s), procedure.Decommission(s))
 	}
@@ -117,7 +117,7 @@ func (w *moves) settle(r *harness.Run) {
 	r.RequireNonePending("the controller's moves end", harness.InSyncWithin, r.Cluster.UnderReplicated)
 }
 
-// unfilledBrokers lists the brokers that a balance would give more replicas.
+// unfilledBrokers lists the brokers that would gain replicas if the cluster were rebalanced now.
 func unfilledBrokers(r *harness.Run) []string {
 	brokers, partitions := procedure.PlacementOf(r)
 	for i, p := range partitions {

@@ -42,7 +42,7 @@ func (w *quotas) Setup(r *harness.Run, c *Clients) {
 	repeat(r, c, "metered-client", 4, w.exceed)
 }
 
-// quotaChange sets the quotas of a client id, or removes them if the rate is 0.
+// quotaChange returns a request that sets the quotas of clientID to rate, or removes them if rate is 0.
 func quotaChange(clientID string, rate float64) kmsg.Request {
 	entry := kmsg.AlterClientQuotasRequestEntry{Entity: []kmsg.AlterClientQuotasRequestEntryEntity{{Type: "client-id", Name: &clientID}}}
 	for _, key := range []string{"producer_byte_rate", "consumer_byte_rate", "request_percentage"} {

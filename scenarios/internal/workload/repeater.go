@@ -7,7 +7,8 @@ import (
 	"seedlog/scenarios/internal/repeater"
 )
 
-// repetitions sends earlier requests again in a third of the runs. See package repeater.
+// repetitions is a workload, active in a third of the runs, that resends earlier requests. See package
+// repeater.
 type repetitions struct{ capture *repeater.Capture }
 
 func (w *repetitions) Configure(r *harness.Run) {

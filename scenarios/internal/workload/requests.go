@@ -36,7 +36,8 @@ func callOnce(t *task.T, e *client.Env, addr string, req kmsg.Request) kmsg.Resp
 	return resp
 }
 
-// eventually fails the run unless check passes within a minute after healing.
+// eventually calls check every second until it succeeds, and fails the run if that takes more than a minute.
+// It is for use after the faults have healed.
 func eventually(r *harness.Run, invariant string, check func(t *task.T, e *client.Env) error) {
 	r.Do(invariant, 5*time.Minute, func(t *task.T, e *client.Env) {
 		err := check(t, e)

@@ -20,8 +20,8 @@ type shareAdmins struct {
 	losses  shareLosses
 }
 
-// settleWithin is how long each step of a group's last check may take. It covers the longest pause between
-// two attempts of a group coordinator.
+// settleWithin is how long each step of a share group's final check may take. It allows for the group
+// coordinator's longest retry back-off.
 const settleWithin = time.Minute
 
 func (w *shareAdmins) setup(r *harness.Run, c *Clients, rng *rand.Rand, topic *client.Topic) {

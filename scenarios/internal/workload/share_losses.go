@@ -22,7 +22,7 @@ type shareLosses struct {
 	pruned map[int32][]int64
 }
 
-// watch must be called once the topic exists.
+// watch starts recording w.pruned. It must be called after __share_group_state has been created.
 func (w *shareLosses) watch(r *harness.Run) {
 	w.pruned = map[int32][]int64{}
 	r.Require("a node knows "+shareStateTopic, time.Minute, func() bool {
@@ -40,9 +40,9 @@ func (w *shareLosses) watch(r *harness.Run) {
 	})
 }
 
-// of returns the losses of the __share_group_state partition that stores the given share-partition. If that
-// log was pruned between a loss's First and Last, older records may have been deleted in favour of snapshots
-// that were then lost. Such a loss is returned with First set to 0.
+// The of method returns the losses of the __share_group_state partition that stores the given share-partition.
+// If that log was pruned between a loss's First and Last, older records may have been deleted in favour of
+// snapshots that were then lost. Such a loss is returned with First set to 0.
 func (w *shareLosses) of(r *harness.Run, group string, topic *client.Topic, partition int32) checker.Losses {
 	index := coord.Partition(coordinator.ShareKey(group, topic.ID, partition), max(w.partitions, 1))
 	losses := r.LossesOf(fmt.Sprintf("%s-%d", shareStateTopic, index))

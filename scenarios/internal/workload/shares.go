@@ -35,7 +35,7 @@ type shares struct {
 	group        shareclient.Group
 	transactions *transactions
 	losses       shareLosses
-	// lateLetters means that the dead-letter topic is enabled only after a write to it has failed.
+	// lateLetters is set if the dead-letter topic is not enabled until a broker has failed to write to it.
 	lateLetters bool
 	drainedFrom int64 // the event at which the final drain began
 }
@@ -83,7 +83,8 @@ func (w *shares) Setup(r *harness.Run, c *Clients) {
 	}
 }
 
-// addOperator enables the dead-letter topic a while after a broker has warned about it.
+// addOperator adds a client that waits for a broker's "dead-letter-failed" event, pauses, and then enables the
+// dead-letter topic.
 func (w *shares) addOperator(r *harness.Run, c *Clients) {
 	warned := false
 	r.Observe(func(_ *harness.Server, e event.Event) { warned = warned || e.Name() == "dead-letter-failed" })
@@ -117,7 +118,8 @@ func (w *shares) chooseTopics(r *harness.Run) {
 	}
 }
 
-// createTopics creates the state topic and the dead-letter topic. In most runs a power loss takes nothing from them.
+// createTopics creates __share_group_state and the dead-letter topic. In most runs they are configured so that
+// acknowledged records survive a power loss.
 func (w *shares) createTopics(r *harness.Run) bool {
 	replicas := int16(min(3, len(r.Servers)))
 	configs := [][2]string{

@@ -68,7 +68,7 @@ func (h heldConns) close() {
 	}
 }
 
-// hold starts slow clients of a broker.
+// hold connects slow clients to the broker at addr, and returns their connections.
 func (w *slowClients) hold(t *task.T, e *client.Env, addr string) (held heldConns) {
 	dial := func() *client.Conn {
 		conn, err := client.Dial(t, e.Net, addr, e.Name, t.Now().Add(time.Second))
@@ -101,7 +101,7 @@ func (w *slowClients) stall(t *task.T, e *client.Env, conn *client.Conn) {
 		head := append(binary.BigEndian.AppendUint32(nil, uint32(size)), 0, byte(kmsg.Produce), 0, 9)
 		switch kind {
 		case 0:
-			_ = conn.Send(t, wideFetch(3000, 0), until) // the response is larger than many windows
+			_ = conn.Send(t, wideFetch(3000, 0), until) // the response is too large for the receive window in many runs
 		case 1:
 			parked := wideFetch(1, 10*time.Second)
 			parked.SessionEpoch = 0

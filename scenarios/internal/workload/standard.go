@@ -37,7 +37,7 @@ func drawStandard(r *harness.Run, c *Clients) {
 }
 
 // AddStandard adds producers, consumers, group members, admin clients and misbehaving clients for the topics.
-// The callback also can adjust each producer's settings.
+// The last argument is a callback that can adjust each producer's settings.
 func (w *Clients) AddStandard(rng *rand.Rand, topics []*client.Topic, env Surroundings, also func(*client.Producer)) {
 	w.addStandard(rng, nil, topics, env, also)
 }

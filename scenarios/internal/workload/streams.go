@@ -11,8 +11,8 @@ import (
 	"seedlog/scenarios/internal/harness"
 )
 
-// streamsGroup runs the threads of a Kafka Streams application in half of the runs that have mixedGroups,
-// which makes sessions short and compacts __consumer_offsets.
+// streamsGroup runs the threads of a Kafka Streams application in half of the runs in which mixedGroups is
+// active. It relies on that workload to shorten group sessions and to have __consumer_offsets compacted.
 type streamsGroup struct {
 	rng   *rand.Rand // nil if the run does not have this workload
 	mixed *mixedGroups

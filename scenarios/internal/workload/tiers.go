@@ -33,7 +33,7 @@ const (
 	successorFault = "stale-successor"
 )
 
-// Tiered returns new instances of the workloads of a run that is about tiered storage alone.
+// Tiered returns new instances of the workloads for a run that tests only tiered storage.
 func Tiered() []Workload {
 	cleanups := new(cleanup)
 	tiered := &tiers{cleanup: cleanups}
@@ -106,7 +106,8 @@ func (w *tiers) Setup(r *harness.Run, c *Clients) {
 	r.Observe(w.addForeign)
 }
 
-// addForeign puts another program's objects beside those of a partition, once the cluster owns the prefix.
+// addForeign puts objects that belong to another program next to a partition's objects in the store. It waits
+// for the first upload, by which time the cluster has claimed the key prefix.
 func (w *tiers) addForeign(_ *harness.Server, e event.Event) {
 	if w.foreign != nil || e.Name() != "segment-uploaded" {
 		return
@@ -120,7 +121,8 @@ func (w *tiers) addForeign(_ *harness.Server, e event.Event) {
 	}
 }
 
-// addExpiring adds the topic with a total retention, a producer, and sometimes a client that switches its tiering.
+// addExpiring adds the topic named "expiring", whose retention also deletes remote segments. It adds a
+// producer for it, and sometimes a client that switches its tiering off and on.
 func (w *tiers) addExpiring(c *Clients) {
 	r, rng := w.r, w.r.Tiers.Rand
 	topic := &client.Topic{Name: expiringTopic, Partitions: 1 + rng.Int32N(2), MaxBatchBytes: int(w.draw(1<<10, 4<<10)), Synced: r.Rec.OffsetsSynced}

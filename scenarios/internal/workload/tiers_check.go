@@ -38,7 +38,7 @@ func (w *tiers) Check(r *harness.Run) {
 	}
 }
 
-// checkOnceCompacted tiers a topic in which compaction has left gaps.
+// checkOnceCompacted checks tiered storage for a topic that used to be compacted, and so has offset gaps.
 func (w *tiers) checkOnceCompacted() {
 	r := w.r
 	topic := &client.Topic{Name: "once-compacted", Partitions: 1, Replication: 1}
@@ -166,7 +166,8 @@ func exceeds(ageMs, rest, limitMs, limitBytes int64) bool {
 	return limitMs >= 0 && ageMs > limitMs || limitBytes >= 0 && rest >= limitBytes
 }
 
-// keepsTooMuch describes an uploaded segment that is beyond the local retention.
+// keepsTooMuch returns a failure message if the replica still has a local segment that is uploaded and past
+// the local retention. Otherwise it returns "".
 func (x *tieredReplica) keepsTooMuch() string {
 	t := x.topic.Tiering
 	if end, ageMs, rest := x.first(); end > max(x.start, x.remote.Start) && end <= x.remote.End && !t.CopyDisabled && exceeds(ageMs, rest, t.LocalRetentionMs, t.LocalRetentionBytes) {
@@ -175,7 +176,8 @@ func (x *tieredReplica) keepsTooMuch() string {
 	return ""
 }
 
-// leaderOwes describes a segment that the leader has to upload or to expire.
+// leaderOwes returns a failure message if the leader still has a segment to upload or to expire. Otherwise it
+// returns "".
 func (x *tieredReplica) leaderOwes() string {
 	t, m := x.topic.Tiering, x.remote
 	end, ageMs, rest := x.first()
@@ -222,8 +224,9 @@ func (x *tieredReplica) lastStable() int64 {
 	return x.log.LogEndOffset()
 }
 
-// checkIdle watches the object store for one sweep interval, in which only its leader should read an idle
-// partition's manifest, once (I40). It fails the run if a node reads one more than maxIdleReads times.
+// checkIdle watches the object store for one sweep interval. In that time, an idle partition's manifest should
+// be read only once, by the partition's leader (I40). The run fails if a node reads the same manifest more
+// than maxIdleReads times.
 func (w *tiers) checkIdle() {
 	r := w.r
 	sweepEvery := time.Duration(r.Config.Tiering.SweepIntervalMs) * time.Millisecond
@@ -247,7 +250,8 @@ func (w *tiers) checkIdle() {
 // an upload.
 const maxIdleReads = 7
 
-// checkOutage checks I39: while the store answers no request, a partition takes records at once and refuses no offset.
+// checkOutage checks I39: while the object store is unresponsive, a partition must accept records without
+// delay, and must not reject an offset as out of range.
 func (w *tiers) checkOutage() {
 	r := w.r
 	topic := &client.Topic{Name: "outage", Partitions: 1, Replication: int16(min(3, len(r.Servers)))}

@@ -16,8 +16,9 @@ import (
 	"seedlog/scenarios/internal/harness"
 )
 
-// tokens creates, renews and removes delegation tokens in half of the runs that have SASL, and logs in
-// with them. It checks that the session of a token ends, and cannot create tokens.
+// tokens creates, renews and removes delegation tokens in half of the runs that have SASL, and logs in with
+// them. It checks that a session authenticated with a token has a limited lifetime and cannot create more
+// tokens.
 type tokens struct {
 	r      *harness.Run
 	issued []*kmsg.CreateDelegationTokenResponse
@@ -58,7 +59,7 @@ func (w *tokens) manage(t *task.T, e *client.Env, addr string) {
 	}
 }
 
-// use logs in with a token, and asks for another.
+// use logs in with a token and tries to create another token, which the broker must refuse.
 func (w *tokens) use(t *task.T, e *client.Env, addr string) {
 	if len(w.issued) == 0 {
 		return

@@ -24,7 +24,7 @@ type transactions struct {
 	history transaction.History
 	// The partitions of a topic that keeps everything, of a compacted one and of __transaction_state.
 	logs, tables, states []txnclient.Partition
-	pipelines            []*txnclient.Producer // one of each transactional id
+	pipelines            []*txnclient.Producer // one producer per transactional id
 	// stuck is set if no transaction could commit after the faults were healed.
 	stuck bool
 	// pending is what the final reader was still waiting for when its time ran out.
@@ -55,7 +55,7 @@ func (w *transactions) Configure(r *harness.Run) {
 	if r.Settings["log.cleaner.backoff.ms"] == "" {
 		r.Set("log.cleaner.backoff.ms", w.draw(200, 3000))
 	}
-	if rng.IntN(3) == 0 { // so that a power loss takes nothing that was acknowledged
+	if rng.IntN(3) == 0 { // so that acknowledged records survive a power loss
 		r.Set("log.flush.interval.messages", "1")
 		r.Rec.OffsetsSynced = true
 	}
@@ -114,12 +114,12 @@ func (w *transactions) createTopic(r *harness.Run, name, policy string) (partiti
 		{"internal.segment.bytes", w.draw(512, 8192)},
 		{"min.cleanable.dirty.ratio", "0.1"}, {"message.timestamp.after.max.ms", strconv.FormatInt(1<<62, 10)},
 	}
-	if r.Cluster == nil { // a replica must not be away for longer than markers are kept
+	if r.Cluster == nil { // not in a cluster, where a replica that was down could miss an expired transaction marker
 		configs = append(configs, [2]string{"delete.retention.ms", w.draw(100, 100_000)})
 	}
 	if policy == "delete" && r.Tiers != nil {
 		configs = append(configs, r.TieredSettings()...)
-		if r.Cluster != nil && r.Settings["min.insync.replicas"] != "2" { // the run may lose data
+		if r.Cluster != nil && r.Settings["min.insync.replicas"] != "2" { // this run is allowed to lose data
 			configs = append(configs, [2]string{"unclean.leader.election.enable", "true"})
 		}
 	}

@@ -29,7 +29,7 @@ func (w *transactions) Check(r *harness.Run) {
 		c := txnclient.New(*e, &w.history)
 		defer c.Close()
 		last := *w.pipelines[0]
-		last.TxnID = "last" // a new id, so that it hides nothing that the others left open
+		last.TxnID = "last" // a new id, because reusing one would abort its open transaction and so hide it
 		w.stuck, w.pipelines = !last.CommitOne(t, c), append(w.pipelines, &last)
 		until := t.Now().Add(txnsEndWithin)
 		for w.pending = w.readFinal(t, r, c); w.pending != "" && t.Now() < until; w.pending = w.readFinal(t, r, c) {
@@ -82,7 +82,8 @@ partitions:
 	return ""
 }
 
-// hangs reports whether the record at an offset belongs to a transaction that a loss may have left open.
+// hangs reports whether the record at offset belongs to a transaction that a permitted loss of records
+// (checker.Loss) may have left open.
 func (w *transactions) hangs(r *harness.Run, p txnclient.Partition, offset int64) (hangs bool) {
 	longestReplica(r, p).Batches(func(b *logfile.Batch) {
 		if records, _ := b.Records(); b.Base == offset && len(records) > 0 {
@@ -132,7 +133,7 @@ func logOf(p txnclient.Partition, stored *store.Partition) transaction.Log {
 	return log
 }
 
-// longestReplica reads a partition from the disks.
+// longestReplica reads every replica of p directly from the nodes' disks, and returns the longest log.
 func longestReplica(r *harness.Run, p txnclient.Partition) *store.Partition {
 	longest := new(store.Partition)
 	for _, s := range r.Servers {

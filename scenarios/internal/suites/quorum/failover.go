@@ -10,7 +10,8 @@ import (
 	"seedlog/scenarios/internal/script"
 )
 
-// withDefaultTimeouts runs a script on three combined nodes with fast failover and Kafka's timeouts.
+// withDefaultTimeouts runs fn on three nodes that are both brokers and controllers, with fast failover enabled
+// and Kafka's default timeouts. It passes the active controller to fn.
 func withDefaultTimeouts(r *harness.Run, fn func(s *script.Script, active *harness.Server)) {
 	r.Set("fast.failover.enable", "true")
 	r.Set("broker.heartbeat.interval.ms", "2000")
@@ -50,8 +51,8 @@ func fastFailover(r *harness.Run) {
 	})
 }
 
-// flakyLink resets and refuses the connections between the active controller and another node 60
-// times. The quorum holds no election, and the broker is fenced once.
+// flakyLink breaks the link between the active controller and another node 60 times, by resetting and refusing
+// connections. The quorum must hold no election, and the other node's broker must be fenced only once.
 func flakyLink(r *harness.Run) {
 	withDefaultTimeouts(r, func(s *script.Script, active *harness.Server) {
 		s.Wait(time.Second)

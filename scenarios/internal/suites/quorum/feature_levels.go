@@ -19,7 +19,7 @@ import (
 )
 
 // finalize asks node 1 to set metadata.version to level, as a downgrade if the current level is higher. The
-// response must have the error want and a message that contains words.
+// response's error must equal want, and its message must contain the string in words.
 func finalize(s *script.Script, level int16, want *kerr.Error, words string) bool {
 	return s.ClientAt(1, "finalize", func(t *task.T, p *client.Plain) {
 		req := kmsg.NewPtrUpdateFeaturesRequest()
@@ -127,8 +127,8 @@ func raisedVersion(r *harness.Run) {
 	})
 }
 
-// traffic produces to a topic until end is called, which returns the log end offset. Writes may pause, because
-// brokers can be fenced while the quorum has no leader.
+// traffic produces to topic in the background until the caller calls the returned function. That function
+// returns the log end offset. Writes may pause, because brokers can be fenced while the quorum has no leader.
 func traffic(s *script.Script, topic *client.Topic, ids ...int32) (end func() int64) {
 	e, group := s.Env(20 * time.Second)
 	n, over, done := 0, false, false
@@ -197,7 +197,7 @@ func startRaise(s *script.Script, id int32) *script.PendingProduce {
 	return a
 }
 
-// awaitKRaftVersion waits until the nodes report a kraft.version in ApiVersions.
+// awaitKRaftVersion waits until each node in ids reports the wanted level of kraft.version in ApiVersions.
 func awaitKRaftVersion(s *script.Script, want int16, ids ...int32) {
 	for _, id := range ids {
 		level := int16(-1)
@@ -238,8 +238,8 @@ func unknownVoter(s *script.Script) {
 }
 
 // refusedLevel sends one UpdateFeatures request for kraft.version and metadata.version, which fails because a
-// voter's directory id is unknown. No record may be written, so the controller must not hold back later ISR
-// changes until partition leaders have read such a record.
+// voter's directory id is unknown. A successful update would make the controller delay ISR changes until the
+// partition leaders had read its record. The failed one must write no record and cause no such delay.
 func refusedLevel(r *harness.Run) {
 	script.Cluster(r, script.SixNodes(1), func(s *script.Script) {
 		topic := s.ReplicatedTopic("asks", []int32{4, 5, 6}, [2]string{"min.insync.replicas", "3"})
@@ -327,7 +327,7 @@ func raisedAndKilled(s *script.Script) {
 	raise(s, false, nil, "")
 }
 
-// otherServers returns the voter ids 1 to 3, without but.ID.
+// otherServers returns the voter ids 1 to 3, except the id of the given server.
 func otherServers(s *script.Script, but *harness.Server) (ids []int32) {
 	for id := int32(1); id <= 3; id++ {
 		if id != but.ID {

@@ -91,9 +91,9 @@ func lostResponse(s *script.Script, name string, moves bool) {
 	awaitDeleted(s, 5, name)
 }
 
-// restartBeforeResponse kills and restarts the controller after it has applied a forwarded request. Its
-// rejection of the retry does not show whether the request was applied, so the client must get an unknown
-// outcome.
+// restartBeforeResponse kills and restarts the controller after it has applied a forwarded request. The
+// restarted node rejects the broker's retry. That does not show whether the first attempt was applied, so the
+// client must get an error that leaves the outcome open.
 func restartBeforeResponse(s *script.Script, name string) {
 	c := s.Cluster.Controller()
 	if !s.Must(c != nil, checker.StepsSucceed, "there is no active controller") {
@@ -104,7 +104,7 @@ func restartBeforeResponse(s *script.Script, name string) {
 	a := startCreate(s, 4, name)
 	s.Wait(500 * time.Millisecond)
 	s.Must(!a.Done, checker.StepsSucceed, "the client got a response while it should still be waiting")
-	s.World.Net.ResetAll(s.Node(4).Name, c.Name) // or the response would arrive when the clog ends
+	s.World.Net.ResetAll(s.Node(4).Name, c.Name) // otherwise the delayed response would arrive once the link works again
 	s.Kill(c.ID)
 	s.World.Net.Heal(c.Name, s.Node(4).Name)
 	s.Start(c.ID)

@@ -119,8 +119,8 @@ func snapshotVoters(r *harness.Run) {
 	})
 }
 
-// anotherDirectory replaces a voter's disk (KIP-853). With its new directory id, the node counts for neither
-// elections nor commits until it is added in place of the old one.
+// anotherDirectory replaces a voter's disk (KIP-853). The node then has a new directory id, and must not count
+// toward elections or commits until the voter set lists that id in place of the old one.
 func anotherDirectory(r *harness.Run) {
 	sh := script.SixNodes(1)
 	sh.Dynamic = true
@@ -147,7 +147,7 @@ func anotherDirectory(r *harness.Run) {
 	})
 }
 
-// replaceDisk ends a node and starts it with a new disk.
+// replaceDisk crashes a node and restarts it with an empty disk.
 func replaceDisk(s *script.Script, id int32) {
 	n := s.Node(id)
 	n.Crash(false)
@@ -157,8 +157,8 @@ func replaceDisk(s *script.Script, id int32) {
 	s.Failed = s.Failed || !s.Cluster.Format(n) || !n.Start()
 }
 
-// reelect kills and restarts up to six quorum leaders, until old leads again. This tests that old does not use
-// the voter change that was truncated from its log.
+// reelect kills and restarts the quorum leader up to six times, until the given former leader is elected
+// again. This tests that it does not use the voter change that was truncated from its log.
 func reelect(s *script.Script, old *harness.Server) {
 	for range 6 {
 		c := s.AwaitController(func(c *harness.Server) bool { return true })
@@ -193,8 +193,8 @@ func removesItself(s *script.Script) {
 	s.CreateAnyTopic("seventeen", "eighteen", "nineteen", "twenty")
 }
 
-// joiningVoter checks that a node with a slow disk cannot become a voter until it has caught up. A majority
-// that needed it could not commit meanwhile.
+// joiningVoter checks that a node with a slow disk cannot become a voter until it has caught up. If it joined
+// earlier, commits would stall whenever it was needed for a majority.
 func joiningVoter(r *harness.Run) {
 	sh := script.SixNodes(1)
 	sh.Dynamic = true
@@ -225,8 +225,9 @@ func isMetadataSegment(path string) bool {
 	return strings.Contains(path, "/"+oracle.MetadataDir+"/") && strings.HasSuffix(path, ".log")
 }
 
-// removeVoter asks leader to remove voter id, with within as the request timeout. The request may fail if
-// leadership changes. A success is reported to s.Monitor, because the removal must then be durable.
+// removeVoter asks leader to remove the voter with the given id. The last argument is the request timeout. The
+// request can fail if leadership changes. A success is reported to s.Monitor, because the removal must then be
+// durable.
 func removeVoter(s *script.Script, leader *harness.Server, id int32, within time.Duration) {
 	e, group := s.Env(within)
 	done := false

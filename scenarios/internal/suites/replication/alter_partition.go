@@ -49,8 +49,8 @@ func fencedReplica(r *harness.Run) {
 	})
 }
 
-// staleReplica checks that the progress of a broker's previous incarnation does not let it join the ISR
-// (KIP-903).
+// staleReplica checks that a restarted broker cannot join the ISR on the basis of what it had fetched before
+// the restart (KIP-903).
 func staleReplica(r *harness.Run) {
 	r.Set("replica.lag.time.max.ms", "2000")
 	script.Cluster(r, script.SixNodes(1), func(s *script.Script) {
@@ -60,7 +60,7 @@ func staleReplica(r *harness.Run) {
 		old := s.BrokerEpochs(ids...)
 		s.Kill(6)
 		s.AwaitISR(topic, 2)
-		s.Disconnect(6, 4) // so that the leader does not add it before the script's proposal
+		s.Disconnect(6, 4) // keeps the leader from adding node 6 to the ISR before the script proposes that
 		s.Start(6)
 		s.Wait(2 * time.Second)
 		now := s.BrokerEpochs(ids...)

@@ -240,8 +240,8 @@ func expectSessionExpiry(s *script.Script, b *fakeBroker) {
 	s.Until("the broker is fenced", time.Second, fenced)
 }
 
-// nextController checks that a controller failover does not disturb the brokers, although the new controller
-// has had no heartbeat from them yet.
+// nextController checks that a controller failover leaves a partition's leader in place, although the new
+// controller has had no heartbeat from the brokers yet.
 func nextController(r *harness.Run) {
 	script.Cluster(r, script.SixNodes(1), func(s *script.Script) {
 		topic := s.ReplicatedTopic("steady", []int32{4, 5, 6})

@@ -17,7 +17,8 @@ import (
 // uncleanOff checks that, without unclean elections, a partition waits for the only complete replica.
 func uncleanOff(r *harness.Run) { unclean(r, "false") }
 
-// uncleanOn checks that an unclean election does not wait, and loses the records that only the old leader had.
+// uncleanOn checks that, with unclean elections, an out-of-sync replica takes over from a failed leader, and
+// the records that only the old leader had are lost.
 func uncleanOn(r *harness.Run) { unclean(r, "true") }
 
 func unclean(r *harness.Run, allowed string) {
@@ -72,7 +73,7 @@ func preferredLeader(r *harness.Run) {
 // controlledShutdown checks that leadership moves before the node stops, and the partition is
 // unavailable for a second at most.
 func controlledShutdown(r *harness.Run) {
-	r.Set("controller.quorum.fetch.timeout.ms", "10000") // applies only to a silent leader; a stopping one resigns
+	r.Set("controller.quorum.fetch.timeout.ms", "10000") // delays failover only if the quorum leader falls silent; one that shuts down resigns
 	script.Cluster(r, script.SixNodes(1), func(s *script.Script) {
 		topic := s.ReplicatedTopic("shutdown", []int32{4, 5, 6})
 		s.Produce(4, topic, -1, 10, nil)
@@ -150,8 +151,8 @@ func electedByHand(r *harness.Run) {
 	})
 }
 
-// elect sends ElectLeaders for partition 0 of topic, and expects the error want for that partition. kind is 0
-// for a preferred leader election and 1 for an unclean one.
+// elect sends ElectLeaders for partition 0 of topic. The partition's error in the response must equal want.
+// The kind argument is 0 for a preferred leader election and 1 for an unclean one.
 func elect(s *script.Script, topic *client.Topic, kind int8, want *kerr.Error) {
 	s.ClientAt(1, "elect", func(t *task.T, p *client.Plain) {
 		req := kmsg.NewPtrElectLeadersRequest()

@@ -74,8 +74,9 @@ func lastKnownLeader(r *harness.Run) {
 	})
 }
 
-// eligibleLeaders checks KIP-966. Replicas that leave an ISR below min.insync.replicas stay eligible, so no
-// committed record is lost when the last member loses its tail.
+// eligibleLeaders checks KIP-966. A replica stays eligible for leadership if its removal leaves the ISR
+// smaller than min.insync.replicas. So no committed record is lost when the last ISR member loses the tail of
+// its log.
 func eligibleLeaders(r *harness.Run) {
 	r.Set("replica.lag.time.max.ms", "1000")
 	script.Cluster(r, script.SixNodes(1), func(s *script.Script) {
@@ -133,7 +134,7 @@ func unreadSetting(r *harness.Run) {
 		s.Kill(old.ID)
 		s.Until("another controller", 30*time.Second, func() bool { c := s.Cluster.Controller(); return c != nil && c != old })
 		code := two()
-		for i := 0; i < 100 && code == kerr.NotController.Code; i++ { // elected, and not active yet
+		for i := 0; i < 100 && code == kerr.NotController.Code; i++ { // the new controller is elected but not active yet
 			s.Wait(10 * time.Millisecond)
 			code = two()
 		}

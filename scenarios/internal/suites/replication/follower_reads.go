@@ -12,8 +12,8 @@ import (
 	"seedlog/scenarios/internal/script"
 )
 
-// closestReplica checks KIP-392. The leader redirects a client to the replica in its rack, which serves
-// records up to its own high watermark.
+// closestReplica checks KIP-392. The leader redirects a client to the replica in the client's rack. That
+// replica serves records up to its own high watermark.
 func closestReplica(r *harness.Run) {
 	r.Set("replica.lag.time.max.ms", "6000")
 	r.Set("replica.selector.class", "org.apache.kafka.common.replica.RackAwareReplicaSelector")

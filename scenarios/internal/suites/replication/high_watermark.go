@@ -77,7 +77,8 @@ func startProduce(s *script.Script, id int32, topic *client.Topic) *script.Pendi
 	return a
 }
 
-// awaitProduce expects the response within a second.
+// awaitProduce checks that the pending request gets a response with the wanted error within a second. The last
+// argument names the event that should trigger the response, for the failure message.
 func awaitProduce(s *script.Script, a *script.PendingProduce, want *kerr.Error, after string) {
 	s.World.Run(func() bool { return a.Done || s.Aborted() }, time.Second)
 	_ = s.Must(a.Done, checker.TimelyResponses, "no Produce response a second after %s", after) && s.NoError(a.Err, "produce") && s.ExpectCode(a.Code, want, "produce")

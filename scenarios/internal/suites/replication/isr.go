@@ -74,8 +74,8 @@ func oldIncarnation(r *harness.Run) {
 	})
 }
 
-// unheardController drops the response to an ISR expansion. The leader must wait for the proposed member until
-// the metadata shows the outcome.
+// unheardController drops the controller's response to a request that adds a replica to the ISR. Until the
+// metadata shows the outcome, the leader must not commit records that this replica lacks.
 func unheardController(r *harness.Run) {
 	r.Set("broker.session.timeout.ms", "60000")
 	r.Set("replica.lag.time.max.ms", "3000")
@@ -87,7 +87,7 @@ func unheardController(r *harness.Run) {
 		s.AwaitISR(topic, 1) // this proposal opens the connection to the controller
 		s.Produce(4, topic, -1, 9, nil)
 		reconnect(s, 5, 4)
-		// Stop when node 5 has caught up, just before the leader proposes it.
+		// Run until node 5 has caught up, which is just before the leader proposes to add it to the ISR.
 		s.World.Run(func() bool { return s.Aborted() || s.LogEnds(topic)[5] == 20 }, 20*time.Second)
 		for id := int32(1); id <= 3; id++ {
 			s.World.Net.Partition(s.Node(id).Name, s.Node(4).Name) // drop only the controllers' responses
@@ -100,8 +100,8 @@ func unheardController(r *harness.Run) {
 	})
 }
 
-// deafController drops a request to shrink the ISR. The controller could still elect that follower, so the
-// leader must keep waiting for it, and must retry the request.
+// deafController drops a request to remove a follower from the ISR. The controller could still elect that
+// follower, so the leader must not commit records without it, and must retry the request.
 func deafController(r *harness.Run) {
 	r.Set("broker.session.timeout.ms", "60000")
 	r.Set("replica.lag.time.max.ms", "2000")
@@ -181,8 +181,8 @@ func behindTheEpoch(r *harness.Run) {
 	})
 }
 
-// expectLatestOffset checks that ListOffsets at a new leader never returns less than 20, its predecessor's
-// high watermark (KIP-207).
+// expectLatestOffset checks that ListOffsets at the new leader, node 5, never returns less than 20, which was
+// the previous leader's high watermark (KIP-207).
 func expectLatestOffset(s *script.Script, topic *client.Topic) {
 	s.ClientAt(5, "ListOffsets", func(t *task.T, p *client.Plain) {
 		var got kmsg.ListOffsetsResponseTopicPartition
@@ -233,7 +233,7 @@ func patientLeader(r *harness.Run) {
 // has caught up.
 func slowFollower(r *harness.Run) {
 	r.Set("replica.lag.time.max.ms", "2000")
-	r.Set("replica.fetch.max.bytes", "1") // a batch for each request
+	r.Set("replica.fetch.max.bytes", "1") // each Fetch returns only one batch
 	script.Cluster(r, script.SixNodes(1), func(s *script.Script) {
 		topic := s.ReplicatedTopic("slow", []int32{4, 5})
 		s.Produce(4, topic, -1, 10, nil)

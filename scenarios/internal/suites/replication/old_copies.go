@@ -8,8 +8,8 @@ import (
 	"seedlog/scenarios/internal/script"
 )
 
-// In oldCopyOfLastReplica, the last replica in sync returns first, with an old copy of its disk. The copy was
-// taken while the node was stopped or while it ran.
+// In oldCopyOfLastReplica, all replicas go down. The last ISR member restarts first, from an old copy of its
+// disk. The seed decides whether the copy is taken while the node is stopped or running.
 func oldCopyOfLastReplica(r *harness.Run) {
 	script.Cluster(r, script.SixNodes(1), func(s *script.Script) {
 		topic, n := s.ReplicatedTopic("orders", []int32{4, 5, 6}), s.Node(4)

@@ -35,13 +35,14 @@ func withDefaultTimeouts(r *harness.Run, sh harness.Shape, fn func(s *script.Scr
 	script.Cluster(r, sh, fn)
 }
 
-// partialFailure is a scenario in which one of the brokers fails in part for a minute.
+// partialFailure is a scenario in which one broker, the victim, has a [partial.Failure] for a minute.
 type partialFailure struct {
 	failure partial.Failure
 	nodes   int
 	// controller means that the victim is the active controller.
 	controller bool
-	// keepsLead and withdraws are whether the victim should keep its leadership and fail its readiness check.
+	// keepsLead is whether the victim should remain the partition leader. withdraws is whether it should fail its
+	// readiness check.
 	keepsLead, withdraws bool
 }
 
@@ -129,8 +130,8 @@ func asksTwice(s *script.Script, id int32, clientID string) (answered bool) {
 	return answered
 }
 
-// unreportedDirFailure fails a log directory of two brokers. The one that reaches no controller exits after
-// log.dir.failure.timeout.ms.
+// unreportedDirFailure fails one log directory on each of two brokers. One broker cannot reach a controller to
+// report the failure, and must exit after log.dir.failure.timeout.ms.
 func unreportedDirFailure(r *harness.Run) {
 	r.Set("log.dirs", strings.Join(script.TwoDirs, ","))
 	r.Set("log.dir.failure.timeout.ms", "8000")

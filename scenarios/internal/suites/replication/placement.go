@@ -38,7 +38,7 @@ func grownTopic(r *harness.Run) {
 	})
 }
 
-// moveBoth moves the first two partitions of a topic by one request, as an operator's plan does.
+// moveBoth reassigns the first two partitions of topic to the replicas in target, with a single request.
 func moveBoth(s *script.Script, topic *client.Topic, target []int32) {
 	s.ClientAt(4, "move two", func(t *task.T, p *client.Plain) {
 		req := kmsg.NewPtrAlterPartitionAssignmentsRequest()

@@ -25,8 +25,8 @@ func newSequencer(s *script.Script, replicas ...int32) sequencer {
 	return sequencer{s, s.ReplicatedTopic("t", replicas, [2]string{"internal.segment.bytes", "1200"}, [2]string{"retention.ms", "-1"})}
 }
 
-// send produces the batch with the given sequence number to node, and expects the error want. If want is nil,
-// the batch's offset must equal its sequence number.
+// send produces the batch with the given sequence number to node. The response's error must equal want. If
+// want is nil, the batch's offset must equal its sequence number.
 func (s sequencer) send(node int32, acks int16, sequence int32, want *kerr.Error) {
 	s.ClientAt(node, "produce", func(t *task.T, p *client.Plain) {
 		record := client.Record{Timestamp: 1000, Key: []byte{byte(sequence)}, Value: bytes.Repeat([]byte{byte(sequence)}, 299)}
@@ -73,7 +73,8 @@ func (s sequencer) deleteEight(node int32) {
 	})
 }
 
-// restartWithout removes the partition's files that have the suffix while the node is stopped.
+// restartWithout stops node, removes the partition's files whose names end in suffix, and starts the node
+// again.
 func (s sequencer) restartWithout(node int32, suffix string) {
 	s.Stop(node)
 	dir, _, _ := script.LocateReplica(s.Node(node), "t-0")

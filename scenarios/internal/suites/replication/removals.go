@@ -84,7 +84,8 @@ func expectStart(s *script.Script, id int32, topic *client.Topic, start int64) {
 	})
 }
 
-// In missedTombstone, a follower returns with a copy of its disk from before a tombstone that has expired since.
+// In missedTombstone, a follower restarts from a copy of its disk that was taken before a tombstone was
+// written. The tombstone has since expired on the leader.
 func missedTombstone(r *harness.Run) {
 	withDeletedKey(r, func(s *script.Script, topic *client.Topic, deleteKey func()) {
 		s.Stop(5)
@@ -146,7 +147,8 @@ func withDeletedKey(r *harness.Run, fault func(s *script.Script, topic *client.T
 	})
 }
 
-// copyDisk returns a function that takes a stopped node's disk back to its present state.
+// copyDisk backs up the disk of n. It returns a function that restores the backup, to be called while n is
+// stopped.
 func copyDisk(s *script.Script, n *harness.Server) (restore func()) {
 	backup := n.Disk.Backup("")
 	return func() {
@@ -175,7 +177,8 @@ func readKeys(s *script.Script, id int32, topic *client.Topic, end int64) (keys 
 	return keys
 }
 
-// In writesDuringMove, a partition with one replica and min.insync.replicas=2 gets two more, of which one is down.
+// In writesDuringMove, a client produces to a partition with min.insync.replicas=2 while it is reassigned from
+// one replica to three. One of the added replicas is down.
 func writesDuringMove(r *harness.Run) {
 	script.Cluster(r, script.SixNodes(1), func(s *script.Script) {
 		topic := s.ReplicatedTopic("orders", []int32{4}, [2]string{"min.insync.replicas", "2"})

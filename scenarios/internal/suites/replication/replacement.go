@@ -35,8 +35,9 @@ func deletedLastReplica(r *harness.Run) {
 	})
 }
 
-// In replacedMetadataDisk, a broker's first directory, which has the metadata log, is replaced. The
-// broker first gets the leader's snapshot, which is older than some logs in its second directory.
+// In replacedMetadataDisk, a broker's first log directory, which holds the metadata log, is replaced. The
+// first metadata that the broker gets is the quorum leader's snapshot, which predates the creation of some
+// partitions in the broker's second directory.
 func replacedMetadataDisk(r *harness.Run) {
 	r.Set("log.dirs", "/data,/more")
 	r.Set("metadata.log.max.record.bytes.between.snapshots", "1500")

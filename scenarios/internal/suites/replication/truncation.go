@@ -98,8 +98,8 @@ func twoFailovers(r *harness.Run) {
 	})
 }
 
-// demotedWhileWriting demotes a leader during a slow write. It must start to fetch only from the log end after
-// that write.
+// demotedWhileWriting demotes a leader during a slow write. As a follower, it must wait for that write to
+// finish, and then fetch from the resulting log end offset.
 func demotedWhileWriting(r *harness.Run) {
 	script.Cluster(r, script.SixNodes(1), func(s *script.Script) {
 		topic := s.ReplicatedTopic("demoted", []int32{4, 5, 6})
@@ -259,8 +259,9 @@ func fastFailovers(r *harness.Run) {
 	})
 }
 
-// fencedReaders checks a consumer's leader epoch (KIP-320). An older epoch is fenced, and a newer one is
-// unknown to a stale leader. A consumer that has read truncated records learns where the logs diverge.
+// fencedReaders checks the leader epoch in a consumer's Fetch (KIP-320). An epoch older than the broker's gets
+// FENCED_LEADER_EPOCH, and a newer one gets UNKNOWN_LEADER_EPOCH. A consumer that has read records that were
+// later truncated learns where the logs diverge.
 func fencedReaders(r *harness.Run) {
 	r.Set("replica.lag.time.max.ms", "60000")
 	script.Cluster(r, script.SixNodes(1), func(s *script.Script) {

@@ -23,7 +23,7 @@ func otherDir(dir string) string {
 	return script.TwoDirs[0]
 }
 
-// moveReplica asks a broker to have its replica of partition 0 moved.
+// moveReplica asks a broker to move its replica of partition 0 to the given log directory.
 func moveReplica(s *script.Script, t *task.T, p *client.Plain, topic *client.Topic, to string) {
 	req := kmsg.NewPtrAlterReplicaLogDirsRequest()
 	req.Version = 2
@@ -89,8 +89,8 @@ func movedReplica(r *harness.Run) {
 	})
 }
 
-// leftoverFolder fails the removal of a moved replica's old folder, writes on, and restarts the broker
-// without the new directory.
+// leftoverFolder moves a replica to another log directory, and makes the removal of its old folder fail. It
+// then produces more records, and restarts the broker without the new directory.
 func leftoverFolder(r *harness.Run) {
 	r.Set("log.dirs", strings.Join(script.ThreeDirs, ","))
 	script.Single(r, func(s *script.Script) {
@@ -226,7 +226,7 @@ func unfinishedMove(r *harness.Run) {
 func sentOn(r *harness.Run) {
 	r.Set("log.dirs", strings.Join(script.ThreeDirs, ","))
 	r.Set("replica.fetch.max.bytes", "1")
-	r.Set("replica.alter.log.dirs.io.max.bytes.per.second", "200") // the copy takes seconds longer than the first burst
+	r.Set("replica.alter.log.dirs.io.max.bytes.per.second", "200") // the copy takes several seconds, despite the throttle's initial burst
 	script.Single(r, func(s *script.Script) {
 		topic, b := s.Topic("t", 1), s.ServerOn(s.Broker)
 		s.Fill(topic, 12)

@@ -177,8 +177,9 @@ func failedCreation(r *harness.Run) {
 	})
 }
 
-// absentDirectory starts a broker with an unreadable directory. Missing logs may be in there, so they must not
-// be recreated elsewhere. All must return with the directory.
+// absentDirectory starts a broker with an unreadable log directory. The logs that the broker cannot find might
+// be in that directory, so it must not recreate them elsewhere. It must serve them all once the directory is
+// readable again.
 func absentDirectory(r *harness.Run) {
 	r.Set("log.dirs", "/data,/more")
 	script.Single(r, func(s *script.Script) {
@@ -264,7 +265,7 @@ func diskFull(r *harness.Run) {
 		})
 		s.Wait(5 * time.Second)
 		s.Must(d.Used() < used-900_000, checker.DiskFailureSurvived, "deleting a topic of a megabyte freed too little: disk use went from %d to %d bytes", used, d.Used())
-		// With room again a restart brings everything back.
+		// Once the disk has free space again, the broker must restart and accept writes.
 		d.SetCapacity(harness.DiskBytes)
 		if s.CrashAndRestart(false) {
 			s.Fill(s.Topic("small", 1), 2)
@@ -272,7 +273,7 @@ func diskFull(r *harness.Run) {
 	})
 }
 
-// metadataLost fails a write of the metadata log.
+// metadataLost makes an fsync of the metadata log fail.
 func metadataLost(r *harness.Run) {
 	script.Single(r, func(s *script.Script) {
 		s.Topic("t", 1)

@@ -129,7 +129,8 @@ func leadAndStage(t *task.T, log *storage.Log, epoch, from, to int32) error {
 	return err
 }
 
-// stageAndStop syncs four records of two epochs, and stops with a fifth staged.
+// stageAndStop writes and syncs four records across two leader epochs. It then stops while a fifth record is
+// staged (buffered but not yet written).
 func (x *processes) stageAndStop(t *task.T, env storage.Env, writeFails bool) error {
 	dir, err := storage.OpenDir(t, env, x.root, storage.DirConfig{})
 	if err != nil {

@@ -18,8 +18,8 @@ type epochStart struct {
 	start int64
 }
 
-// leaderEpochs moves the log start to, below and above the start of a leader epoch. Each time, the broker's
-// epoch lookups must match the batches.
+// leaderEpochs advances the log start offset several times, so that it lands at or near the first offset of a
+// leader epoch. Each time, the broker's epoch lookups must match the epochs in the batches.
 func leaderEpochs(r *harness.Run) {
 	rng := r.Rand("epochs")
 	script.Single(r, func(s *script.Script) {
@@ -184,7 +184,7 @@ func lookUpByTime(r *harness.Run) {
 					return
 				}
 			}
-			// Repeat the largest timestamp, also in later segments. Its first occurrence counts.
+			// Repeat the largest timestamp, also in later segments. ListOffsets must return its first occurrence.
 			for range 30 {
 				stamps = append(stamps, slices.Max(stamps))
 				a, err := p.Produce(t, topic, 0, 9, -1, client.Encode(script.NoProducer, []client.Record{{Timestamp: stamps[len(stamps)-1], Value: make([]byte, 50)}}))

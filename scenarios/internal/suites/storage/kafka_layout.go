@@ -47,7 +47,7 @@ func referenceExperiment(r *harness.Run) {
 
 var referenceSegments = []int64{0, 4672, 9344, 14016, 18688}
 
-// referenceFiles compares the partition directory with what was measured.
+// referenceFiles compares the files in the partition directory with those that Kafka wrote for the same input.
 func referenceFiles(s *script.Script, stopped bool) {
 	const dir = "/data/order-demo-0/"
 	size := func(name string, want int64) {

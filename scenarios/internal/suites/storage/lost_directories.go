@@ -12,9 +12,10 @@ import (
 	"seedlog/sim/simdisk"
 )
 
-// lostDirectory fails a follower's directory while the Fetch for another of its logs waits at the leader. That
-// replica must leave the ISR, and the caught-up Fetch must not bring it back. It catches up when the broker
-// restarts with the directory.
+// lostDirectory fails a follower's log directory that holds a busy and an idle replica, while the idle
+// replica's Fetch is waiting at its leader. The idle replica must leave the ISR. The waiting Fetch must not
+// bring it back, although its offset is the log end. The replica catches up when the broker restarts with the
+// directory.
 func lostDirectory(r *harness.Run) {
 	r.Set("log.dirs", strings.Join(script.TwoDirs, ","))
 	script.Cluster(r, script.SixNodes(1), func(s *script.Script) {

@@ -63,8 +63,8 @@ func sealedSegments(r *harness.Run) {
 	})
 }
 
-// tornTail cuts the power when half of the records are synced, with random outcomes for the rest. It checks
-// the offsets, and oracle.Recovery compares the bytes (I16).
+// tornTail cuts the power when one topic is synced and another is not, so that random parts of the unsynced
+// data survive. It checks the offsets after the restart, and oracle.Recovery compares the bytes (I16).
 func tornTail(r *harness.Run) {
 	rng := r.Rand("torn")
 	script.Single(r, func(s *script.Script) {
@@ -86,7 +86,7 @@ func tornTail(r *harness.Run) {
 	})
 }
 
-// In corruption, bytes below the recovery point are damaged while the node is down.
+// corruption damages bytes below a log's recovery point while the node is down.
 func corruption(r *harness.Run) {
 	r.Set("log.flush.offset.checkpoint.interval.ms", "100")
 	rng := r.Rand("damage")
@@ -95,7 +95,7 @@ func corruption(r *harness.Run) {
 		other := s.Topic("other", 1)
 		s.Fill(topic, 20)
 		s.Fill(other, 3)
-		s.Wait(time.Second) // the recovery point is written
+		s.Wait(time.Second) // let the broker checkpoint the recovery point
 		s.CrashBroker(false)
 		const log = "/data/t-0/00000000000000000000.log"
 		size, _ := s.Broker.Disk.Size(log)

@@ -14,7 +14,7 @@ import (
 	"seedlog/scenarios/internal/script"
 )
 
-// produceAged produces one record with the key "k" whose timestamp is age old.
+// produceAged produces one record with the key "k" and the timestamp (now - age).
 func produceAged(s *script.Script, topic *client.Topic, age time.Duration, want *kerr.Error) {
 	s.Client("produce", func(t *task.T, p *client.Plain) {
 		r := client.Record{Timestamp: t.UnixMilli() - age.Milliseconds(), Key: []byte("k"), Value: make([]byte, 600)}
@@ -24,7 +24,7 @@ func produceAged(s *script.Script, topic *client.Topic, age time.Duration, want 
 	})
 }
 
-// expectRetained expects that the log spans between least and most offsets.
+// expectRetained checks that the log end offset minus the log start offset is in the range [least, most].
 func expectRetained(s *script.Script, when string, topic *client.Topic, least, most int64) {
 	s.Client("bounds", func(t *task.T, p *client.Plain) {
 		start, end, err := client.Bounds(t, p.Env, p.Conn, topic, 0)
@@ -33,7 +33,7 @@ func expectRetained(s *script.Script, when string, topic *client.Topic, least, m
 	})
 }
 
-// bytesOnDisk is the size of a topic's files with the suffix.
+// bytesOnDisk returns the total size of the files of partition 0 whose names end in suffix.
 func bytesOnDisk(s *script.Script, topic *client.Topic, suffix string) (n int64) {
 	for _, in := range s.Broker.Disk.List("/data/" + topic.Name + "-0") {
 		if strings.HasSuffix(in.Name, suffix) {
@@ -79,8 +79,9 @@ func retentionByTime(r *harness.Run) {
 	})
 }
 
-// retentionDefaults checks Kafka's defaults: 7 days, a check after 30 s and then every 5 minutes,
-// and unlinking after one more minute.
+// retentionDefaults checks that retention has Kafka's defaults. Records are kept for 7 days. The first
+// retention check runs after 30 s, and later ones every 5 minutes. A deleted segment's files are removed after
+// one more minute.
 func retentionDefaults(r *harness.Run) {
 	const day = 24 * time.Hour
 	script.Single(r, func(s *script.Script) {
@@ -110,8 +111,8 @@ func retentionDefaults(r *harness.Run) {
 	})
 }
 
-// cleanerScheduling checks that the throttle holds and can be lifted, and that a log which cannot
-// be compacted does not stop the others.
+// cleanerScheduling checks that the log cleaner obeys its I/O throttle until the throttle is lifted, and that
+// a log which cannot be compacted does not block the compaction of other logs.
 func cleanerScheduling(r *harness.Run) {
 	r.Set("log.cleaner.io.max.bytes.per.second", "100")
 	script.Single(r, func(s *script.Script) {

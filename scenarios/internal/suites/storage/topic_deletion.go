@@ -25,8 +25,8 @@ import (
 // recreationCycles is how often one run creates and deletes a topic.
 const recreationCycles = 200
 
-// recreation repeatedly creates, writes and deletes topics with a few names, while nodes crash and restart. In
-// the end, only existing replicas may have directories or open files.
+// recreation repeatedly creates, writes and deletes topics that reuse a few names, while nodes crash and
+// restart. At the end, no directory or open file of a deleted replica must be left.
 func recreation(r *harness.Run) {
 	rng := r.Rand("recreation")
 	r.Set("log.segment.delete.delay.ms", strconv.FormatInt(harness.LogUniform[int64](rng, 1, 3000), 10))
@@ -69,7 +69,7 @@ func (x *recreating) strike() {
 	}
 }
 
-// cycles creates and deletes topics, and leaves some of them at random.
+// cycles repeatedly creates, writes and deletes topics. It skips some of the deletions at random.
 func (x *recreating) cycles(t *task.T, e *client.Env) {
 	for i := range recreationCycles {
 		topic := &client.Topic{Name: x.names[x.rng.IntN(len(x.names))], Partitions: 1 + x.rng.Int32N(3), Replication: 3}
@@ -84,7 +84,7 @@ func (x *recreating) cycles(t *task.T, e *client.Env) {
 	}
 }
 
-// retry repeats ask on new connections until it returns true.
+// retry calls the given function, each time with a new connection, until it returns true.
 func (x *recreating) retry(t *task.T, e *client.Env, topic *client.Topic, ask func(*task.T, *client.Plain, *client.Topic) bool) {
 	for done := false; !done && !t.Stopping(); {
 		p := client.Open(t, e)

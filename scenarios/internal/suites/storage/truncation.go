@@ -55,8 +55,9 @@ func cutMark(r *harness.Run) {
 	})
 }
 
-// markedLog calls lose, which leaves a replica's stored high watermark above its log end. That replica then
-// leads and appends unreplicated records. After a restart it must not serve them.
+// markedLog calls the function lose, which must make a replica lose records, so that its checkpointed high
+// watermark is above its log end. That replica then leads and appends unreplicated records. After a restart it
+// must not serve them.
 func markedLog(r *harness.Run, lose func(s *script.Script, topic *client.Topic) (leader, follower int32)) {
 	r.Set("replica.lag.time.max.ms", "60000")
 	r.Set("replica.high.watermark.checkpoint.interval.ms", "20000")
@@ -78,7 +79,8 @@ func markedLog(r *harness.Run, lose func(s *script.Script, topic *client.Topic) 
 	})
 }
 
-// followerLog appends batches to a log as a follower does, with their offsets set and some repeated.
+// followerLog appends batches to a log as a follower does: the batches already have their offsets, and some
+// arrive more than once.
 func followerLog(r *harness.Run) {
 	rng := r.Rand("follower")
 	r.AddBroker(simdisk.Config{}, sched.ClockParams{}) // only its disk is used
@@ -179,7 +181,7 @@ func rollAtThePoint(t *task.T, env storage.Env, root string) error {
 	return errors.Join(err, log.TruncateTo(t, log.SyncedEnd()), log.Roll(t))
 }
 
-// feed appends batches of two records as a leader sends them.
+// feed calls log.AppendFollower with n batches of two records, whose offsets and leader epoch are already set.
 func feed(log *storage.Log, t *task.T, n int) (err error) {
 	for i := 0; i < n && err == nil; i++ {
 		next := log.LogEndOffset()
@@ -191,8 +193,9 @@ func feed(log *storage.Log, t *task.T, n int) (err error) {
 	return err
 }
 
-// unfinishedTruncation crashes during a full truncation, as of a follower that is behind its leader's log
-// start. The remaining files must not count as damage.
+// unfinishedTruncation kills a process during Log.TruncateFullyAt, which a follower calls when it has fallen
+// behind its leader's log start offset. Recovery must then load the remaining files without reporting the log
+// as damaged.
 func unfinishedTruncation(r *harness.Run) {
 	rng := r.Rand("unfinished")
 	r.AddBroker(simdisk.Config{}, sched.ClockParams{}) // only its disk is used
@@ -222,7 +225,7 @@ type processes struct {
 	root string
 }
 
-// run runs fn in a new process, and kills that when fn returns or the time is up.
+// run runs fn in a new process. It kills the process when fn returns or the given duration has passed.
 func (x *processes) run(within time.Duration, fn func(t *task.T, env storage.Env) error) {
 	disk := x.Broker.Disk
 	rt := x.World.Sched.NewRuntime(x.root, sched.ClockParams{})
@@ -278,7 +281,7 @@ func (x *processes) load(t *task.T, env storage.Env) (*storage.Log, error) {
 	return logs[0], nil
 }
 
-// filesOf are the files of a log's directory.
+// filesOf returns the names and contents of the files in the directory at path.
 func filesOf(disk *simdisk.Disk, path string) (files []store.File) {
 	for _, info := range disk.List(path) {
 		if b, ok := disk.ReadFile(path + "/" + info.Name); ok {
