@@ -14,7 +14,8 @@ import (
 	"seedlog/sim/simnet"
 )
 
-// Machine is a disk, a clock and a name, and at most one running incarnation.
+// Machine is a simulated host with a name, a disk and a clock. It runs at most one process (an [Incarnation])
+// at a time.
 type Machine struct {
 	Name string
 	Disk *simdisk.Disk
@@ -142,7 +143,7 @@ func (i *Incarnation) OpenFiles() []string { return i.mount.OpenFiles() }
 // OpenNow lists the process's open files by their current paths.
 func (i *Incarnation) OpenNow() []string { return i.mount.OpenNow() }
 
-// Kill ends the process as kill -9 does: what it wrote stays.
+// Kill ends the process as kill -9 does. Its writes survive, even if they were not synced.
 func (m *Machine) Kill() { m.end(false) }
 
 // PowerLoss ends the process and loses a random part of the unsynced data.
@@ -177,7 +178,7 @@ func (m *Machine) Stop() {
 // Stopping reports whether the process was asked to stop and has not ended.
 func (m *Machine) Stopping() bool { return m.Up() && m.inc.stopping }
 
-// Connections is how many connections the process has, or has still to accept.
+// Connections returns the number of the process's connections, including those that it has not accepted yet.
 func (m *Machine) Connections() int {
 	if m.inc == nil {
 		return 0
@@ -230,7 +231,7 @@ func (m *Machine) Resume() {
 	}
 }
 
-// Jump moves the machine's wall clock by milliseconds.
+// Jump moves the machine's wall clock forward by ms milliseconds, or back if ms is negative.
 func (m *Machine) Jump(ms int64) {
 	m.jumped += max(ms, -ms)
 	m.peakMs = m.LatestUnixMilli()
@@ -255,7 +256,8 @@ func (m *Machine) LatestUnixMilli() int64 { return max(m.peakMs, m.UnixMilli()) 
 // JumpedMs returns the sum of the absolute sizes of all wall clock jumps.
 func (m *Machine) JumpedMs() int64 { return m.jumped }
 
-// Audit evaluates the node's assertions about its idle state, if it serves and is idle.
+// Audit runs the assertions that the node has registered for when it is idle. It does nothing unless the node
+// is serving and idle.
 func (m *Machine) Audit() {
 	if m.Ready() && !m.inc.stopping && !m.inc.mount.Busy() {
 		m.inc.rt.AuditIfIdle()

@@ -5,8 +5,8 @@ import (
 	"seedlog/disk"
 )
 
-// StartTool runs a program on the machine's disk, as an operator does while the node is stopped. done
-// is called when the program has returned or was killed with the returned function.
+// StartTool runs a program on the machine's disk, as an operator does while the node is stopped. It returns a
+// function that kills the program. The done callback is called when the program returns or is killed.
 func (m *Machine) StartTool(name string, run func(t *task.T, d disk.Disk), done func()) (kill func()) {
 	w := m.world
 	rt := w.Sched.NewRuntime(m.Name, m.clock)

@@ -31,7 +31,7 @@ type World struct {
 	fields   event.Fields
 }
 
-// New returns an empty world. log may be set to keep or to write events.
+// New returns an empty world that records its trace in log. If log is nil, the trace is only hashed.
 func New(seed uint64, sc sched.Config, nc simnet.Config, log *trace.Log) *World {
 	if log == nil {
 		log = new(trace.Log)
@@ -61,7 +61,7 @@ func (w *World) Run(until func() bool, limit time.Duration) bool {
 // Failure returns the failure that ended the run, such as a panic or deadlock, or nil.
 func (w *World) Failure() *sched.Failure { return w.Sched.Failure() }
 
-// Client returns a group for a client's tasks and its network, on a machine of its own.
+// Client creates a new machine for a client, and returns its task group and its network interface.
 func (w *World) Client(name string) (*task.Group, *simnet.Iface) {
 	w.clients++
 	rt := w.Sched.NewRuntime(name, sched.ClockParams{})
@@ -89,7 +89,7 @@ func (w *World) Phase(name string) { w.Trace.AddString(trace.PhaseStart, 0, name
 // Machines lists the machines in the order they were added.
 func (w *World) Machines() []*Machine { return w.machines }
 
-// sink turns a node's events into trace and probes.
+// sink adds a node's events to the trace and counts them as probes.
 type sink struct {
 	m    *Machine
 	dead func() bool

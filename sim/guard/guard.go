@@ -13,11 +13,11 @@ type Kind string
 // The kinds of sites. A site of any kind but Plain is called a guard.
 const (
 	Plain Kind = ""
-	// Error handles an error or an error code.
+	// Error is a branch that handles an error or an error code.
 	Error Kind = "error"
-	// Fence stops work because of an epoch, a generation or the like.
+	// Fence is a branch that stops work because an epoch, generation or similar number does not match.
 	Fence Kind = "fence"
-	// Rejection creates a new error.
+	// Rejection is a branch that creates a new error.
 	Rejection Kind = "rejection"
 )
 
@@ -73,9 +73,9 @@ func Register(c []Counter, s []Site) {
 // Sites lists all sites. It is empty unless the executable is instrumented.
 func Sites() []Site { return sites }
 
-// Record calls run and returns the outcomes that occur meanwhile. The callback where supplies the time and
-// node of each. If it returns ok == false the outcome is ignored, because clients and checkers also call some
-// of the broker's packages.
+// Record calls run and returns the outcomes that occur meanwhile. The first argument is a callback that
+// supplies the time and node of each outcome. It returns ok == false to have an outcome ignored, because
+// clients and checkers also call some of the broker's packages.
 func Record(where func() (at time.Duration, node string, ok bool), run func()) Hits {
 	for _, file := range counters {
 		for i := range file {
@@ -88,7 +88,7 @@ func Record(where func() (at time.Duration, node string, ok bool), run func()) H
 	return hits
 }
 
-// If records whether the site's branch is taken, and returns that.
+// The If method records whether the site's branch is taken, and returns its argument.
 func (c *Counter) If(taken bool) bool {
 	if taken && !c.taken || !taken && !c.passed {
 		c.first(taken)

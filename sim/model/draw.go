@@ -19,7 +19,7 @@ func Range[N ~int | ~int8 | ~int16 | ~int32 | ~int64](t *T, label string, lo, hi
 	return n
 }
 
-// OneIn draws true once in n times.
+// OneIn returns true with probability 1/n.
 func (t *T) OneIn(n int, label string) bool {
 	hit := t.Rand.IntN(n) == 0
 	if hit {
@@ -28,7 +28,7 @@ func (t *T) OneIn(n int, label string) bool {
 	return hit
 }
 
-// Pick returns a random element of from. The step's description shows the element if it is a string or a
+// Pick returns a random element of the slice. The step's description shows the element if it is a string or a
 // signed integer, and otherwise its index.
 func Pick[V any](t *T, label string, from []V) V {
 	i := t.Rand.IntN(len(from))
@@ -41,7 +41,7 @@ func Pick[V any](t *T, label string, from []V) V {
 	return from[i]
 }
 
-// Subset draws lo to hi distinct numbers of a list, in random order.
+// Subset returns a random subset of the given numbers, in random order. Its size is in the range [lo, hi].
 func Subset(t *T, label string, lo, hi int, from ...int32) []int32 {
 	list := slices.Clone(from)
 	t.Rand.Shuffle(len(list), func(i, j int) { list[i], list[j] = list[j], list[i] })
@@ -52,7 +52,7 @@ func Subset(t *T, label string, lo, hi int, from ...int32) []int32 {
 
 // Action is one kind of step.
 type Action struct {
-	// Weight is its usual frequency, relative to the other actions.
+	// Weight is the action's usual frequency, relative to the other actions.
 	Weight int
 	Do     func()
 }

@@ -19,7 +19,7 @@ type Model struct {
 	Name, Doc string
 	// Run plays one case from an empty state. All its randomness must come from the T.
 	Run func(*T)
-	// Cases is the number of cases in one seed. A seed should cost 10 to 50 ms.
+	// Cases is the number of times that Run is called per seed. Choose it so that a seed takes 10 to 50 ms.
 	Cases int
 	// Probes names situations that the model must reach. [Model.Verify] requires that some seed reports each of
 	// them with [T.Reach].
@@ -93,7 +93,7 @@ type T struct {
 	// Rand is for choices that need not be printed.
 	Rand *rand.Rand
 
-	steps  []byte // each begins with a newline
+	steps  []byte // the step descriptions so far, each preceded by a newline
 	probes map[string]int64
 }
 

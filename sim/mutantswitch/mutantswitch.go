@@ -10,8 +10,8 @@ import (
 	"slices"
 )
 
-// Variable is the environment variable that names the active mutant. It is read before the
-// broker's packages are initialized, because patched functions may compute their tables.
+// Variable is the environment variable that names the active mutant. It is read before the broker's packages
+// are initialized, because their initialization can already call patched functions.
 const Variable = "SEEDLOG_MUTANT"
 
 var (
@@ -26,7 +26,8 @@ func Register(name string) { included = append(included, name) }
 // Includes reports whether a mutant is compiled in.
 func Includes(name string) bool { return slices.Contains(included, name) }
 
-// On reports whether a function must run its version with a mutant's patch.
+// On reports whether the named mutant is active. Each patched function calls it to choose between its original
+// and its patched code.
 func On(name string) bool {
 	if name != active {
 		return false

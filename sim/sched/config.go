@@ -34,7 +34,7 @@ type Config struct {
 	// to HoldMaxNs.
 	HoldEvery int
 	HoldMaxNs int64
-	// One in SpuriousEvery parks ends with a spurious wake-up.
+	// One in SpuriousEvery calls of Park ends with a spurious wake-up.
 	SpuriousEvery int
 	// One in YieldEvery calls of Mutex.Lock or Explore yields to other tasks, if no lock is held.
 	YieldEvery int

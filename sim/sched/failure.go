@@ -53,8 +53,8 @@ func (f *Failure) Error() string {
 // Failure is why the run failed, or nil.
 func (s *Scheduler) Failure() *Failure { return s.failure }
 
-// Fail ends the run as failed; the first failure counts. Called from a task, it returns, and
-// the task is unwound at its next wait.
+// Fail ends the run as failed. Only the first failure is kept. If a task calls Fail, the call returns
+// normally, and the task is unwound the next time it waits.
 func (s *Scheduler) Fail(kind, format string, args ...any) {
 	s.fail(kind, fmt.Sprintf(format, args...), "")
 }

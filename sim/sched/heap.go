@@ -2,8 +2,8 @@ package sched
 
 import "seedlog/clock"
 
-// event is something that happens at a simulated instant: a deadline, the end of a hold or
-// a callback. It knows its place in the heap, so that it can be taken out in O(log n).
+// event is something scheduled for a simulated instant: a task's deadline, the end of a delay imposed on a
+// task (a hold), or a callback. It stores its heap index, so that it can be removed in O(log n).
 type event struct {
 	pos int // index in the heap, or -1
 	gen uint32
@@ -54,7 +54,7 @@ func (h *eventHeap) remove(e *event) {
 	}
 }
 
-// up puts s into the hole at i or above it.
+// up stores s in the heap by sifting it up from the vacant index i.
 func (h *eventHeap) up(i int, s slot) {
 	for i > 0 {
 		parent := (i - 1) / 4
@@ -69,7 +69,7 @@ func (h *eventHeap) up(i int, s slot) {
 	s.e.pos = i
 }
 
-// down puts s into the hole at i or below it.
+// down stores s in the heap by sifting it down from the vacant index i.
 func (h *eventHeap) down(i int, s slot) {
 	for {
 		child := 4*i + 1

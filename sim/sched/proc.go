@@ -54,7 +54,8 @@ type proc struct {
 
 func (p *proc) name() string { return p.rt.name + "/" + p.t.Name() }
 
-// dead reports whether p may no longer run, and is resumed only to unwind its stack.
+// dead reports whether p's process was killed or the run has failed. A dead task is resumed only to unwind its
+// stack.
 func (p *proc) dead() bool { return p.rt.dead || p.rt.s.failure != nil }
 
 // unwind is the private panic that ends a task that has been killed, or whose run is over.

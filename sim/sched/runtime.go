@@ -56,7 +56,8 @@ func (rt *Runtime) Machine() string { return rt.machine }
 // Scheduler returns the scheduler that runs rt.
 func (rt *Runtime) Scheduler() *Scheduler { return rt.s }
 
-// drifted is the simulated time as a clock that gains ppm sees it. It never decreases.
+// drifted converts a simulated time to the reading of a clock that runs fast by ppm parts per million. The
+// result never decreases as the simulated time advances.
 func drifted(now clock.Instant, ppm int64) clock.Instant {
 	q, r := int64(now)/1e6, int64(now)%1e6
 	return now + clock.Instant(q*ppm+r*ppm/1e6)
@@ -70,7 +71,8 @@ func (rt *Runtime) UnixMilli() int64 {
 	return rt.s.cfg.EpochMs + rt.clock.SkewMs + int64(drifted(rt.s.now, rt.clock.DriftPPM))/1e6
 }
 
-// SimTime is the earliest simulated time at which Now is at least local.
+// SimTime converts a reading of rt's monotonic clock to simulated time. It returns the earliest simulated time
+// at which rt.Now() >= local.
 func (rt *Runtime) SimTime(local clock.Instant) clock.Instant {
 	left := int64(local.Sub(rt.Now()))
 	switch {
@@ -100,7 +102,7 @@ func (rt *Runtime) Jump(ms int64) {
 // Clock returns the clock parameters to pass to the machine's next incarnation.
 func (rt *Runtime) Clock() ClockParams { return rt.clock }
 
-// Policy is the runtime itself.
+// Policy returns rt, which also implements task.Policy.
 func (rt *Runtime) Policy() task.Policy { return rt }
 
 // Start implements task.Runtime.
@@ -193,8 +195,8 @@ func (rt *Runtime) Wake(t *task.T) {
 	p.token = true
 }
 
-// Kill ends the incarnation at this instant, as kill -9 does. Called from one of its own
-// tasks it does not return. What its tasks do while they are unwound has no effect.
+// Kill ends the incarnation at this instant, as kill -9 does. If one of rt's own tasks calls Kill, the call
+// does not return. The deferred calls that run while the tasks are unwound have no effect.
 func (rt *Runtime) Kill() {
 	s := rt.s
 	if rt.dead || s.closing {

@@ -125,13 +125,15 @@ type Timer struct {
 	s   *Scheduler
 }
 
-// At calls fn at the simulated instant, or at once if it is past, outside any task.
+// At schedules fn for the given simulated instant, or for now if that instant has passed. fn runs outside any
+// task.
 func (s *Scheduler) At(at clock.Instant, fn func()) Timer { return s.schedule(at, callFunc(fn), nil) }
 
 // AtCall is like At, but takes a Callback, which avoids allocating a closure.
 func (s *Scheduler) AtCall(at clock.Instant, cb Callback) Timer { return s.schedule(at, cb, nil) }
 
-// At calls fn at the simulated (not the machine's) instant, unless rt is killed before.
+// At is like [Scheduler.At], but the call is dropped if rt is killed first. The instant is in simulated time,
+// not on the machine's clock.
 func (rt *Runtime) At(at clock.Instant, fn func()) Timer { return rt.s.schedule(at, callFunc(fn), rt) }
 
 func (s *Scheduler) schedule(at clock.Instant, cb Callback, rt *Runtime) Timer {
@@ -251,7 +253,8 @@ func (s *Scheduler) loop(until func() bool, deadline clock.Instant) Outcome {
 			next = s.heap.slots[0].at
 		}
 		if until != nil && next == clock.Never && deadline != clock.Never {
-			// The condition may have side effects, such as restarting a process that its last call removed.
+			// Evaluate the condition again, because it can have side effects. For example, one call can remove an exited
+			// process, and the next can restart it.
 			if until() {
 				return Met
 			}

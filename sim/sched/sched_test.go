@@ -21,7 +21,8 @@ import (
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
-// world makes a calm world with one machine that is closed when the test ends.
+// world returns a scheduler with the given configuration, and one runtime on it. The scheduler is closed when
+// the test ends.
 func world(t testing.TB, cfg sched.Config) (*sched.Scheduler, *sched.Runtime) {
 	s := sched.New(1, cfg, nil)
 	t.Cleanup(s.Close)
@@ -587,7 +588,7 @@ func TestDisturbancesHappenAtTheirRates(t *testing.T) {
 			}
 		}
 	})
-	// Several tasks watch, because each of them is held back most of the time.
+	// Start many watchers, because the scheduler delays each one for most of the time.
 	for range 20 {
 		spawn(rt, "watcher", func(t *task.T) {
 			for range 10_000 {

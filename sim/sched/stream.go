@@ -83,7 +83,7 @@ func (src *source) Uint64() uint64 {
 	return v
 }
 
-// oneIn draws true one time in n, and never for 0.
+// oneIn returns true with probability 1/n, and never if n is 0.
 func (src *source) oneIn(n int) bool { return n > 0 && src.Uint64() <= math.MaxUint64/uint64(n) }
 
 // traced returns a new stream whose draws are events of the trace.
@@ -99,8 +99,8 @@ func (s *Scheduler) traced(kind streamKind, name string) *source {
 // beginning of the stream.
 func (s *Scheduler) Stream(name string) *rand.Rand { return rand.New(s.traced(sequential, name)) }
 
-// Stepped is like Stream, for an actor that works in steps. After each call of next, the draws depend on
-// the number of the step and not on how many draws earlier steps made.
+// Stepped is like Stream, for an actor that works in steps. The actor calls the returned function to begin
+// each step. The step's draws then depend on its number, and not on how many draws earlier steps made.
 func (s *Scheduler) Stepped(name string) (r *rand.Rand, next func()) {
 	src := s.traced(sequential, name)
 	return rand.New(src), func() {

@@ -8,14 +8,14 @@ import (
 
 // Hooks let a scenario implement the methods of task.Tester. Each may be nil.
 type Hooks struct {
-	// Knob chooses the value of the named internal constant, in the range [least, usual]. If Knob is nil, usual is
-	// used.
+	// Knob chooses a value in the range [least, usual] for the named internal constant. If Knob is nil, every
+	// constant has its usual value.
 	Knob func(name string, least, usual int64) int64
 	// Buggify decides whether a rare path is taken. The default is never.
 	Buggify func(name string) bool
 	// Violated receives a failed assertion. The default is to fail the run.
 	Violated func(machine, invariant, text string)
-	// Report receives the facts that nodes report.
+	// Report receives the values that nodes pass to task.Tester's Report method for the checkers.
 	Report func(machine string, fact any)
 	// Stall returns how long to delay a task that is about to take a lock of the class and holds no other.
 	Stall func(machine, class string) time.Duration
@@ -58,8 +58,8 @@ func (rt *Runtime) Report(fact any) {
 // Audit implements task.Tester.
 func (rt *Runtime) Audit(check func()) { rt.audits = append(rt.audits, check) }
 
-// AuditIfIdle runs the registered audits if every task of the process is parked. The caller makes
-// sure that none waits for the disk.
+// AuditIfIdle runs the checks registered with Audit, if every task of the process is parked. The caller must
+// ensure that no task is waiting for the disk.
 func (rt *Runtime) AuditIfIdle() {
 	for p := rt.first; p != nil; p = p.next {
 		if p.state != parked {

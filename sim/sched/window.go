@@ -16,7 +16,7 @@ type Branch struct {
 	Salt uint64
 }
 
-// keying is what the streams' seeds depend on besides the run's seed and their names.
+// keying holds the inputs to the streams' seeds other than the run's seed and the stream names.
 type keying struct {
 	origin   clock.Instant
 	window   uint64 // counts from 1; 0 before StartWindows

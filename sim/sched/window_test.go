@@ -10,7 +10,8 @@ import (
 	"seedlog/sim/sched"
 )
 
-// sample draws from a stream once in each of ten windows, and extra more times in the third.
+// sample returns one draw from each of ten windows of a stream. The extra argument is the number of additional
+// draws that it makes and discards in the third window.
 func sample(t *testing.T, open func(*sched.Scheduler) *rand.Rand, extra int, schedule uint64, branches ...sched.Branch) (draws []uint64) {
 	s, _ := world(t, sched.Calm())
 	r := open(s)

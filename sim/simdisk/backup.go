@@ -15,7 +15,8 @@ type CopiedFile struct {
 	ModMillis int64
 }
 
-// Backup copies the files below a folder, synced or not. It leaves out ballast and large preallocated indexes.
+// Backup copies the files below dir, synced or not. It leaves out ballast files, which only reserve disk
+// space, and large preallocated indexes.
 func (d *Disk) Backup(dir string) Backup {
 	b := Backup{}
 	d.Walk(func(name string, size int64) {

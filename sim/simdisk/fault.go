@@ -15,16 +15,16 @@ type Fault uint8
 const (
 	// ReadError fails one read with disk.ErrIO.
 	ReadError Fault = iota
-	// WriteError fails one write with disk.ErrIO after a drawn part of it.
+	// WriteError fails one write with disk.ErrIO after storing a random prefix of the data.
 	WriteError
-	// SyncError fails one Sync or SyncDir; what is unsynced stays so and may yet be synced.
+	// SyncError fails one Sync or SyncDir. The data stays dirty, so a later sync can still make it durable.
 	SyncError
-	// SyncForgets fails one Sync, and the kernel forgets that the data is unsynced: later
-	// syncs succeed without it. It can be read until it is evicted, which may be at once.
+	// SyncForgets fails one Sync and marks the unsynced data as clean, so later syncs succeed without writing it.
+	// The data stays readable until it is evicted from the page cache, which can happen at once.
 	SyncForgets
 	// CloseError fails one Close; the file is closed and nothing is lost.
 	CloseError
-	// WriteFull fails one write with disk.ErrNoSpace after a drawn part of it.
+	// WriteFull fails one write with disk.ErrNoSpace after storing a random prefix of the data.
 	WriteFull
 	// Misdirected sends one write to another place of the same or of another file.
 	Misdirected
@@ -42,11 +42,12 @@ const (
 	PowerLost
 	// TooManyFiles fails one call that needs a descriptor with disk.ErrTooManyFiles.
 	TooManyFiles
-	// NoInodes is caused by the inode limit of SetInodes or SetQuota. It is effective when a call fails.
+	// NoInodes is caused by the inode limit of SetInodes or SetQuota. It counts in [Counter.Effective] when it
+	// makes a call fail.
 	NoInodes
 	// NameFull fails one creation, rename, removal or truncation with disk.ErrNoSpace, without effect.
 	NameFull
-	// SyncFull and CloseFull are like SyncError on a file and CloseError, but return disk.ErrNoSpace.
+	// SyncFull is like SyncError, for files only, and CloseFull is like CloseError. Both return disk.ErrNoSpace.
 	SyncFull
 	CloseFull
 	// NameError fails one metadata call, such as Stat or Rename, with disk.ErrIO and without effect.
@@ -103,16 +104,16 @@ type Injection struct {
 	Fired bool
 }
 
-// SetRate injects a fault with an average interval of every calls; 0 turns it off. If match is not nil, only
-// matching paths are affected.
+// SetRate injects the fault f at random. The "every" argument is the mean number of calls between two faults;
+// 0 turns the fault off. If match is not nil, only matching paths are affected.
 func (d *Disk) SetRate(f Fault, every int64, match func(path string) bool) {
 	s := &d.faults[f]
 	s.every, s.match = every, match
 }
 
 // OnReuse registers a function that is called when a process writes a file after a failed write, or syncs it
-// after a failed sync. That is unsafe, because the page cache may differ from the disk. The argument what is
-// "written" or "synced".
+// after a failed sync. That is unsafe, because the page cache may differ from the disk. The function's second
+// argument is "written" or "synced".
 func (d *Disk) OnReuse(fn func(path, what string)) { d.onReuse = fn }
 
 // OnRename registers a function that is called right after each rename. It must not wait.
@@ -121,7 +122,8 @@ func (d *Disk) OnRename(fn func(to string)) { d.onRename = fn }
 // OnForget registers a function that is called just before [SyncForgets] marks unsynced data as clean.
 func (d *Disk) OnForget(fn func()) { d.onForget = fn }
 
-// Arm makes a fault happen to one call. A file path in Match is the one it was opened with.
+// Arm injects a fault into one future call, and returns its argument. For an open file, Injection.Match
+// receives the path with which the file was opened.
 func (d *Disk) Arm(in *Injection) *Injection {
 	s := &d.faults[in.Fault]
 	s.armed = append(s.armed, in)
@@ -190,7 +192,8 @@ type Damage struct {
 	twin *Damage // for a misdirected write, the damage at its intended location
 }
 
-// Damages lists all damage ever done, in order. Some may be overwritten or removed since.
+// Damages lists all damage ever done, oldest first. This includes damage that has since been overwritten or
+// deleted.
 func (d *Disk) Damages() []Damage {
 	list := make([]Damage, len(d.damage))
 	for i, x := range d.damage {
@@ -266,7 +269,8 @@ func (d *Disk) drawFile(r *rand.Rand, match func(path string) bool) (path string
 	return path, n
 }
 
-// misdirect writes p to a wrong location, in n or in another file, instead of at off in n.
+// misdirect handles a write of p at position off of the file n by storing p at a wrong position, in n or in
+// another file.
 func (d *Disk) misdirect(n *inode, path string, p []byte, off int64) {
 	r := d.faults[Misdirected].rng
 	where, victim := path, n
@@ -275,7 +279,7 @@ func (d *Disk) misdirect(n *inode, path string, p []byte, off int64) {
 			where, victim = q, v
 		}
 	}
-	// What should have been written reads as it did before, or as zeros.
+	// The intended location keeps its old content, or zeros if it had none.
 	missing := d.recordDamage(Misdirected, path, off, int64(len(p)))
 	old := make([]byte, len(p))
 	n.read(d, old, off)
@@ -294,7 +298,8 @@ func (d *Disk) misdirect(n *inode, path string, p []byte, off int64) {
 	victim.poke(d, p, at, hit)
 }
 
-// slowness is the time a fault adds to a call.
+// slowness applies the Slow and Stalled faults to the normal latency of a call, and returns the resulting
+// total.
 func (m *Mount) slowness(path string, took time.Duration, writes bool) time.Duration {
 	d, usual := m.d, took
 	if d.fires(Slow, path) {

@@ -39,7 +39,8 @@ func (f *file) begin(t *task.T, op Op, name string, bytes int) (call, error) {
 	return f.m.enter(t, op, f.path, bytes)
 }
 
-// finish calls Mount.leave and wraps err. If the process has died, it returns that error instead.
+// finish calls Mount.leave and returns err, wrapped. If the process has died meanwhile, it returns the error
+// from leave instead.
 func (f *file) finish(t *task.T, c call, name string, err error) error {
 	if gone := f.m.leave(t, c, f.path); gone != nil {
 		return gone
@@ -263,16 +264,16 @@ func (f *file) finishSync(t *task.T, c call, name string, forgets bool, err erro
 	return err
 }
 
-// reportReuse calls the OnReuse function if this process has already had an error on the file. failed is the
-// mount that got that error.
+// reportReuse calls the OnReuse function if the mount that earlier got an error on this file, passed as the
+// first argument, belongs to the current process.
 func (f *file) reportReuse(failed *Mount, what string) {
 	if failed == f.m && f.m.d.onReuse != nil {
 		f.m.d.onReuse(f.path, what)
 	}
 }
 
-// sync syncs the file or fails. If forgets is true, the caller must call forget just before it returns the
-// error.
+// sync syncs the file, or returns an injected error. If the boolean result is true, the fault is SyncForgets,
+// and the caller must call f.forget just before it returns the error.
 func (f *file) sync() (forgets bool, err error) {
 	d := f.m.d
 	d.note(trace.DiskSync, f.n.id, uint64(f.n.size), 0)

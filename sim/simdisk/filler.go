@@ -10,8 +10,8 @@ import (
 // this block until they change. They still count as used disk space.
 var filler = (*block)(bytes.Repeat([]byte{0xb5}, sectorSize))
 
-// appendFiller stores the sectors of filler at the start of p, if off is past the last stored sector.
-// It returns their size in bytes.
+// appendFiller is the fast path of a write of p past the last stored sector. It stores the leading sectors of
+// p that equal filler as references to that block, and returns the number of bytes that it handled.
 func (n *inode) appendFiller(d *Disk, p []byte, off int64) (size int) {
 	no := off / sectorSize
 	if off%sectorSize != 0 || n.find(no) < len(n.sectors) {

@@ -98,7 +98,8 @@ func (f *file) Cached(_, _ int64) bool {
 	return len(f.n.flaws) == 0
 }
 
-// overlap returns the part of the mask within [off, off+n), and where it begins in that range.
+// overlap returns the part of f.mask that applies to the file range [off, off+n), and that part's position
+// relative to off.
 func (f *Flaw) overlap(off, n int64) (mask []byte, at int64) {
 	from, to := max(off, f.off), min(off+n, f.off+int64(len(f.mask)))
 	if from >= to {
@@ -107,7 +108,8 @@ func (f *Flaw) overlap(off, n int64) (mask []byte, at int64) {
 	return f.mask[from-f.off : to-f.off], from - off
 }
 
-// distort applies the flaws to what was read at off. It returns how many bytes are readable.
+// distort applies the file's flaws to p, which was read from position off. It returns the number of bytes
+// before the first unreadable one.
 func (n *inode) distort(p []byte, off int64, sent bool) (readable int, err error) {
 	n.accesses++
 	readable = len(p)

@@ -20,10 +20,10 @@ type sector struct {
 	lost  bool    // a failed Sync forgot that cur is not durable
 }
 
-// fileOp is a change since the last Sync, in order.
+// fileOp is one change to a file since its last Sync.
 type fileOp struct {
 	kind   fileOpKind
-	off, n int64 // for kind sized, off is the new size
+	off, n int64 // if kind == sized, off is the new file size
 }
 
 type fileOpKind uint8
@@ -50,7 +50,7 @@ type inode struct {
 
 	size, durSize int64
 	sectors       []sector // by number
-	dirtyFrom     int64    // no sector below is dirty
+	dirtyFrom     int64    // all dirty sectors have at least this number
 	ops           []fileOp
 	rewrites      uint64 // counts changes other than appends
 	held          int64  // sectors with data
@@ -101,7 +101,7 @@ func (d *Disk) addUsage(n *inode, by int64) {
 	}
 }
 
-// find is the index of the first sector whose number is at least no.
+// find returns the index of the first sector s with s.no >= no.
 func (n *inode) find(no int64) int {
 	if k := len(n.sectors); k == 0 || n.sectors[k-1].no < no {
 		return k
@@ -118,7 +118,8 @@ func (n *inode) find(no int64) int {
 	return i
 }
 
-// read copies what a reader sees at off. It returns the number of bytes below the end.
+// read copies the file's current content from position off into p. It returns the number of bytes copied,
+// which is less than len(p) at the end of the file.
 func (n *inode) read(d *Disk, p []byte, off int64) int {
 	if off >= n.size {
 		return 0
@@ -179,7 +180,8 @@ func (n *inode) touch(d *Disk, i int, whole bool) *sector {
 	return s
 }
 
-// write changes what a reader sees. It returns fewer than len(p) if the disk is full.
+// write stores p at position off, without making it durable. It returns the number of bytes written, which is
+// less than len(p) if the disk is full.
 func (n *inode) write(d *Disk, p []byte, off int64) int {
 	start, filled := off, n.appendFiller(d, p, off)
 	p, off = p[filled:], off+int64(filled)

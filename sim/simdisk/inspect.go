@@ -55,8 +55,9 @@ type Seen struct {
 	Size            int64
 }
 
-// Appended returns the bytes appended to a file after since, and the position for the next call. If the file
-// also changed in another way, all is true and b is the whole file. ok is false if the file does not exist.
+// Appended returns the bytes appended to a file after the given position, and the position for the next call.
+// If the file also changed in another way, b is the whole file and the "all" result is true. ok is false if
+// the file does not exist.
 func (d *Disk) Appended(name string, since Seen) (b []byte, now Seen, all, ok bool) {
 	n := d.resolve(name)
 	if n == nil || n.isDir {
@@ -75,7 +76,8 @@ func (d *Disk) Appended(name string, since Seen) (b []byte, now Seen, all, ok bo
 	return b, now, all, true
 }
 
-// peek copies the bytes at from into b, which holds zeros.
+// peek copies the file's content, starting at the given position, into b. b must be zeroed, because holes are
+// skipped.
 func (n *inode) peek(b []byte, from int64) {
 	for i := n.find(from / sectorSize); i < len(n.sectors); i++ {
 		s := &n.sectors[i]

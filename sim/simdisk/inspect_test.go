@@ -7,7 +7,8 @@ import (
 	"seedlog/disk"
 )
 
-// A scenario edits the disk of a killed process, whose changes of names are not durable yet.
+// A process is killed before its renames and removals are durable, and a scenario then edits its disk
+// directly. A later power loss must not undo that edit.
 func TestUnsyncedNamesDoNotUndoADurableEdit(t *testing.T) {
 	for seed := range uint64(40) {
 		m := newMachine(t, seed, Config{Latency: None{}})

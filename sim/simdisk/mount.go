@@ -104,7 +104,7 @@ func (m *Mount) enter(t *task.T, op Op, path string, bytes int) (call, error) {
 	return call{after: took}, nil
 }
 
-// leave ends a call; its effect is done.
+// leave ends a call that has taken effect. It waits for any latency that did not elapse in enter.
 func (m *Mount) leave(t *task.T, c call, path string) error {
 	if c.after <= 0 {
 		return nil

@@ -13,8 +13,8 @@ type dent struct {
 	node *inode
 }
 
-// nameOp is a change of names that is not durable yet. A rename is one operation: a
-// power loss undoes it as a whole or not at all, as a journalling file system does.
+// nameOp is a change to directory entries that is not durable yet. A rename is a single operation: as on a
+// journalling file system, a power loss undoes all of it or none.
 type nameOp struct {
 	kind opKind
 	dir  *inode
@@ -198,8 +198,9 @@ func (d *Disk) syncDir(dir *inode) {
 	}
 }
 
-// setDurable makes a name durable, or its removal if n is nil. An earlier operation on that name
-// must not persist later and undo this, so the directory is synced first if there is one.
+// setDurable durably links name in dir to n, or removes the name if n is nil. If an earlier operation on that
+// name is still unsynced, it syncs dir first. Otherwise that operation could become durable later and undo
+// this change.
 func (d *Disk) setDurable(dir *inode, name string, n *inode) {
 	if slices.ContainsFunc(d.journal, func(op nameOp) bool { return op.undoes(dir, name, n) }) {
 		d.syncDir(dir)

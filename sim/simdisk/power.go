@@ -13,9 +13,9 @@ type Fate uint8
 const (
 	// FateAll keeps everything, synced or not.
 	FateAll Fate = iota
-	// FateNone keeps what was synced only.
+	// FateNone keeps only what was synced.
 	FateNone
-	// FatePrefix keeps the changes up to a moment, which may tear a sector.
+	// FatePrefix keeps the changes in order up to a random point, which can be inside a sector.
 	FatePrefix
 	// FateHoles keeps a random subset of a file's unsynced sectors, or of the unsynced directory operations.
 	FateHoles
@@ -37,8 +37,8 @@ type Power struct {
 	Garbage int
 }
 
-// DefaultPower makes all fates equally likely. It keeps a size without its data in half of the cases, and
-// leaves garbage in a quarter.
+// DefaultPower makes all fates equally likely. A file keeps its new size despite lost data in half of the
+// cases, and its unwritten sectors hold garbage in a quarter.
 var DefaultPower = Power{All: 1, None: 1, Prefix: 1, Holes: 1, SizeAhead: 500, Garbage: 250}
 
 func (p Power) draw(r *rand.Rand) Fate {
@@ -51,7 +51,7 @@ func (p Power) draw(r *rand.Rand) Fate {
 	panic("simdisk: the power-loss weights sum to zero")
 }
 
-// SetPower changes the weights.
+// SetPower sets the probabilities for the outcomes of later power losses.
 func (d *Disk) SetPower(p Power) { d.power = p }
 
 // Fates returns, for each Fate, how many files with unsynced changes got it and how many of them lost data.
@@ -108,7 +108,7 @@ func (d *Disk) loseNames() (lost bool) {
 	return lost
 }
 
-// settleNames makes the durable names the current ones, below dir.
+// settleNames replaces the current entries of dir and its subdirectories with their durable entries.
 func (d *Disk) settleNames(dir *inode) {
 	dir.ents = slices.Clone(dir.dur)
 	for _, e := range dir.ents {
@@ -168,7 +168,8 @@ func (d *Disk) loseBytes(n *inode) (fate Fate, lost bool) {
 	return fate, lost
 }
 
-// loseSectors reverts each dirty sector that keep refuses.
+// loseSectors reverts a dirty sector s to its durable content if keep(s) is false. It reports whether data was
+// lost.
 func (n *inode) loseSectors(d *Disk, keep func(*sector) bool) (lost bool) {
 	for i := range n.sectors {
 		s := &n.sectors[i]
@@ -228,8 +229,8 @@ func (n *inode) keepPrefix(d *Disk, r *rand.Rand, ahead bool) (lost bool) {
 	return cut < total
 }
 
-// cutOps returns the leading operations whose weights (see fileOp.weight) add up to the argument left. It may
-// shorten the last one to fit.
+// cutOps returns the prefix of ops that has the given total weight (see fileOp.weight). It shortens the last
+// operation if necessary.
 func cutOps(ops []fileOp, left int64) []fileOp {
 	for i := range ops {
 		if w := ops[i].weight(); left >= w {
@@ -245,7 +246,7 @@ func cutOps(ops []fileOp, left int64) []fileOp {
 	return ops
 }
 
-// tear makes a dirty sector its durable contents plus what the kept changes wrote.
+// tear sets a dirty sector's content to its durable content, with only the operations in kept applied.
 func (s *sector) tear(d *Disk, n *inode, kept []fileOp) {
 	var was block
 	if s.old != nil {

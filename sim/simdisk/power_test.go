@@ -292,8 +292,8 @@ func TestEveryFateIsDrawn(t *testing.T) {
 	}
 }
 
-// A crash inside a call falls before its effect in some seeds and after it in others, and
-// between two pages of a large write.
+// The seeds must cover three places for a crash during a call: before the call's effect, after it, and between
+// two pages of a large write.
 func TestCallsAreCrashPointsOnBothSides(t *testing.T) {
 	seen := map[string]int{}
 	for seed := range uint64(300) {

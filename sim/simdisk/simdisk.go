@@ -120,7 +120,7 @@ func (d *Disk) Mount(rt task.Runtime) *Mount {
 	return m
 }
 
-// Kill ends every incarnation; what was written stays.
+// Kill ends every process's use of the disk. Written data survives, even if it is not synced.
 func (d *Disk) Kill() {
 	for len(d.mounts) > 0 {
 		d.mounts[0].Kill()
@@ -140,7 +140,7 @@ func (d *Disk) Wipe() {
 	d.note(trace.DiskFault, uint64(Wiped), 0, 0)
 }
 
-// SetReadOnly makes every change fail with disk.ErrReadOnly, or lets it through again.
+// SetReadOnly sets whether all changes to the disk fail with disk.ErrReadOnly.
 func (d *Disk) SetReadOnly(on bool) {
 	if on && !d.readOnly {
 		d.faults[ReadOnly].fired++

@@ -8,7 +8,7 @@ import (
 	"seedlog/disk"
 )
 
-// siteDepth is how many functions name a call site.
+// siteDepth is the number of function names in Call.Site.
 const siteDepth = 9
 
 // Call is a call that a fault could strike.
@@ -20,7 +20,8 @@ type Call struct {
 	Site string
 }
 
-// stack holds more frames than siteDepth, because closures and the disk's own are left out.
+// stack holds the program counters of a call. It has more than siteDepth entries, because Call.Site omits the
+// frames of closures and of the disk's own functions.
 type stack [3 * siteDepth]uintptr
 
 // chooser decides about faults by call site.
@@ -30,8 +31,8 @@ type chooser struct {
 	names  map[stack]string
 }
 
-// SetChooser lets choose decide, for every call that one of the faults could strike, whether it does.
-// choose must not wait. [Disk.CalmDown] ends this.
+// SetChooser registers a callback that is asked about every call that one of the given faults could affect. If
+// it returns true, the fault is injected. The callback must not wait. [Disk.CalmDown] removes it.
 func (d *Disk) SetChooser(faults []Fault, choose func(Call) bool) {
 	d.chooser = chooser{faults, choose, make(map[stack]string)}
 }

@@ -24,8 +24,8 @@ func (d *Disk) SetInodes(n int64) {
 	d.note(trace.DiskFault, uint64(NoInodes), uint64(n), 0)
 }
 
-// SetQuota limits the bytes and inodes without showing it in Usage and Inodes, as a user's quota
-// does. 0 is no limit.
+// SetQuota limits the number of bytes and inodes; 0 is no limit. Like a per-user quota, these limits do not
+// show in the results of Usage and Inodes.
 func (d *Disk) SetQuota(bytes, inodes int64) {
 	d.limits.quotaBytes, d.limits.quotaInodes = bytes, inodes
 	d.note(trace.DiskFault, uint64(NoSpace), uint64(bytes), uint64(inodes))

@@ -4,9 +4,9 @@ import "hash/maphash"
 
 var nameSeed = maphash.MakeSeed()
 
-// Version returns a number that changes when a directory's names or the files directly in it
-// change or become durable. It is 0 if there is no such directory. It differs between processes,
-// so it may only be compared for equality.
+// Version returns a number that changes whenever the entries of dir, or the files directly in it, change or
+// become durable. It is 0 if there is no such directory. The value differs between executions of the
+// simulator, so callers must only compare it for equality.
 func (d *Disk) Version(dir string) uint64 {
 	n := d.resolve(dir)
 	if n == nil {

@@ -11,12 +11,13 @@ const (
 	Renamed
 )
 
-// Change is the effect of a call, reported before the caller learns of it.
+// Change describes the effect of a disk call. The function registered with [Disk.Watch] receives it before the
+// call returns.
 type Change struct {
 	Kind ChangeKind
 	// File was written or synced.
 	File File
-	// Path is the name that the file was opened with, the directory, or the new name.
+	// Path is the name that File was opened with. For SyncedDir it is the directory, and for Renamed the new name.
 	Path string
 	// From and To bound the bytes that were written.
 	From, To int64
@@ -37,7 +38,7 @@ type File struct {
 	n *inode
 }
 
-// File returns the file that has a name now, and false if there is none.
+// File returns the file that currently has the given path, or false if there is none.
 func (d *Disk) File(name string) (File, bool) {
 	n := d.resolve(name)
 	return File{d, n}, n != nil && !n.isDir
@@ -46,8 +47,8 @@ func (d *Disk) File(name string) (File, bool) {
 // Unsynced reports whether the file has changed since it was last synced.
 func (f File) Unsynced() bool { return f.n.unsynced() }
 
-// Path returns the current path of the file, or "" if it has none. likely is a guess that, if right, saves
-// searching the disk.
+// Path returns the current path of the file, or "" if it has none. The argument is a guess at the path, which
+// saves searching the disk if it is right.
 func (f File) Path(likely string) (path string) {
 	if f.d.resolve(likely) == f.n {
 		return likely
@@ -66,7 +67,7 @@ func (f File) Size() int64 { return f.n.size }
 // Rewrites counts the changes of the content other than appends.
 func (f File) Rewrites() uint64 { return f.n.rewrites }
 
-// Read returns a copy of the bytes in [from, to), without their flaws.
+// Read returns a copy of the bytes in [from, to) as they were written, ignoring any [Flaw].
 func (f File) Read(from, to int64) []byte {
 	b := make([]byte, to-from)
 	f.n.peek(b, from)

@@ -9,7 +9,7 @@ import (
 // Config configures the network. A piece is a part of a write that is delivered as a unit. A "one in n" rate
 // of zero means never.
 type Config struct {
-	// A piece takes at least LatencyMinNs and less than LatencyMaxNs.
+	// A piece's latency is at least LatencyMinNs and less than LatencyMaxNs.
 	LatencyMinNs, LatencyMaxNs int64
 	// One in TailEvery pieces gets a heavy-tailed delay of up to TailMaxNs, which may exceed any client's timeout.
 	TailEvery int

@@ -12,7 +12,7 @@ import (
 	"seedlog/sim/trace"
 )
 
-// pieceBytes is the maximum size of a piece.
+// pieceBytes is the maximum size of a piece, the part of a write that is delivered as a unit.
 const pieceBytes = 64 << 10
 
 // end is one side of a connection: a net.Conn.

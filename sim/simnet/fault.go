@@ -12,7 +12,7 @@ type Fault uint8
 
 // The kinds of network faults.
 const (
-	Tail      Fault = iota // a piece took a heavy-tailed time
+	Tail      Fault = iota // a piece of a write got a long extra delay
 	Loss                   // a piece had to be sent again
 	Split                  // a write came in small pieces
 	Rebind                 // a piece of a file range was reread at delivery
@@ -20,7 +20,7 @@ const (
 	HalfOpen               // one side died and the other was not told
 	Stall                  // one direction of a connection stopped, as if the peer did not read
 	Partition              // a link was cut
-	Clog                   // a link was clogged
+	Clog                   // a link held back all its traffic; see Net.Clog
 	Stale                  // bytes arrived from a side that had closed long ago
 	TailLost               // a machine lost power with bytes in flight
 	numFaults
@@ -109,7 +109,7 @@ func (n *Net) ResetAll(a, b string) {
 	}
 }
 
-// between returns the ends at one machine of its open connections with another.
+// between returns the open connections between two machines, each as its end on the first machine.
 func (n *Net) between(from, to string) (ends []*end) {
 	n.prune()
 	for _, e := range n.open {
@@ -135,8 +135,9 @@ func (n *Net) prune() {
 	n.pruneAt = 2*len(kept) + 64
 }
 
-// pick returns one end of a random open connection. Each connection's rank depends only on its link and its
-// index on that link, so connections on other links do not shift the choice.
+// pick returns one end of a random open connection. It chooses by a random score per connection, which depends
+// on the connection's link and its index on that link. Adding or removing connections on other links therefore
+// does not change that score.
 func (n *Net) pick() *end {
 	n.prune()
 	if len(n.open) == 0 {
@@ -159,7 +160,7 @@ func (n *Net) pick() *end {
 	return e
 }
 
-// ResetOne resets a drawn connection. It reports whether there was one.
+// ResetOne resets a random open connection. It returns false if there is none.
 func (n *Net) ResetOne() bool {
 	e := n.pick()
 	n.count(Reset, e != nil)

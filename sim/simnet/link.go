@@ -55,8 +55,8 @@ func (n *Net) link(from, to string) *link {
 // does not change any other random draw.
 func (n *Net) Permit(fn func(f Fault, from, to string) bool) { n.permit = fn }
 
-// strikes draws whether a fault with a rate of one in every hits this piece. If so, it returns a stream for
-// drawing the fault's size.
+// strikes decides, with probability 1/every, that the fault f hits the current piece. It then returns a random
+// stream for drawing the fault's size, and otherwise nil.
 func (l *link) strikes(f Fault, every int, r *rand.Rand) *rand.Rand {
 	if every <= 0 {
 		return nil

@@ -13,7 +13,7 @@ type pipe struct {
 	l       *link
 	to      *end
 	buf     []byte  // buf[head:] is unread
-	head    int     //
+	head    int     // the read position in buf
 	arrived int     // how many bytes of buf[head:] have been delivered
 	pieces  []piece // pieces[first:] are in flight
 	first   int
@@ -48,7 +48,7 @@ type piece struct {
 // size returns the number of unread bytes, which count against the window.
 func (p *pipe) size() int { return len(p.buf) - p.head }
 
-// grow makes room for n bytes at the end and returns it.
+// grow extends p.buf by n bytes and returns the new part.
 func (p *pipe) grow(n int) []byte {
 	if p.head > 0 && (p.head == len(p.buf) || len(p.buf)+n > cap(p.buf)) {
 		p.buf = p.buf[:copy(p.buf, p.buf[p.head:])]
@@ -76,7 +76,8 @@ func (p *pipe) send(pc piece) {
 	p.schedule(pc.at)
 }
 
-// schedule arranges delivery of the first piece when it is due, but not before at.
+// schedule arranges delivery of the first piece in flight at its due time or at the given instant, whichever
+// is later.
 func (p *pipe) schedule(at clock.Instant) {
 	if p.due || p.waiting || p.first == len(p.pieces) {
 		return
@@ -150,8 +151,8 @@ func (p *pipe) deliver(pc piece) {
 	}
 }
 
-// pageCache is implemented by simulated files: it copies what a reader would see now, without
-// waiting, and returns how many bytes there are.
+// pageCache is implemented by simulated files. Peek copies the file's current bytes to p without waiting, and
+// returns their number.
 type pageCache interface {
 	Peek(p []byte, off int64) int
 	// Evictions counts evictions from the page cache. A socket keeps the old bytes of an evicted page.
@@ -189,7 +190,7 @@ func (p *pipe) drop(n int) {
 	p.buf = append(p.buf[:at], p.buf[at+n:]...)
 }
 
-// read takes arrived bytes.
+// read moves delivered bytes into b, and returns their number.
 func (p *pipe) read(b []byte) int {
 	n := copy(b, p.buf[p.head:p.head+p.arrived])
 	p.head += n

@@ -44,7 +44,7 @@ type Net struct {
 	links    map[[2]string]*link
 	linkList []*link // in the order of their first use
 	open     []*end  // the dialling ends of connections that may still be open, oldest first
-	pruneAt  int     // the length of open that triggers prune
+	pruneAt  int     // prune runs when len(open) reaches this value
 	filtered []filter
 	lastConn uint64
 	faults   *rand.Rand // which connection a fault hits
@@ -162,7 +162,8 @@ func (i *Iface) Kill(power bool) {
 	}
 }
 
-// resolve splits an address. The names of the loop-back interface are the machine itself.
+// resolve returns the machine and port that addr names. A loopback host name means the interface's own
+// machine.
 func (i *Iface) resolve(addr string) (*machine, int, error) {
 	host, port, err := stdnet.SplitHostPort(addr)
 	if err != nil {

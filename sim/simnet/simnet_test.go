@@ -297,7 +297,7 @@ func TestStallAndHalfOpenAndReset(t *testing.T) {
 		if quiet := w.n.Quiet(time.Second); !wasQuiet || quiet {
 			return fmt.Errorf("quiet is %v before the connection is half-open, and %v afterwards", wasQuiet, quiet)
 		}
-		// One side learns at once, the other when it writes.
+		// On a half-open connection, one side's write fails at once. The other side notices only after it has written.
 		a, b := send(t, server, "c"), send(t, client, "d")
 		if (a == nil) == (b == nil) {
 			return fmt.Errorf("half-open: %v and %v", a, b)

@@ -86,7 +86,7 @@ func (c *Client) Delete(t *task.T, key string, until clock.Instant) error {
 	}}, until)
 }
 
-// tokenPrefix begins a listing's token. The last key that was returned follows it.
+// A listing's continuation token is tokenPrefix followed by the last key returned.
 const tokenPrefix = "after:"
 
 // List implements objstore.Store.

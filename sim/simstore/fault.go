@@ -15,7 +15,7 @@ const (
 	Outage Fault = iota
 	// Hang drops a request, so that the caller waits until its deadline.
 	Hang
-	// Throttle responds with ErrThrottled, as to S3's SlowDown.
+	// Throttle responds with ErrThrottled, which corresponds to S3's SlowDown error.
 	Throttle
 	// ExpiredCredentials responds with ErrDenied.
 	ExpiredCredentials
@@ -23,19 +23,20 @@ const (
 	Conflict
 	// Slow delays a request or its response by up to Config.MaxDelay.
 	Slow
-	// LostResponse applies a request. The caller gets ErrUnavailable or waits until its deadline.
+	// LostResponse applies a request but loses its response. The caller gets ErrUnavailable or waits until its
+	// deadline.
 	LostResponse
 	// LateWrite applies a Put or Delete up to Config.MaxDelay after its caller has got ErrUnavailable or reached
 	// its deadline. The precondition of a conditional Put is evaluated at that later time.
 	LateWrite
-	// ShortRead breaks a Get off with ErrUnavailable, after part of its bytes.
+	// ShortRead fails a Get with ErrUnavailable after only some of the bytes have been read.
 	ShortRead
 	// CorruptRead flips one bit in the result of a Get.
 	CorruptRead
 	// MissingObject responds to a Get with ErrNotExist although the object exists. [Store.Remove] loses
 	// an object for good.
 	MissingObject
-	// EmptyPage returns a page without objects that is not the last.
+	// EmptyPage makes List return an empty page although more pages follow.
 	EmptyPage
 	// ShortPage returns fewer objects than fit in a page.
 	ShortPage
@@ -64,9 +65,9 @@ func Faults() []Fault {
 // All stands for every machine.
 const All = ""
 
-// SetFault makes a fault hit one in oneIn of the requests that it applies to, for one machine or for
-// [All]. 1 hits every request, and 0 switches the fault off. A machine's own rate takes precedence
-// unless it is 0. Faults outlive a machine's restarts.
+// SetFault makes the fault f hit each applicable request with probability 1/oneIn, for one machine or for
+// [All]. A oneIn of 0 switches the fault off. A machine's own rate, if not 0, overrides the rate for All.
+// Faults outlive a machine's restarts.
 func (s *Store) SetFault(machine string, f Fault, oneIn int) {
 	if s.rates[machine] == nil {
 		s.rates[machine] = new([numFaults]int)

@@ -15,10 +15,10 @@ const (
 
 func (op Op) String() string { return [...]string{"put", "get", "delete", "list"}[op] }
 
-// Counts are the requests that were sent, whatever became of them.
+// Counts holds the numbers of requests sent, whether or not they succeeded.
 type Counts struct {
 	Puts, Gets, Deletes, Lists int64
-	// PutBytes and GetBytes are what the requests carried and asked for.
+	// PutBytes is the number of bytes that Puts sent, and GetBytes the number that Gets requested.
 	PutBytes, GetBytes int64
 }
 

@@ -13,7 +13,7 @@ import (
 	"seedlog/sim/trace"
 )
 
-// request is one attempt.
+// request is one call to the store. A retry is a new request.
 type request struct {
 	op          Op
 	key         string
@@ -130,7 +130,8 @@ func (c *Client) respond(r *request, after time.Duration, err error) {
 	})
 }
 
-// latency draws a one-way delay. If carries is true, it includes the time to transfer the bytes.
+// latency draws a one-way delay. If its first argument is true, the message carries the object's data, and the
+// delay includes the transfer time.
 func (c *Client) latency(carries bool, bytes int) time.Duration {
 	cfg := &c.store.Config
 	d := cfg.MinLatency + upTo(c.store.sched.Noise(c.machine+"/store/latency"), cfg.MaxLatency-cfg.MinLatency)

@@ -22,13 +22,15 @@ import (
 
 // Config is how a store behaves without faults.
 type Config struct {
-	// Each way takes from MinLatency to MaxLatency, plus the time for its bytes.
+	// A request and its response each take between MinLatency and MaxLatency, plus the time to transfer their
+	// data.
 	MinLatency, MaxLatency time.Duration
 	// BytesPerSecond is the speed of one transfer. 0 is unlimited.
 	BytesPerSecond int64
 	// PageSize is the most objects in a page of a listing.
 	PageSize int
-	// MaxDelay is the most that Slow adds to a request, and that LateWrite adds to its deadline.
+	// MaxDelay limits the delay that the Slow fault adds, and how long after the caller's deadline a LateWrite
+	// takes effect.
 	MaxDelay time.Duration
 }
 
@@ -97,8 +99,8 @@ func (s *Store) remove(machine, key string) {
 	s.changed(Change{Machine: machine, Key: key, Old: old.data, Deleted: true})
 }
 
-// keysAfter returns the sorted keys that begin with prefix and are greater than after. The result
-// is valid until the next change.
+// keysAfter returns, in order, the keys k that begin with prefix and satisfy k > after. The result is valid
+// until the store next changes.
 func (s *Store) keysAfter(prefix, after string) []string {
 	from, _ := slices.BinarySearch(s.keys, max(prefix, after+"\x00"))
 	to := from

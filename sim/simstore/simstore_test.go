@@ -30,7 +30,7 @@ func newWorld(tb testing.TB, seed uint64) *world {
 	return &world{tb, s, simstore.New(s)}
 }
 
-// run runs fn in a new process of a machine, and then the world until nothing is left to do.
+// run starts fn in a new process on machine, and runs the scheduler until it is idle.
 func (w *world) run(machine string, fn func(t *task.T, s objstore.Store)) {
 	rt := w.sched.NewRuntime(machine, sched.ClockParams{})
 	task.NewGroup(rt, machine).Go("main", func(t *task.T) { fn(t, w.store.Attach(rt)) })

@@ -1,4 +1,5 @@
-// Package timeline describes what happened in a simulated run, and selects what concerns a failure.
+// Package timeline describes what happened in a simulated run, and selects the entries that are relevant to a
+// failure.
 package timeline
 
 import (
@@ -92,7 +93,7 @@ type Timeline struct {
 	Healed time.Duration
 	// End is when the violation was detected, or else when the run ended.
 	End time.Duration
-	// Violation is the first violation, or "", and Meaning its invariant in words.
+	// Violation is the run's first invariant violation, or "". Meaning explains the violated invariant in words.
 	Violation, Meaning string
 	// Linearization is porcupine's HTML view of a history that is not linearizable, or "".
 	Linearization string

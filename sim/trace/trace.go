@@ -94,7 +94,7 @@ func (l *Log) AddBytes(k Kind, a, b uint64, p []byte) {
 // CRC is the checksum that AddBytes uses, for payloads that come in pieces.
 func CRC(crc uint32, p []byte) uint32 { return crc32.Update(crc, castagnoli, p) }
 
-// textHash is FNV-1a: it needs no copy of the text.
+// textHash returns the FNV-1a hash of s. Unlike hash/crc32, it needs no conversion of s to a byte slice.
 func textHash(s string) uint32 {
 	h := uint32(2166136261)
 	for i := 0; i < len(s); i++ {
@@ -114,7 +114,8 @@ func (l *Log) Keep(n int) {
 	l.ring, l.next = make([]Event, 0, max(n, 1)), 0
 }
 
-// Write writes every event from now on to w, a line each. [Log.Flush] ends it.
+// Write makes the log write each later event to w as one line. The output is buffered, so call [Log.Flush] at
+// the end.
 func (l *Log) Write(w io.Writer) { l.out = bufio.NewWriterSize(w, 1<<16) }
 
 // Flush writes out what is buffered and returns the first error of any write.
@@ -147,7 +148,7 @@ func (l *Log) keep(k Kind, a, b, c uint64, text string) {
 	}
 }
 
-// Tail is the last n kept events, oldest first, or fewer.
+// Tail returns up to n of the most recent events that [Log.Keep] has retained, oldest first.
 func (l *Log) Tail(n int) []Event {
 	n = min(n, len(l.ring))
 	out := make([]Event, 0, n)
