@@ -150,9 +150,9 @@ func (l *Log) Fence(t *task.T, e int32) {
 	l.mu.Unlock()
 }
 
-// AppendFollower writes batches as they were fetched from the leader. Their CRC and offsets
-// are checked: they must begin at or above the log end and ascend. A partial batch at the
-// end is ignored, and no batch is not an error.
+// AppendFollower writes batches that were fetched from the leader, without changing them. It checks their
+// CRCs, and that their offsets ascend and begin at or above the log end. It ignores a partial batch at the
+// end. Empty input is not an error.
 func (l *Log) AppendFollower(t *task.T, batches []byte) (AppendInfo, error) {
 	return l.AppendFetched(t, 1<<31-1, batches)
 }
@@ -292,8 +292,8 @@ func (w *writer) assignEpochs(t *task.T, run []byte) error {
 	return nil
 }
 
-// write puts stamped batches at the end of the active segment with one write, and makes
-// them visible.
+// write appends batches, whose offsets and epochs are already set, to the active segment with a single write.
+// It then makes them visible to readers.
 func (w *writer) write(t *task.T, batches []byte, cfg *Config) (err error) {
 	defer postconditions{w.Log}.written(batches, &err)
 	s := w.active()

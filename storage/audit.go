@@ -36,8 +36,8 @@ type ProducerWrote struct {
 	LastOffset int64
 }
 
-// ProducersExpired is reported to the simulator when a log has expired idle producers. LogEnd
-// includes the batches that wait for a shared write.
+// ProducersExpired is reported to the simulator when a log has expired idle producers. LogEnd includes batches
+// that are buffered by [Log.Stage] and not yet written.
 type ProducersExpired struct {
 	Path   string
 	LogEnd int64
@@ -49,7 +49,7 @@ type ProducersExpired struct {
 type ProducersDropped struct {
 	Path   string
 	Offset int64
-	// Epoch is the leader epoch of the record below Offset, or -1 if the log does not have it.
+	// Epoch is the leader epoch of the record at Offset-1, or -1 if the log does not have that record.
 	Epoch int32
 }
 
@@ -117,8 +117,8 @@ func (r reporter) raisingHighWatermark(hw int64) {
 	}
 }
 
-// Audit asserts that the log's state is consistent and that it uses these settings. It is for
-// task.Audit.
+// Audit asserts that the log's state is consistent and that it uses the given settings. It is meant for the
+// checks that the simulator runs on an idle node; see task.Audit.
 func (l *Log) Audit(settings Config) {
 	if l.Err() != nil || !l.gate.Held(nil) {
 		return

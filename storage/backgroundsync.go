@@ -20,8 +20,9 @@ import (
 // syncScheduler.step() / pointShare * (1 + producers/producersPerShare). See pointBytes.
 const pointShare, producersPerShare = 16, 64
 
-// backgroundSync tracks one log's appends, queues the log with its directory's syncScheduler, and stores its segment
-// points. The log's Gate guards growth. All methods but run and storePoint require the Gate.
+// backgroundSync tracks one log's appends, queues the log with its directory's syncScheduler, and stores its
+// segment points. The growth field is guarded by the log's Gate (its write lock). All methods except run and
+// storePoint must be called with the Gate held.
 //
 //   - An append queues the log only if it is not queued already.
 //   - A segment point is stored only after the batches and index entries that it covers are durable.
@@ -64,7 +65,8 @@ func (b *backgroundSync) loaded(uncovered int64) { b.growth.uncovered = uncovere
 // hold the Gate, and which closes all logs again if one fails to load.
 func (b *backgroundSync) begin(t *task.T) { b.uncover(t, b.growth.uncovered) }
 
-// reset forgets the queues of the old directory after the log has moved.
+// reset clears b.growth after the log has moved to another directory, because it refers to the old directory's
+// queues.
 func (b *backgroundSync) reset() { b.growth = growth{} }
 
 // grew records n more bytes that recovery would have to read.
@@ -118,8 +120,8 @@ func (b *backgroundSync) writeBack(seg *segment.Segment, from, to int64) {
 	}
 }
 
-// run syncs the log when s takes it from a queue, and stores a segment point if one is due. unlist marks the
-// log as no longer in that queue. A failure takes the log offline.
+// run is called when s has taken the log from one of its queues. It syncs the log, and stores a segment point
+// if one is due. The unlist callback clears that queue's flag in b.growth. A failure takes the log offline.
 func (b *backgroundSync) run(t *task.T, s *syncScheduler, unlist func(*growth)) {
 	var p *pendingPoint
 	b.owner.enter(t)

@@ -18,8 +18,8 @@ func (d *Dir) readOffsets(t *task.T, file string) (map[string]int64, error) {
 	return offsets, err
 }
 
-// readCheckpoint reads a checkpoint file into a map by log name. lost means that it is missing or damaged. Package
-// recovery then infers the offsets from each log's files.
+// readCheckpoint reads a checkpoint file into a map keyed by log name. The boolean result is true if the file
+// is missing or damaged. Package recovery then infers the offsets from each log's files.
 func (d *Dir) readCheckpoint(t *task.T, file string) (offsets map[string]int64, lost bool, err error) {
 	list, err := checkpoint.ReadOffsets(t, d.env.Disk, d.path+"/"+file)
 	if lost = errors.Is(err, disk.ErrNotExist) || errors.Is(err, checkpoint.ErrDamaged); err != nil && !lost {
@@ -36,7 +36,7 @@ func (d *Dir) readCheckpoint(t *task.T, file string) (offsets map[string]int64, 
 
 // CheckpointRecoveryPoints writes the recovery points of all logs.
 func (d *Dir) CheckpointRecoveryPoints(t *task.T) error {
-	if d.startsDirty.Load() != 0 { // recovery expects all offsets from the stored start to the recovery point
+	if d.startsDirty.Load() != 0 { // write the start offsets first: recovery treats offsets missing between the stored start and the recovery point as damage
 		d.startsDirty.Store(0)
 		if err := d.CheckpointLogStarts(t); err != nil {
 			return err
@@ -69,7 +69,8 @@ type writtenOffsets struct {
 	offsets []int64
 }
 
-// RefreshHighWatermarks is CheckpointHighWatermarks, unless that would write the same file again.
+// RefreshHighWatermarks is like CheckpointHighWatermarks, but skips the write if the file's content would not
+// change.
 func (d *Dir) RefreshHighWatermarks(t *task.T) error {
 	d.checkpoints.Enter(t)
 	stored := d.storedMarks
@@ -150,8 +151,8 @@ type storedPoint struct {
 	offset int64
 }
 
-// pointStoredBelow reports whether the log's current directory has checkpointed a recovery point for it, and
-// the latest one is below offset.
+// pointStoredBelow reports whether the log's current directory has checkpointed a recovery point for the log,
+// and the most recently checkpointed value is less than offset.
 func (w *writer) pointStoredBelow(offset int64) bool {
 	w.mu.Lock()
 	defer w.mu.Unlock()

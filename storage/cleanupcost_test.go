@@ -24,8 +24,8 @@ func (d listingDisk) ReadDir(t *task.T, path string) ([]disk.Info, error) {
 	return list, err
 }
 
-// cleanupCalls counts the disk calls that work causes in a log of n segments, including later unlinks. The
-// segments are small enough to merge in pairs.
+// cleanupCalls runs the given function on a log of n segments, and counts the disk calls that it causes,
+// including delayed unlinks. The segments are small enough for compaction to merge them in pairs.
 func cleanupCalls(t *testing.T, n int, work func(t *task.T, l *Log)) (calls int) {
 	m := newMachine(t, 1)
 	m.d.OnCall(func(simdisk.Op, string) { calls++ })

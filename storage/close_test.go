@@ -117,7 +117,7 @@ func TestStopClosesEveryFile(t *testing.T) {
 	}
 }
 
-// A file in use when its directory is closed is closed by its last user.
+// If a file is still in use when its directory is closed, its last user must close it.
 func TestLastUserClosesTheFile(t *testing.T) {
 	m := newMachine(t, 1)
 	m.boot(func(tk *task.T, env Env) {

@@ -44,7 +44,7 @@ type Compactor struct {
 
 // Compacted is the result of one compaction pass.
 type Compacted struct {
-	From, To int64 // the dirty offsets [From, To) are clean now
+	From, To int64 // the range [From, To) was dirty before the pass and is now compacted
 	// MapFull means that the offset map did not hold all dirty keys, so another pass has work.
 	MapFull                     bool
 	Keys                        int64 // number of keys in the offset map
@@ -52,10 +52,10 @@ type Compacted struct {
 	BytesRead, BytesWritten     int64
 }
 
-// Compact runs one compaction pass over the log. keepExpired keeps tombstones and transaction markers beyond
-// their delete horizon, for when another replica may not have them yet. Errors include ErrFull, ErrCorrupt and
-// ErrInterrupted, which is also returned when t is stopping. Call [Dir.CheckpointCleanerOffsets] to keep the
-// progress across a restart.
+// Compact runs one compaction pass over the log. If keepExpired is set, it keeps tombstones and transaction
+// markers beyond their delete horizon. Set it when another replica might not have fetched them yet. Errors
+// include ErrFull, ErrCorrupt and ErrInterrupted; the last is also returned when t is stopping. Call
+// [Dir.CheckpointCleanerOffsets] to keep the progress across a restart.
 func (c *Compactor) Compact(t *task.T, l *Log, keepExpired bool) (Compacted, error) {
 	v, err := withManifest(t, l)
 	if err != nil {

@@ -10,7 +10,8 @@ import (
 	"seedlog/storage/record"
 )
 
-// miscountedBatch is compressed and counts one record more than it has, which compression.validation=header accepts.
+// miscountedBatch returns a compressed batch whose header claims one more record than it has. A broker with
+// compression.validation=header accepts such a batch.
 func miscountedBatch(t *task.T, pairs ...string) []byte {
 	b := keyedBatch(t.UnixMilli(), func(o *record.Options) { o.Codec = record.Snappy }, pairs...)
 	binary.BigEndian.PutUint32(b[23:], uint32(len(pairs)))

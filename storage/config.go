@@ -51,13 +51,14 @@ type Config struct {
 	// ExactRetention applies retention.ms to records instead of whole segments.
 	ExactRetention bool
 
-	DeleteRetentionMs  int64 // delete.retention.ms; 0 is until the next compaction
+	DeleteRetentionMs  int64 // delete.retention.ms; 0 keeps tombstones until the next compaction
 	MinCompactionLagMs int64 // min.compaction.lag.ms
 	MaxCompactionLagMs int64 // max.compaction.lag.ms; 0 is no limit
-	MinDirtyPPM        int64 // min.cleanable.dirty.ratio in parts per million; 0 is any dirty segment
+	MinDirtyPPM        int64 // min.cleanable.dirty.ratio in parts per million; with 0, any dirty segment makes compaction due
 
-	// Tiered lets the log begin below its first segment. If it is switched off or TierGeneration
-	// changes, the log start rises to the local start.
+	// Tiered allows the log start offset to be below the first local segment, because older records are in remote
+	// storage. If Tiered is switched off or TierGeneration changes, the log start offset rises to the first local
+	// offset.
 	Tiered         bool
 	TierGeneration int64
 }
@@ -108,7 +109,8 @@ type DirConfig struct {
 	DescriptorLimit int
 	// ColdReadPercent is log.cold.read.max.percent; 0 is no limit.
 	ColdReadPercent int
-	// SyncBytes and SyncMs are log.background.sync.bytes and .ms. 0 switches each off.
+	// SyncBytes is log.background.sync.bytes, and SyncMs is log.background.sync.ms. A value of 0 disables that
+	// trigger.
 	SyncBytes, SyncMs int64
 }
 

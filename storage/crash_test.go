@@ -16,8 +16,8 @@ import (
 // crashLog records the operations on one log before a crash.
 type crashLog struct {
 	tried []byte  // all bytes passed to Append, in order
-	ends  []int64 // offsets after each batch tried
-	acked int64   // SyncTo returned for everything below
+	ends  []int64 // the end offset of each batch passed to Append
+	acked int64   // SyncTo has confirmed that all offsets below this are durable
 	start int64   // the last result of DeleteRecords
 	cuts  int32   // number of truncations; each starts a new epoch
 }

@@ -8,7 +8,7 @@ import (
 	"seedlog/storage/internal/segment"
 )
 
-// Damage is the offsets [From, To), which a replica cannot read.
+// Damage is a range of offsets, [From, To), that a replica cannot read.
 type Damage struct{ From, To int64 }
 
 // OnSuspect sets the function that is called when a log may need repair. fn must not block.
@@ -61,5 +61,5 @@ func (l *Log) noteSuspicion() {
 	l.everSuspected.Store(1)
 }
 
-// EverSuspected reports whether a log has shown a sign of damage while it was in the directory.
+// EverSuspected reports whether any log has shown a sign of damage while it was in this directory.
 func (d *Dir) EverSuspected() bool { return d.everSuspected.Load() != 0 }

@@ -9,9 +9,10 @@ import (
 )
 
 const (
-	// indexDelay is how long an index entry may be in memory only.
+	// indexDelay is the longest time that a new index entry stays in memory before it is written to its file.
 	indexDelay = time.Second
-	// indexTick makes the index writes of all logs due together, so that housekeeping runs seldom.
+	// Index write deadlines are rounded to a multiple of indexTick, so that one round of housekeeping serves many
+	// logs.
 	indexTick = clock.Instant(indexDelay / 4)
 )
 

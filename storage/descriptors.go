@@ -8,10 +8,11 @@ import (
 	"seedlog/storage/internal/files"
 )
 
-// idleFileDelay is the interval between the sweeps that unpin the files of idle active segments.
+// idleFileDelay is the interval between calls of Dir.sweep, which allows the files of idle active segments to
+// be closed.
 const idleFileDelay = 10 * time.Second
 
-// keepOpen pins the active segment for a write.
+// keepOpen pins the active segment's file, so that it stays open for writes until a sweep finds it idle.
 func (w *writer) keepOpen(t *task.T, a *files.Active) {
 	if a.KeepOpen(t) && w.sweptBy != w.Dir() {
 		w.sweptBy = w.Dir()
@@ -19,7 +20,7 @@ func (w *writer) keepOpen(t *task.T, a *files.Active) {
 	}
 }
 
-// sweepLater lists logs for the next sweep.
+// sweepLater adds logs to those that the next sweep examines.
 func (d *Dir) sweepLater(t *task.T, logs ...*Log) {
 	d.mu.Lock()
 	if len(d.pinning) == 0 {
@@ -39,7 +40,8 @@ func (d *Dir) sweepDue() clock.Instant {
 	return d.sweepAt
 }
 
-// sweep unpins the active segments that were not written since the previous sweep, if it is due.
+// sweep unpins the files of the active segments that were not written since the previous sweep. It does
+// nothing before the time given by sweepDue.
 func (d *Dir) sweep(t *task.T, now clock.Instant) {
 	var logs, busy []*Log
 	d.mu.Lock()

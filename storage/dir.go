@@ -53,7 +53,7 @@ type Dir struct {
 	// checkpoints orders the writing of checkpoint files.
 	checkpoints task.Gate
 	storedMarks writtenOffsets // guarded by checkpoints
-	startsDirty task.Int64     // 1 if a log has restarted at a higher offset than the checkpoint has
+	startsDirty task.Int64     // 1 if a log was emptied and now starts above its checkpointed start offset
 
 	mu         task.Mutex // guards the fields below
 	err        error
@@ -75,7 +75,7 @@ type Dir struct {
 	runner     *task.T
 	wakeAt     clock.Instant
 
-	stages      int // number of stages allocated
+	stages      int // number of write buffers (see stage) allocated
 	spareStages []*stage
 }
 
@@ -84,7 +84,7 @@ type Dir struct {
 func (d *Dir) SetRecoveryThreads(n int) { d.cfg.RecoveryThreads = max(n, 1) }
 
 // OpenDir locks the directory, creating it if necessary, and reads its checkpoints. It reads and durably
-// removes the clean-shutdown marker, so the next shutdown is clean only if it calls CloseClean.
+// removes the clean-shutdown marker, so the next shutdown counts as clean only if CloseClean is called.
 func OpenDir(t *task.T, env Env, path string, cfg DirConfig) (*Dir, error) {
 	d := newDir(env, path, cfg)
 	env = d.env
@@ -178,9 +178,9 @@ func (d *Dir) Path() string { return d.path }
 // WasClean reports whether the previous shutdown was clean.
 func (d *Dir) WasClean() bool { return d.clean }
 
-// PreviousBrokerEpoch is the broker epoch in the clean-shutdown marker, or -1 if there was no marker. It is
-// also -1 if the recovery point checkpoint is missing or outdated, which shows when a loaded log ends above
-// its recovery point.
+// PreviousBrokerEpoch returns the broker epoch in the clean-shutdown marker, or -1 if there was no marker. It
+// also returns -1 if the recovery point checkpoint is missing or outdated. The checkpoint is known to be
+// outdated if a loaded log ends above its recovery point.
 func (d *Dir) PreviousBrokerEpoch() int64 {
 	if d.pointsOld.Load() != 0 {
 		return -1
@@ -188,7 +188,7 @@ func (d *Dir) PreviousBrokerEpoch() int64 {
 	return d.prevEpoch
 }
 
-// Err is nil while the directory is online; it wraps ErrOffline and the cause.
+// Err returns nil while the directory is online, and otherwise an error that wraps ErrOffline and the cause.
 func (d *Dir) Err() error {
 	if d.offline.Load() == 0 {
 		return nil
@@ -348,7 +348,7 @@ func (d *Dir) makeLog(t *task.T, l *Log) error {
 	if err := folder.WriteFirstMetadata(t, d.env.Disk, l.folder.HeldPath(), l.id); err != nil {
 		return err
 	}
-	created, err := l.load(t, recovery.Stored{}, []disk.Info{}, nil) // loading as unclean syncs the folder
+	created, err := l.load(t, recovery.Stored{}, []disk.Info{}, nil) // Stored.Clean is false, so the load also syncs the folder
 	if err != nil {
 		return err
 	}

@@ -43,7 +43,7 @@ func (d *Dir) Stray(t *task.T, l *Log) error {
 
 func (d *Dir) remove(t *task.T, l *Log, suffix string) (to string, err error) {
 	l.markClosed()
-	l.enter(t).refusePendingPoints(t) // the path may come to belong to a new log
+	l.enter(t).refusePendingPoints(t) // a new log could later be created at the same path
 	defer l.gate.Leave(t)
 	d = l.Dir() // the log may have just moved to another directory
 	to = d.retiredPath(l, suffix)
@@ -64,7 +64,7 @@ func (d *Dir) remove(t *task.T, l *Log, suffix string) (to string, err error) {
 	return to, nil
 }
 
-// retiredPath returns a new path for a folder with files that have left a log.
+// retiredPath returns a unique folder path that ends in suffix, for files of l that are deleted or set aside.
 func (d *Dir) retiredPath(l *Log, suffix string) string {
 	return fmt.Sprintf("%s/%s.%016x%016x%s", d.path, layout.Trimmed(l.Name()), d.random(1<<62), d.random(1<<62), suffix)
 }

@@ -67,8 +67,9 @@ func (d *Dir) markAbove(l *Log) bool {
 	return l.Err() == nil && mark > l.LogEndOffset()
 }
 
-// startNotStored reports whether the checkpoint lacks the log's start offset. If the topic became tiered, the
-// next startup would then treat the offsets below the first segment as remote.
+// startNotStored reports whether the log's start offset differs from the checkpointed one. The checkpoint must
+// then be rewritten. Otherwise, if the topic became tiered, the next startup would treat the offsets below the
+// first segment as remote.
 func (d *Dir) startNotStored(l *Log) bool {
 	d.mu.Lock()
 	stored := d.starts[l.Name()]
@@ -160,7 +161,7 @@ func (d *Dir) newLoad(found []logFolder, cfgOf func(topic string, id [16]byte) C
 	return r
 }
 
-// load loads log i. A corrupt log is no error.
+// load loads r.logs[i]. It returns nil for a corrupt log, which is left offline.
 func (r *dirLoad) load(t *task.T, i int) (err error) {
 	l, files := r.logs[i], r.files[i]
 	r.files[i] = nil
@@ -259,8 +260,8 @@ func (l *Log) load(t *task.T, s recovery.Stored, files []disk.Info, onSegment fu
 	return got, err
 }
 
-// LostTail reports whether the log was loaded without records that had been durable, because its
-// last segments were removed, shortened or replaced while the node was stopped.
+// LostTail reports whether loading found that durable records were missing from the end of the log. That
+// happens if its last segments were removed, shortened or replaced while the node was stopped.
 func (l *Log) LostTail() bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()

@@ -40,8 +40,8 @@ func (l *Log) CutDiverged(t *task.T, d Divergence) error {
 	return w.giveUpTail(t, d, func() error { return w.truncateTo(t, d.Offset) })
 }
 
-// giveUpTail calls cut, which removes the records from d.Offset on. It keeps them in a -stray folder unless
-// destroy.Check allows destroying them.
+// giveUpTail calls the given function, which must remove the records from d.Offset on. It saves those records
+// in a -stray folder, unless destroy.Check allows destroying them.
 func (w *writer) giveUpTail(t *task.T, d Divergence, cut func() error) error {
 	o, from := w.Offsets(), max(d.Offset, w.LocalStartOffset())
 	if w.Unloaded() {
@@ -69,7 +69,8 @@ func (w *writer) giveUpTail(t *task.T, d Divergence, cut func() error) error {
 	return cut()
 }
 
-// agreesUpTo returns the first local offset whose leader epoch differs in other, or end if that is lower.
+// agreesUpTo compares the log's leader epochs with the given cache. It returns the first local offset for
+// which they differ, capped at the end argument.
 func (w *writer) agreesUpTo(other *epoch.Cache, end int64) int64 {
 	local, own := w.LocalStartOffset(), w.LogEndOffset()
 	for _, e := range slices.Concat(other.Entries(), w.Epochs()) {

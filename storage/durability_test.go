@@ -10,8 +10,8 @@ import (
 )
 
 // After a failed sync, the kernel may keep pages that are marked clean but were never written. The next
-// process can read them, and syncing them again does nothing. Data that it reports as synced must still
-// survive a power loss.
+// process can read them, and syncing them again does nothing. Even so, any data that this process reports as
+// synced must survive a power loss.
 func TestCachedPagesOfAFailedSyncDoNotCountAsDurable(t *testing.T) {
 	cached := 0
 	for seed := range uint64(40) {

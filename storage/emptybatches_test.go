@@ -26,7 +26,8 @@ func fetchOffsets(t *task.T, l *Log, offset int64, maxBytes int32, bound Bound) 
 	return bases
 }
 
-// consumeOffsets reads batches of one offset each until a read returns none.
+// consumeOffsets reads the log from offset until a read returns nothing, and returns the offsets that it saw.
+// Each batch must span exactly one offset.
 func consumeOffsets(t *task.T, l *Log, offset int64, maxBytes int32, bound Bound) (all []int64) {
 	for {
 		bases := fetchOffsets(t, l, offset, maxBytes, bound)
@@ -47,7 +48,7 @@ func replicateBatch(t *task.T, l *Log, size int) {
 	must(l.AppendFollower(t, b))
 }
 
-// Kafka 4.4 serves the offsets 0 1 2 4 5 6 of this history, and no empty batch.
+// Given the same writes and compaction, Kafka 4.4 serves the offsets 0 1 2 4 5 6, and no empty batch.
 func TestConsumersSkipTheEmptyBatchAtASegmentEnd(t *testing.T) {
 	inLog(t, Config{Compact: true, SegmentBytes: 300}, func(tk *task.T, _ *machine, _ *Dir, l *Log) {
 		sealKeyed(tk, l, "a=1", "b=2", "c=3", "k=old")

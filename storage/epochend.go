@@ -4,8 +4,8 @@ package storage
 // tell whether a follower whose log ends exactly at the leader's start has diverged, although the leader has
 // deleted all records that they shared. Kafka does not keep this epoch, so it is hidden from clients.
 
-// epochsFrom is the lowest offset whose epoch a log with this start keeps. The metadata log keeps
-// none below its start, because its snapshots name that epoch.
+// epochsFrom returns the lowest offset whose leader epoch the log keeps, given its log start offset. The
+// metadata log does not keep the epoch below its start, because its snapshots record that epoch.
 func (l *Log) epochsFrom(start int64) int64 {
 	if l.topic == MetadataTopic {
 		return start
@@ -35,8 +35,9 @@ func (l *Log) EndOffsetForEpoch(e int32) (int32, int64) {
 	return epoch, end
 }
 
-// ReplicaEpochEnd is EndOffsetForEpoch for comparing replicas. It also uses the epoch below the
-// log start, so the end may be one below that start.
+// ReplicaEpochEnd is like EndOffsetForEpoch, but is used to compare replicas. It also considers the epoch of
+// the record just below the log start offset, so the returned offset can be as low as the log start offset
+// minus 1.
 func (l *Log) ReplicaEpochEnd(e int32) (int32, int64) {
 	l.mu.Lock()
 	defer l.mu.Unlock()

@@ -7,7 +7,8 @@ import (
 	"seedlog/storage/checkpoint"
 )
 
-// The next leader's records may have a lower epoch than the deleted ones that a segment still holds.
+// A segment can still hold deleted records below the log start offset. After a truncation to that offset, the
+// next leader's records can have a lower epoch than those deleted records.
 func TestATruncationToTheLogStartKeepsOnlyWhatALeaderCanConfirm(t *testing.T) {
 	for _, stale := range []bool{false, true} {
 		m := newMachine(t, 1)

@@ -26,9 +26,9 @@ func StoredEpoch(t *task.T, l *Log, offset int64) (e int32, found bool, err erro
 	return b.LeaderEpoch, err == nil, err
 }
 
-// EpochlessEnd compares l with another replica, whose records have no leader epoch and whose log end offset is
-// end. It returns the offset to which that replica must be truncated, which is end if the two agree. After a
-// truncation, they must be compared again.
+// EpochlessEnd compares l with another replica whose records have no leader epoch. The last argument is that
+// replica's log end offset. The result is the offset to which the replica must truncate, which equals its log
+// end offset if the two agree. After a truncation, they must be compared again.
 func EpochlessEnd(t *task.T, l *Log, end int64) (int64, error) {
 	if l.EpochAt(end-1) < 0 {
 		return end, nil

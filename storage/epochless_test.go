@@ -12,7 +12,8 @@ import (
 	"seedlog/storage/record/recordtest"
 )
 
-// eachOldFormat runs fn with the offsets 0 to 23 as messages, four records to a compressed one.
+// eachOldFormat calls fn once for each codec of the message formats 0 and 1, with messages for the offsets 0
+// to 23. Each compressed message wraps four records.
 func eachOldFormat(t *testing.T, fn func(m *machine, messages [][]byte)) {
 	for magic := range int8(2) {
 		for _, codec := range []record.Codec{record.None, record.Gzip, record.Snappy, record.Lz4} {
@@ -31,7 +32,8 @@ func eachOldFormat(t *testing.T, fn func(m *machine, messages [][]byte)) {
 	}
 }
 
-// oldReplica copies the messages, and then leads in epoch 2 for two records.
+// oldReplica creates a log, appends the messages as a follower, and then appends two records as the leader of
+// epoch 2.
 func oldReplica(t *task.T, env Env, n int, start int64, messages [][]byte) *Log {
 	l := must(openDir(t, env, fmt.Sprint("/data/", n)).Create(t, "a", [16]byte{1}, 0, replicaConfig))
 	check(l.TruncateFullyAt(t, start))

@@ -10,7 +10,8 @@ import (
 
 // Errors of Log and Dir. They are returned wrapped, with the partition and the offsets.
 var (
-	// ErrOffsetOutOfRange: the offset is below the log start or above the bound.
+	// ErrOffsetOutOfRange means that an offset is below the log start offset, or above the highest offset that the
+	// call accepts.
 	ErrOffsetOutOfRange = errors.New("offset out of range")
 	// ErrNotLocal means that an offset of a tiered log is below its local start.
 	ErrNotLocal = errors.New("offset is in tiered storage")

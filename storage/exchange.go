@@ -71,8 +71,9 @@ func (l *Log) Exchange(t *task.T, future *Log, complete func(t *task.T) (bool, e
 	return true, nil
 }
 
-// syncFuture makes the future log w durable, including its derived files. It also stores the epochs and
-// producers of l, because those without records cannot be rebuilt from batches. The caller holds both Gates.
+// syncFuture makes the future log w durable, including its derived files. It also stores the leader epochs and
+// producer state of the original log l, because epochs and producers that have no records left cannot be
+// rebuilt from batches. The caller holds the Gates of both logs.
 func (w *writer) syncFuture(t *task.T, l *writer) error {
 	if err := w.Err(); err != nil {
 		return err
@@ -81,7 +82,7 @@ func (w *writer) syncFuture(t *task.T, l *writer) error {
 	if mine.LogStart != its.LogStart || mine.LogEnd != its.LogEnd {
 		return fmt.Errorf("%w: %s has offsets [%d, %d), and its future replica [%d, %d)", errNotEqual, l.Name(), its.LogStart, its.LogEnd, mine.LogStart, mine.LogEnd)
 	}
-	if err := w.withdrawPoint(t, anyPoint); err != nil { // the point holds the future log's producer state
+	if err := w.withdrawPoint(t, anyPoint); err != nil { // the segment point holds the future log's producer state, not l's
 		return err
 	}
 	l.mu.Lock()

@@ -156,7 +156,8 @@ func TestALogMovesWhileInUse(t *testing.T) {
 	})
 }
 
-// A log whose directory fails at the last moment of its move stays offline, beside its future replica.
+// If a log's directory fails at the last moment of a move, the log must stay offline, and the future replica
+// must not replace it.
 func TestAFailedLogDoesNotComeBackByAMove(t *testing.T) {
 	m := newMachine(t, 1)
 	m.boot(func(tk *task.T, env Env) {
@@ -245,7 +246,7 @@ func moveCrashRun(t *testing.T, seed uint64, seen map[string]int) {
 		})
 		if seed%10 > 0 {
 			crashAt(200 * time.Millisecond)
-		} else { // both directories have the log for a moment only
+		} else { // crash at the rename, because a random time would rarely find the log in both directories
 			m.d.OnRename(func(to string) {
 				if to == "/data/d1/t0-0" && m.n == 1 {
 					m.s.At(m.s.Now(), crash)

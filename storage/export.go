@@ -42,10 +42,10 @@ func (l *Log) RollIfExpired(t *task.T) error {
 	return w.roll(t, l.LogEndOffset())
 }
 
-// Export syncs and verifies the batches between the offset from and the end of its segment, and calls visit
-// for each. It returns ErrInterrupted unless the segment is sealed and below the last stable offset. It also
+// Export syncs and verifies the batches from the given offset to the end of its segment, and calls visit for
+// each. It returns ErrInterrupted unless the segment is sealed and below the last stable offset. It also
 // returns ErrInterrupted if batches or leader epochs may have been removed during the call: the log was
-// truncated, the segment left the log, or the log start offset rose above from.
+// truncated, the segment left the log, or the log start offset passed the given offset.
 func (l *Log) Export(t *task.T, from int64, visit func(h *record.Header, batch []byte)) (Export, error) {
 	v := logView{l}.Snapshot()
 	i := max(segment.Floor(v.Segments, from), 0)
@@ -77,7 +77,7 @@ type exportOwner interface {
 	allEpochs() []epoch.Entry
 }
 
-// export exports segment i of the snapshot, starting at offset from.
+// export exports segment i of the snapshot, starting at the given offset.
 func (e *exporter) export(t *task.T, i int, from int64, visit func(h *record.Header, batch []byte)) (x Export, err error) {
 	v := &e.view
 	s := v.Segments[i]
@@ -130,7 +130,8 @@ func (e *exporter) producersAt(t *task.T, base int64) (*producer.State, error) {
 	return e.view.Folder.ProducersAt(t, base)
 }
 
-// abortedIn lists the aborted transactions that overlap [from, end), whose markers are in the segments.
+// abortedIn searches the transaction indexes of segs, and returns the aborted transactions that overlap the
+// offsets [from, end).
 func abortedIn(t *task.T, segs []*segment.Segment, from, end int64) (aborted []index.Txn, err error) {
 	for _, s := range segs {
 		list, err := s.LoadTxns(t)

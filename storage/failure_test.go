@@ -386,7 +386,7 @@ func TestInterruptedSwaps(t *testing.T) {
 		check(d.CloseClean(tk, 1))
 	})
 	first, _ := m.d.ReadFile(layout.SegmentName(dir, 0, layout.LogSuffix))
-	m.d.WriteFile(layout.SegmentName(dir, 0, layout.LogSuffix+layout.SwapSuffix), first[:len(first)/5*2]) // two of five batches are left
+	m.d.WriteFile(layout.SegmentName(dir, 0, layout.LogSuffix+layout.SwapSuffix), first[:len(first)/5*2]) // the .swap file keeps two of the five batches
 	m.d.WriteFile(layout.SegmentName(dir, 15, layout.LogSuffix+layout.CleanedSuffix), []byte("half"))
 	m.d.WriteFile(layout.SegmentName(dir, 15, layout.LogSuffix+layout.SwapSuffix), []byte("half"))
 	m.d.WriteFile(layout.SegmentName(dir, 10, layout.LogSuffix+layout.DeletedSuffix), []byte("gone"))

@@ -8,12 +8,12 @@ import (
 	"seedlog/storage/internal/space"
 )
 
-// To move a log to another directory, a task fills a copy there, the future log. It is an ordinary Log,
-// registered and checkpointed under the same name, because a directory never holds both. On disk only the
-// folder's name differs:
+// To move a log to another directory, a task fills a copy there, the future log. The copy is an ordinary Log.
+// It is registered and checkpointed under the original's name, which is safe because one directory never holds
+// both. On disk only the folder's name differs:
 //
-//	<from>/<topic>-<partition>                    the log
-//	<to>/<topic>-<partition>.<32 digits>-future   its copy
+//	<from>/<topic>-<partition>                      the log
+//	<to>/<topic>-<partition>.<32 digits>-future     its copy
 //
 // [Log.Exchange] completes the move.
 
@@ -46,7 +46,7 @@ type Standing struct {
 	// if there is none.
 	Epoch    int32
 	EpochEnd int64
-	// LocalStart is LocalStartOffset.
+	// LocalStart is the result of [Log.LocalStartOffset].
 	LocalStart int64
 
 	generation int64
@@ -69,10 +69,10 @@ func (l *Log) Stands(s Standing) bool {
 	return l.truncations == s.generation
 }
 
-// RestartCopy empties l's future log f and restarts it at the offset at. It copies l's producer state at that
-// offset, because a producer's state outlives its batches. before is an earlier result of l.Standing; if l has
-// been truncated or rewritten since, RestartCopy does nothing. For a tiered log, f restarts at the local start
-// offset instead, and gets the log start offset of l.
+// RestartCopy empties l's future log f and restarts it at the given offset. It copies l's producer state at
+// that offset, because a producer's state outlives its batches. The last argument is an earlier result of
+// l.Standing; if l has been truncated or rewritten since, RestartCopy does nothing. For a tiered log, f
+// restarts at the local start offset instead, and gets the log start offset of l.
 func (l *Log) RestartCopy(t *task.T, f *Log, at int64, before Standing) error {
 	if before.LogStart < before.LocalStart {
 		return restartTieredCopy(t, l, f, before)

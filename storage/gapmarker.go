@@ -19,7 +19,8 @@ type gapMarker struct {
 	below   int64 // all gaps are below this offset
 }
 
-// beforeCopy creates the marker if appending the fetched batches at offset next would leave a gap.
+// beforeCopy creates the marker if appending the fetched batches would leave an offset gap. The "next"
+// argument is the current log end offset.
 func (g *gapMarker) beforeCopy(t *task.T, w *writer, next int64, batches []byte) error {
 	gap := false
 	for len(batches) > 0 {
@@ -54,7 +55,7 @@ func (g *gapMarker) expire(t *task.T, w *writer) {
 	if !passed {
 		return
 	}
-	// The next write tries again.
+	// If the removal fails, the next write retries it.
 	if err := w.folder.Disk().Remove(t, w.folder.HeldPath()+"/"+layout.GapMarker); err == nil || errors.Is(err, disk.ErrNotExist) {
 		*g = gapMarker{}
 	}

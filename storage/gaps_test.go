@@ -136,7 +136,8 @@ func TestAnInterruptedTruncationLeavesNoMissingSegment(t *testing.T) {
 	}
 }
 
-// keepBatches rewrites a segment of writePlain with some of its batches, as Kafka's cleaner would.
+// keepBatches rewrites a segment that writePlain created, keeping only the batches with the given indexes, as
+// Kafka's cleaner would.
 func (m *machine) keepBatches(base int64, batches ...int) {
 	path, size := layout.SegmentName(lossFolder, base, layout.LogSuffix), len(plainBatch())
 	all, _ := m.d.ReadFile(path)

@@ -75,7 +75,8 @@ func (d *Dir) schedule(w *deferredWork, list bool, at clock.Instant) {
 	}
 }
 
-// wakeFor returns the housekeeping task if it would sleep past at, and otherwise nil. The caller holds mu.
+// wakeFor returns the housekeeping task if it must be woken to meet the given deadline, and otherwise nil. The
+// caller holds mu.
 func (d *Dir) wakeFor(at clock.Instant) *task.T {
 	if at >= d.wakeAt {
 		return nil

@@ -59,7 +59,7 @@ var ErrDamaged = errors.New("damaged file")
 
 // Damaged is the error for a malformed file.
 type Damaged struct {
-	Path string // empty from the Parse functions
+	Path string // empty if the error comes from a Parse function
 	Line int    // starts at 1; 0 means the whole file
 	Why  string
 }

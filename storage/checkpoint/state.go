@@ -9,7 +9,7 @@ import (
 	"seedlog/disk"
 )
 
-// NoBrokerEpoch is the epoch of a clean-shutdown marker that names none.
+// NoBrokerEpoch is the value reported for a clean-shutdown marker that contains no broker epoch.
 const NoBrokerEpoch = -1
 
 // EncodeCleanShutdown encodes a clean-shutdown marker.
@@ -53,7 +53,8 @@ func WriteCleanShutdown(t *task.T, d disk.Disk, name string, brokerEpoch int64) 
 
 // QuorumState is the election state that a voter must persist.
 type QuorumState struct {
-	// DataVersion is 0 under kraft.version 0, whose voters are static, and 1 above.
+	// DataVersion is the file's format: 0 for a static quorum (kraft.version 0), and 1 for any higher
+	// kraft.version.
 	DataVersion int16
 	LeaderID    int32 // -1: unknown
 	LeaderEpoch int32

@@ -30,80 +30,85 @@ func Check(from, to int64, why Reason) error {
 	return fmt.Errorf("%w: offsets %d to %d, %T%+v", ErrRefused, from, to-1, why, why)
 }
 
-// Uncommitted removes a tail that the leader does not have. Offsets below Committed are known to be committed.
+// Uncommitted permits removing a log's tail that the leader does not have. Offsets below Committed are known
+// to be committed, and must stay.
 type Uncommitted struct{ Committed int64 }
 
 func (r Uncommitted) covers(from, _ int64) bool { return from >= r.Committed }
 
-// TornTail removes what a crash left unfinished. Offsets below RecoveryPoint were durable.
+// TornTail permits removing writes that a crash left incomplete. Offsets below RecoveryPoint were durable, and
+// must stay.
 type TornTail struct{ RecoveryPoint int64 }
 
 func (r TornTail) covers(from, _ int64) bool { return from >= r.RecoveryPoint }
 
-// Election removes a follower's tail that the elected leader does not have. It does not permit removing
-// records that may be committed. The follower moves those to a -stray folder instead.
+// Election permits removing a follower's tail that the elected leader does not have, unless those records
+// might be committed. The follower moves such records to a -stray folder instead.
 type Election struct {
-	HighWatermark int64 // the follower's, which may be lower than what was committed
+	HighWatermark int64 // the follower's high watermark, which can lag behind the committed offset
 	// Unclean means that a leader from outside the ISR and the ELR was elected after the records were written.
 	Unclean bool
 }
 
 func (r Election) covers(from, _ int64) bool { return !r.Unclean && from >= r.HighWatermark }
 
-// Retention removes committed records that the topic's settings no longer keep.
+// Retention permits removing committed records that the topic's retention settings no longer keep.
 type Retention struct {
-	// Deletes means that cleanup.policy includes delete.
+	// Deletes is set if cleanup.policy includes "delete".
 	Deletes   bool
 	Committed int64
 }
 
 func (r Retention) covers(_, to int64) bool { return r.Deletes && to <= r.Committed }
 
-// Compaction removes committed records that later ones replace.
+// Compaction permits removing committed records that later records with the same key replace.
 type Compaction struct {
-	// Compacts means that cleanup.policy includes compact.
+	// Compacts is set if cleanup.policy includes "compact".
 	Compacts  bool
 	Committed int64
 }
 
 func (r Compaction) covers(_, to int64) bool { return r.Compacts && to <= r.Committed }
 
-// Deletion removes committed records at a request such as DeleteRecords.
+// Deletion permits removing committed records because of a request such as DeleteRecords.
 type Deletion struct{ Committed int64 }
 
 func (r Deletion) covers(_, to int64) bool { return to <= r.Committed }
 
-// RecordedStart repeats an earlier retention or deletion. Offset is the log start offset according to a
-// checkpoint, the leader, the metadata or the remote log. It must not be inferred from a segment's file name.
+// RecordedStart permits removing records below a log start offset that an earlier retention or deletion has
+// set. Offset must come from a checkpoint, the leader, the metadata or the remote log. It must not be inferred
+// from a segment's file name.
 type RecordedStart struct{ Offset int64 }
 
 func (r RecordedStart) covers(_, to int64) bool { return to <= r.Offset }
 
-// Replaced removes records that are durable in another form below End: in the object store, a snapshot,
-// a repaired segment, or the other log of a move between log directories.
+// Replaced permits removing the records below End, because they are durable elsewhere: in the object store, a
+// snapshot, a repaired segment, or the other copy of a log that moves between log directories.
 type Replaced struct{ End int64 }
 
 func (r Replaced) covers(_, to int64) bool { return to <= r.End }
 
-// MissedExpiry empties the log of a follower that may have missed tombstones or transaction markers which
-// compaction has since removed. ExpiredBelow, which the controller has recorded, is the offset below which
-// they may have expired. The follower can fetch the compacted log again from the leader.
+// MissedExpiry permits emptying the log of a follower that may have missed tombstones or transaction markers
+// which compaction has since removed. ExpiredBelow, which the controller has recorded, is the offset below
+// which they may have expired. The follower can fetch the compacted log again from the leader.
 type MissedExpiry struct{ ExpiredBelow int64 }
 
 func (r MissedExpiry) covers(_, to int64) bool { return to < r.ExpiredBelow }
 
-// UnfinishedCopy removes records from a log that is still being filled and has never served.
+// UnfinishedCopy permits removing records from a copy of a log that is still being filled and has never served
+// as a replica.
 type UnfinishedCopy struct{ Unfinished bool }
 
 func (r UnfinishedCopy) covers(_, _ int64) bool { return r.Unfinished }
 
-// TopicDeleted removes a replica. Recorded means that committed metadata has removed its topic ID. A topic that the
-// metadata merely does not know is not deleted.
+// TopicDeleted permits removing a replica of a deleted topic. Recorded is set if a committed metadata record
+// has removed the topic ID. A topic that is merely absent from the metadata does not count as deleted.
 type TopicDeleted struct{ Recorded bool }
 
 func (r TopicDeleted) covers(_, _ int64) bool { return r.Recorded }
 
-// Moved removes a broker's replica after a reassignment. Replicas is the partition's committed assignment.
+// Moved permits removing a broker's replica after a reassignment. Replicas is the partition's committed
+// assignment.
 type Moved struct {
 	Broker   int32
 	Replicas []int32
@@ -113,7 +118,7 @@ func (r Moved) covers(_, _ int64) bool {
 	return len(r.Replicas) > 0 && !slices.Contains(r.Replicas, r.Broker)
 }
 
-// Operator removes what an operator's command has named. Confirmed is false in a dry run.
+// Operator permits removing the records that an operator's command names. Confirmed is false in a dry run.
 type Operator struct{ Confirmed bool }
 
 func (r Operator) covers(_, _ int64) bool { return r.Confirmed }

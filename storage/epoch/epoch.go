@@ -60,8 +60,8 @@ func (c *Cache) Earliest() (Entry, bool) {
 	return c.entries[0], true
 }
 
-// Assign records that epoch began at start, and reports whether the cache changed. It removes entries whose
-// epoch or start offset is not lower.
+// Assign records the start offset of an epoch, and reports whether the cache changed. It removes every
+// conflicting entry e, one with e.Epoch >= epoch or e.Start >= start.
 func (c *Cache) Assign(epoch int32, start int64) bool {
 	if epoch < 0 || start < 0 {
 		panic(fmt.Sprintf("epoch: assigning (%d, %d)", epoch, start))
@@ -134,8 +134,8 @@ func (c *Cache) TruncateFromEnd(end int64) bool {
 	return changed
 }
 
-// TruncateFromStart removes the epochs that end at or below start, and makes the epoch that contains start
-// begin there. It reports whether the cache changed.
+// TruncateFromStart adjusts the cache to a new log start offset. It removes the epochs that end at or below
+// that offset, and makes the epoch that contains it begin there. It reports whether the cache changed.
 func (c *Cache) TruncateFromStart(start int64) bool {
 	n := 0
 	for n < len(c.entries) && c.entries[n].Start <= start {

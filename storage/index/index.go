@@ -52,18 +52,18 @@ func OffsetAt(b []byte, i int) Offset {
 	return Offset{int32(binary.BigEndian.Uint32(e)), int32(binary.BigEndian.Uint32(e[4:]))}
 }
 
-// FloorOffset is the last entry of b with Rel ≤ rel, or -1.
+// FloorOffset returns the index of the last entry of b with Rel ≤ rel, or -1.
 func FloorOffset(b []byte, rel int32) int {
 	return floor(len(b)/OffsetEntrySize, func(i int) bool { return OffsetAt(b, i).Rel <= rel })
 }
 
-// FloorPosition is the last entry of b with Position ≤ pos, or -1.
+// FloorPosition returns the index of the last entry of b with Position ≤ pos, or -1.
 func FloorPosition(b []byte, pos int32) int {
 	return floor(len(b)/OffsetEntrySize, func(i int) bool { return OffsetAt(b, i).Position <= pos })
 }
 
-// CheckOffset verifies that b can be the index of a segment of logSize bytes, beginning
-// after prev (the entry before b, or {-1, -1}), and returns its last entry.
+// CheckOffset verifies that b holds valid offset index entries for a segment of logSize bytes, and returns the
+// last one. prev is the entry that precedes b in the file, or {-1, -1} if there is none.
 func CheckOffset(b []byte, prev Offset, logSize int64) (Offset, error) {
 	if len(b)%OffsetEntrySize != 0 {
 		return prev, fmt.Errorf("%w: %d bytes are not a number of %d-byte entries", ErrDamaged, len(b), OffsetEntrySize)
@@ -82,7 +82,7 @@ func CheckOffset(b []byte, prev Offset, logSize int64) (Offset, error) {
 // Time is an entry of a time index.
 type Time struct {
 	Timestamp int64
-	Rel       int32 // last offset of the batch that holds it, relative to the segment's base
+	Rel       int32 // last offset of the batch with that timestamp, relative to the segment's base
 }
 
 // AppendTime appends e's bytes to b.

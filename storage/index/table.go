@@ -16,7 +16,7 @@ type Table struct {
 	size    int // bytes per entry
 	perPage int
 	n       int     // number of entries
-	written int     // entries that the file has
+	written int     // number of entries already written to the file
 	keys    []int64 // of the first entry of each page
 	tail    []byte  // entries from tailAt on
 	tailAt  int     // index of the first entry in tail; always starts a page
@@ -46,7 +46,7 @@ func (x *Table) Append(entry []byte, key int64) {
 // CRC is the CRC-32C of all entries.
 func (x *Table) CRC() uint32 { return x.crc }
 
-// WrittenBytes is the size of the entries that the file has.
+// WrittenBytes returns the size of the entries already written to the file.
 func (x *Table) WrittenBytes() int64 { return int64(x.written) * int64(x.size) }
 
 func (x *Table) push(entry []byte, key int64) {
@@ -57,8 +57,8 @@ func (x *Table) push(entry []byte, key int64) {
 	x.n++
 }
 
-// Load adds entries that the file has, page by page; keyOf is called for the first entry
-// of each. Only the last page stays in memory.
+// Load adds the entries in b, which were read from the index file. It calls keyOf for the first entry of each
+// page. Only the last page stays in memory.
 func (x *Table) Load(b []byte, keyOf func(entry []byte) int64) {
 	x.crc = crc32.Update(x.crc, castagnoli, b)
 	for len(b) > 0 {
@@ -94,8 +94,8 @@ func (x *Table) Where(p int) (off int64, n int) {
 	return int64(from) * int64(x.size), min(x.perPage, x.n-from) * x.size
 }
 
-// Unwritten returns the entries that the file lacks, and their file position. Unless all is set, it returns
-// only full pages.
+// Unwritten returns the entries not yet written to the file, and their file position. If the argument is
+// false, it leaves out an incomplete last page.
 func (x *Table) Unwritten(all bool) (b []byte, off int64) {
 	to := x.n
 	if !all {

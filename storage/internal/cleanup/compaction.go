@@ -81,7 +81,8 @@ func (x *compaction) run(t *task.T) error {
 	if err != nil || b.End == 0 {
 		return err
 	}
-	// A record may replace an older one only once it and its commit marker are durable.
+	// Sync first. Compaction must not remove a record until the newer record for its key is durable, along with
+	// that record's commit marker, if any.
 	if err := x.Log.Sync(t, v.HighWatermark); err != nil {
 		return err
 	}
@@ -100,7 +101,8 @@ func (x *compaction) run(t *task.T) error {
 	if o.AllTombstones = v.Unconfirmed; o.AllTombstones {
 		from, bytes = v.Segments[0].Base, b.CleanBytes+b.DirtyBytes
 	}
-	// Offsets can have wide gaps. A map that is too small only ends the pass early.
+	// Estimate the number of keys from both the offset range and the size, because offsets can have wide gaps. If
+	// the map is too small, the pass merely ends early.
 	x.Map.Reset(min(o.To-from, bytes), x.MapBytes, x.MapLoadPPM, x.Seed())
 	x.pass = policy.NewPass(o, x.Map)
 	if err := x.index(t, from); err != nil {
@@ -149,8 +151,8 @@ func (x *compaction) pace(t *task.T) error {
 }
 
 // scan calls fn for the batches of s at the byte positions [from, limit), until fn returns false. It verifies
-// each batch first, because a rewritten batch gets a new CRC, which would hide damage. end is the next
-// segment's base offset.
+// each batch first, because a rewritten batch gets a new CRC, which would hide damage. The end argument is the
+// next segment's base offset.
 func (x *compaction) scan(t *task.T, s *segment.Segment, from, limit, end int64, fn func(b *segment.Batch, whole []byte) (bool, error)) error {
 	extent, err := x.folder.Extent(s)
 	if err != nil {
@@ -254,7 +256,7 @@ func (x *compaction) rewrite(t *task.T) error {
 		if v.Generation, n = now.Generation, 1; described[i].Base < now.Segments[0].Base {
 			continue // retention deleted it
 		}
-		// Where the merged segment might not fit on the disk, a smaller one may.
+		// If the disk has no room for the merged segment, try merging fewer segments.
 		for limit := maxBytes; ; limit /= 2 {
 			n = policy.Merge(described[i:], limit, windowMs)
 			if size := totalSize(described[i : i+n]); n == 1 || x.folder.AdmitTemporary(t, 0, size) == nil {
@@ -309,8 +311,9 @@ func (x *compaction) rewriteGroup(t *task.T, group []*segment.Segment, described
 	return w.out.Commit(t, w.aborted, x.allowed)
 }
 
-// groupWriter writes the filtered batches of a group. For a single segment it waits for the first
-// change, so a segment that loses nothing is not copied.
+// groupWriter writes the filtered batches of a group of segments to their replacement. If the group is a
+// single segment, it creates the replacement only when a batch changes, so that an unchanged segment is not
+// copied.
 type groupWriter struct {
 	x       *compaction
 	group   []*segment.Segment

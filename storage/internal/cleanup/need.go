@@ -41,7 +41,7 @@ func CheckCompaction(t *task.T, l logview.Log) (need Need, err error) {
 	return need, cleanupError(l, &v, err)
 }
 
-// compactionDelay is how many milliseconds segment i is older than max.compaction.lag.ms, or 0.
+// compactionDelay returns the milliseconds by which the age of segment i exceeds max.compaction.lag.ms, or 0.
 func compactionDelay(t *task.T, v *logview.Snapshot, i int, nowMs int64) (int64, error) {
 	lag := v.Settings.MaxCompactionLagMs
 	if lag <= 0 || lag >= nowMs || v.Segments[i].Size() == 0 {

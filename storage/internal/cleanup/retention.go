@@ -10,10 +10,11 @@ import (
 	"seedlog/storage/record"
 )
 
-// PlanRetention returns a [logview.Move] of the log start offset that deletes what retention no longer keeps,
-// and any segments already below the start. It returns nil if there is nothing to delete. After a read error,
-// it returns both the error and the Move for the segments before the unreadable one. remember receives the new
-// value for Progress.Oldest, which lets later calls skip the search for the oldest record.
+// PlanRetention returns a [logview.Move] of the log start offset. The move deletes the records that retention
+// no longer keeps, and any segments already below the start. It is nil if there is nothing to delete. After a
+// read error, PlanRetention returns both the error and the Move for the segments before the unreadable one.
+// The callback receives the new value for Progress.Oldest, which lets later calls skip the search for the
+// oldest record.
 func PlanRetention(t *task.T, l logview.Log, remember func(logview.OldestRecord)) (*logview.Move, error) {
 	v := l.Snapshot()
 	if len(v.Segments) == 0 {
@@ -73,8 +74,8 @@ func retainedFrom(t *task.T, v *logview.Snapshot, nowMs int64, remember func(log
 	return start, nil
 }
 
-// firstUnexpired scans s from the offset start, and returns the offset at which the expired records end. It
-// stops at the first record that has not expired, or at the high watermark.
+// firstUnexpired scans s from the given start offset, and returns the offset at which the expired records end.
+// It stops at the first record that has not expired, or at the high watermark.
 func firstUnexpired(t *task.T, v *logview.Snapshot, s *segment.Segment, start, nowMs int64, remember func(logview.OldestRecord)) (int64, error) {
 	cutoff := nowMs - v.Settings.RetentionMs
 	if o := v.Oldest; cutoff <= 0 || o.Start == start && o.Generation == v.Generation && o.TimestampMs >= cutoff {

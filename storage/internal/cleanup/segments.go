@@ -34,8 +34,8 @@ func describe(t *task.T, v *logview.Snapshot, i int, timed bool) (d policy.Segme
 	return d, err
 }
 
-// cleanupError replaces err with ErrInterrupted if the log has changed since the snapshot, which may have
-// caused the error.
+// cleanupError returns ErrInterrupted instead of a non-nil err if the log has changed since the snapshot v,
+// because that change may have caused the error.
 func cleanupError(l logview.Log, v *logview.Snapshot, err error) error {
 	if err != nil && logview.ChangedSince(l, v) {
 		return logview.ErrInterrupted

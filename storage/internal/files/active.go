@@ -15,12 +15,14 @@ type Active struct {
 	written bool      // since the last sweep
 }
 
-// Activate opens the .log of a segment that becomes active, which may create it.
+// Activate opens the .log file of a segment that becomes active. Depending on the mode of h, this creates the
+// file.
 func (c *Cache) Activate(t *task.T, h *Handle) (*Active, error) {
 	return &Active{cache: c, handle: h}, c.With(t, h, func(disk.File) error { return nil })
 }
 
-// pin keeps the file open if the limit allows. A failure to open it is left to the write.
+// pin keeps the file open if the limit on pinned files allows. It ignores a failure to open the file, because
+// the following write tries again and reports the error.
 func (a *Active) pin(t *task.T) {
 	c := a.cache
 	if pinned := c.pinned.Add(1); c.total <= 0 || pinned <= int64(c.total/2) {
@@ -75,5 +77,5 @@ func (a *Active) Sync(t *task.T) error {
 	return a.With(t, func(f disk.File) error { return f.Sync(t) })
 }
 
-// Resume is Activate for a file that exists. It is opened by the first write.
+// Resume is like Activate for an existing file, but does not open the file until the first write.
 func (c *Cache) Resume(h *Handle) *Active { return &Active{cache: c, handle: h} }

@@ -13,10 +13,10 @@ import (
 // ErrClosed is the error for a file of a closed or deleted log.
 var ErrClosed = errors.New("log is closed")
 
-// Cache is an LRU cache of one log directory's open files. It keeps up to limit idle files open. Files in use
-// and pinned active segments do not count toward the limit. A file that is being sent to a connection (as a
-// disk.Range) is never evicted. Its descriptor would stay open anyway, and a truncation can cut those ranges
-// only through the same disk.File.
+// Cache is an LRU cache of one log directory's open files. Its limit field bounds the number of idle open
+// files; files in use and pinned active segments do not count. A file that is being sent to a connection (as a
+// disk.Range) is never evicted. Its descriptor would stay open anyway, and a truncation can invalidate those
+// ranges only if it uses the same disk.File.
 type Cache struct {
 	disk   disk.Disk
 	limit  int
@@ -45,7 +45,7 @@ type Handle struct {
 // NewHandle describes a file without opening it.
 func NewHandle(path string, mode disk.Mode) Handle { return Handle{path: path, mode: mode} }
 
-// Path is where the file is. The caller must exclude renames.
+// Path returns the file's path. The caller must ensure that the file is not renamed concurrently.
 func (h *Handle) Path() string { return h.path }
 
 // addRefs adds delta to h.refs if h.refs >= least, and reports whether it did. It lets readers of a pinned
@@ -59,8 +59,8 @@ func (h *Handle) addRefs(delta, least int64) bool {
 	return false
 }
 
-// Init sets the cache's limits: at most limit idle files, and at most total files that are pinned, idle or
-// being sent.
+// Init sets up the cache. The limit argument bounds the number of idle open files. The total argument bounds
+// the number of files that are pinned, idle or being sent.
 func (c *Cache) Init(rt task.Runtime, d disk.Disk, limit, total int) {
 	c.disk, c.limit, c.total = d, limit, total
 	c.mu.Init(rt, "storage.fileCache")
@@ -193,8 +193,8 @@ func (c *Cache) Retire(h *Handle) string {
 	return h.path
 }
 
-// FolderRenamed replaces the path prefix from with to in each Handle that handles returns. It calls handles
-// under the cache's lock.
+// FolderRenamed updates the paths of handles after their folder was renamed. The callback lists the affected
+// handles, and is called under the cache's lock.
 func (c *Cache) FolderRenamed(from, to string, handles func() []*Handle) {
 	c.mu.Lock()
 	defer c.mu.Unlock()

@@ -19,7 +19,8 @@ func oneByteFile(tb testing.TB) *Handle {
 	return &Handle{path: path, mode: disk.Read}
 }
 
-// Without idle descriptors, each last user closes the file while others are about to acquire it.
+// The cache is set to keep no idle files, so the last user of the file closes it just as other tasks try to
+// acquire it.
 func TestFileStaysOpenForConcurrentUsers(t *testing.T) {
 	rt, c, h := live.New(live.Options{Chaos: 1}), new(Cache), oneByteFile(t)
 	c.Init(rt, osfs.New(osfs.Options{}), 0, 0)

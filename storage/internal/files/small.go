@@ -73,7 +73,8 @@ func Sync(t *task.T, d disk.Disk, path string) error {
 	return err
 }
 
-// WriteNew writes and syncs what fill emits. After an error the file is removed.
+// WriteNew creates a file with the bytes that the fill callback passes to emit, and syncs it. After an error
+// the file is removed.
 func WriteNew(t *task.T, dk disk.Disk, path string, fill func(emit func([]byte) error) error) error {
 	f, err := dk.Open(t, path, disk.Create)
 	if err != nil {

@@ -27,7 +27,7 @@ func WriteMetadata(t *task.T, dk disk.Disk, dir string, id [16]byte) error {
 	return checkpoint.WritePartitionMetadata(t, dk, dir+"/"+checkpoint.PartitionMetadataFile, id)
 }
 
-// WriteFirstMetadata is WriteMetadata for a new folder, which the caller syncs.
+// WriteFirstMetadata is like WriteMetadata, for a new folder. It does not sync the folder, so the caller must.
 func WriteFirstMetadata(t *task.T, dk disk.Disk, dir string, id [16]byte) error {
 	if id == ([16]byte{}) {
 		return nil

@@ -35,9 +35,9 @@ type Epochs struct {
 	truncated []epoch.Entry // epochs that the log has lost from its end, oldest loss first
 }
 
-// Read returns the stored epochs. found is false if the checkpoint is missing or damaged, even if the copy is
-// intact, because operators remove the checkpoint to have the epochs rebuilt. rewrite is set if one of the
-// files is outdated or damaged.
+// Read returns the stored epochs. The "found" result is false if the checkpoint is missing or damaged, even if
+// the copy is intact, because operators remove the checkpoint to have the epochs rebuilt. The "rewrite" result
+// is true if one of the files is outdated or damaged.
 func (e *Epochs) Read(t *task.T, infos []disk.Info) (c epoch.Cache, found, rewrite bool, err error) {
 	if slices.ContainsFunc(infos, func(in disk.Info) bool { return in.Name == checkpoint.LeaderEpochFile && in.Size > 0 }) {
 		c, err = readEpochs(t, e.files.f.Disk(), e.files.f.path)
@@ -107,9 +107,9 @@ func (e *Epochs) decode(b []byte) bool {
 	return err == nil
 }
 
-// truncatedBy returns the new value of e.truncated for when next replaces e.stored. It adds the stored epochs
-// above next.Latest(), and removes that latest epoch itself, which a leader may have sent again after a
-// truncation.
+// truncatedBy returns the value that e.truncated must have once the given cache replaces e.stored. It adds the
+// stored epochs above next.Latest(), and removes that latest epoch itself, which a leader may have sent again
+// after a truncation.
 func (e *Epochs) truncatedBy(next *epoch.Cache) []epoch.Entry {
 	list := slices.DeleteFunc(slices.Clone(e.truncated), func(x epoch.Entry) bool { return x.Epoch == next.Latest() })
 	for _, x := range e.stored.Entries() {
@@ -141,5 +141,6 @@ func (e *Epochs) TruncationPoints() (offsets []int64) {
 	return offsets
 }
 
-// HasCopy reports whether the copy of the epochs is intact. If so, neither Kafka nor an earlier release ran last.
+// HasCopy reports whether the copy of the epochs is intact. If so, the last program to use the folder was
+// neither Kafka nor an earlier Seedlog release, since those write no copy.
 func (e *Epochs) HasCopy() bool { return e.copied }

@@ -32,14 +32,15 @@ type Settings struct {
 
 // Directory holds the resources that the folders of one log directory share.
 type Directory struct {
-	// Disk frees space in this directory when a write fails for lack of it.
+	// Disk accesses the directory's files. If a write fails because the disk is full, it frees the directory's
+	// reserved space.
 	Disk  disk.Disk
 	Files *files.Cache
 	Space *space.Guard
 	Trash *Trash
 }
 
-// Owner is the log that lives in a folder. No method waits.
+// Owner is the log that a folder belongs to. Its methods must not block.
 type Owner interface {
 	Settings() Settings
 	// Directory is the log directory that holds the folder now.
@@ -49,7 +50,8 @@ type Owner interface {
 	Extent(s *segment.Segment) (segment.Extent, error)
 	EpochAt(offset int64) int32
 
-	// These methods report events of segments. first is set if the segment was not suspected before.
+	// These methods notify the log of events that concern its segments. Suspected reports a sign of damage, and
+	// its argument is true for the segment's first such sign.
 	Suspected(first bool)
 	IndexRebuilt(base int64)
 	SegmentDeleted(base int64)

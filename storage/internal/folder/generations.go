@@ -52,7 +52,7 @@ func generationCRC(b []byte) uint32 { return ^crc32.ChecksumIEEE(b) }
 // add writes content as a new generation. On a full disk it returns noRoom instead of using reserved space
 // (the ballast).
 func (g *generations) add(t *task.T, content []byte, sync bool) (noRoom bool, err error) {
-	number := max(t.UnixMilli(), 0) // the time also exceeds the numbers in earlier folders of this log
+	number := max(t.UnixMilli(), 0) // using the time makes the number higher than those in earlier folders of this log too
 	if n := len(g.numbers); n > 0 {
 		number = max(number, g.numbers[n-1]+1)
 	}

@@ -49,7 +49,8 @@ func (m *Manifest) Versions() []Version { return m.versions }
 // segment from an earlier version of the same size.
 func (m *Manifest) ReachesEnd(v Version) bool { return m.reachesEnd[v] }
 
-// NoteEnd records the offset after the last batch of a version, for the next Store.
+// NoteEnd records whether the last batch of v ends at v.End, so that the next Store can persist that. The
+// second argument is the offset after that batch.
 func (m *Manifest) NoteEnd(v Version, next int64) {
 	if m.reachesEnd == nil {
 		m.reachesEnd = map[Version]bool{}

@@ -12,10 +12,10 @@ import (
 	"seedlog/storage/record"
 )
 
-// LoadProducers restores the producer state at the offset end from the newest intact producer snapshot and the
-// batches after it. It skips a snapshot if a transaction ended between the high watermark and the snapshot's
-// higher offset: the snapshot omits that transaction, which still limits the last stable offset. Batches below
-// the log start offset are replayed too, because a producer's state outlives its batches (KIP-360).
+// LoadProducers restores the producer state at the given end offset, from the newest intact producer snapshot
+// and the batches after it. It skips a snapshot above the high watermark hw if a transaction ended between the
+// two. Such a snapshot omits that transaction, which still limits the last stable offset. Batches below the
+// log start offset are replayed too, because a producer's state outlives its batches (KIP-360).
 func (f *Folder) LoadProducers(t *task.T, segs []*segment.Segment, end, hw int64) (*producer.State, error) {
 	offsets, err := f.Snapshots(t)
 	if err != nil {
@@ -65,7 +65,7 @@ func (f *Folder) NoProducers(t *task.T, offset int64) *producer.State {
 	return producer.NewWithoutHistory(offset, t.UnixMilli())
 }
 
-// catchUp replays the log on a loaded state, and then drops the producers that have expired.
+// catchUp applies the batches in [state.End(), end) to state, and then drops the producers that have expired.
 func (f *Folder) catchUp(t *task.T, segs []*segment.Segment, state *producer.State, end int64) error {
 	err := ReplayProducers(t, segs, state, state.End(), end, nil)
 	state.Expire(t.UnixMilli(), f.owner.Settings().ProducerExpirationMs)
@@ -146,7 +146,8 @@ func ReplayBatch(t *task.T, sc *segment.Scanner, b *segment.Batch, s *segment.Se
 	return onDone(s, done)
 }
 
-// ProducersBefore is the state of the newest good snapshot at or below offset.
+// ProducersBefore returns the producer state in the newest intact snapshot at or below offset. If there is
+// none, it returns an empty state that begins at the given start offset.
 func (f *Folder) ProducersBefore(t *task.T, offset, start int64) (*producer.State, error) {
 	list, err := f.Snapshots(t)
 	if err != nil {
@@ -164,7 +165,8 @@ func (f *Folder) ProducersBefore(t *task.T, offset, start int64) (*producer.Stat
 	return state, nil
 }
 
-// ProducersAt reads the producer state at an offset from the files, which may be deleted during the call.
+// ProducersAt rebuilds the producer state at an offset from the snapshots and segments. Another task can
+// delete those files during the call.
 func (f *Folder) ProducersAt(t *task.T, at int64) (*producer.State, error) {
 	segs := f.owner.Segments()
 	for _, s := range segs {

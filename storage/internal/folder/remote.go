@@ -20,8 +20,9 @@ type Eviction struct {
 	Below int64
 }
 
-// Holds reports whether the offsets below the first local segment may be in the current remote log. That
-// requires s.Tiered, and that no segments were evicted under a generation other than s.TierGeneration.
+// Holds reports whether the current remote log can contain the offsets below the first local segment. It can
+// if s.Tiered is set, unless segments were evicted to a remote log whose generation differs from
+// s.TierGeneration.
 func (e Eviction) Holds(s Settings) bool {
 	return s.Tiered && (!e.Happened || e.Generation == s.TierGeneration)
 }

@@ -82,8 +82,9 @@ func (f *Folder) ReadSegmentPoint(t *task.T) (p SegmentPoint, ok bool, err error
 // Withdrawals counts the calls of WithdrawSegmentPoint.
 func (f *Folder) Withdrawals() int64 { return f.withdrawals.Load() }
 
-// StoreSegmentPoint replaces the segment point. withdrawals is the result of Withdrawals when p was built. It
-// returns false if that count has changed or the disk is full. It does not need the Gate.
+// StoreSegmentPoint replaces the stored segment point with p. The last argument is the value that Withdrawals
+// returned when p was built. StoreSegmentPoint returns false if that count has since changed, or if the disk
+// is full. It does not need the Gate.
 func (f *Folder) StoreSegmentPoint(t *task.T, p *SegmentPoint, withdrawals int64) (stored bool, err error) {
 	f.summarizing.Enter(t)
 	defer f.summarizing.Leave(t)
@@ -119,7 +120,8 @@ func (f *Folder) WithdrawSegmentPoint(t *task.T, upTo int64) error {
 	return nil
 }
 
-// ResumeProducers is LoadProducers from a segment point. The snapshots must have been listed.
+// ResumeProducers is like LoadProducers, but starts from the producer state in the segment point p. The
+// folder's producer snapshots must already have been listed.
 func (f *Folder) ResumeProducers(t *task.T, segs []*segment.Segment, p *SegmentPoint, end int64) (*producer.State, error) {
 	state, err := p.ProducerState()
 	if err != nil {

@@ -13,7 +13,7 @@ import (
 	"seedlog/storage/internal/segment"
 )
 
-// Describe returns the segment of a base offset without touching a file.
+// Describe returns a Segment for the given base offset, without opening or creating its files.
 func (f *Folder) Describe(base int64, indexBytes int32) *segment.Segment {
 	return segment.New(f.rt, f.owner.Directory().Files, f.path, base, indexBytes)
 }
@@ -37,7 +37,8 @@ func (f *Folder) Load(t *task.T, s *segment.Segment) error {
 	return f.Suspect(s, s.Base, err)
 }
 
-// IndexedPosition is a position at or before the batch with the offset.
+// IndexedPosition looks offset up in the index of s. It returns a byte position at or before the batch that
+// contains offset.
 func (f *Folder) IndexedPosition(t *task.T, s *segment.Segment, offset int64, buf *[]byte) (pos int64, err error) {
 	if err = f.Load(t, s); err == nil {
 		pos, err = s.Floor(t, offset, buf)
@@ -65,8 +66,8 @@ func (f *Folder) WalkVerified(t *task.T, s *segment.Segment, offset int64, buf *
 	return f.Suspect(s, offset, x.Walk(t, offset, buf, visit))
 }
 
-// SyncFiles syncs the .log of each segment with offsets at or above from, and all files of the segments in
-// sealed.
+// SyncFiles syncs the .log file of each segment that reaches the given offset or lies above it. For the
+// segments listed in sealed, it syncs all files.
 func (f *Folder) SyncFiles(t *task.T, segs, sealed []*segment.Segment, from int64, path string) error {
 	for i, s := range segs {
 		last := i == len(segs)-1

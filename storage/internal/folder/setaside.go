@@ -13,7 +13,7 @@ import (
 	"seedlog/storage/internal/space"
 )
 
-// copyReads is how often a block is read before it counts as unreadable.
+// copyReads is the number of attempts to read a block before it is treated as unreadable.
 const copyReads = 6
 
 // setAside is a folder that receives the tail of a log during a truncation.
@@ -23,9 +23,10 @@ type setAside struct {
 }
 
 // BeginSetAside starts saving the tail that a truncation is about to remove. It durably creates a folder at
-// the path to, and copies the rest of s into it, from byte position pos, where the batch at offset begins.
-// Until EndSetAside, Discard moves later segments there instead of deleting them, so the extra space is at
-// most one segment. It returns the size of the whole tail. The caller holds the log's Gate.
+// the given path, and copies s into it from byte position pos onward. The batch at pos must start at the given
+// offset. Until EndSetAside, Discard moves later segments to that folder instead of deleting them, so at most
+// one segment's worth of extra space is needed. BeginSetAside returns the size of the whole tail. The caller
+// holds the log's Gate.
 func (f *Folder) BeginSetAside(t *task.T, to string, topicID [16]byte, s *segment.Segment, offset, pos int64) (bytes int64, err error) {
 	bytes = s.Size() - pos
 	if err := f.AdmitTemporary(t, 0, bytes); err != nil {
@@ -66,7 +67,7 @@ func (f *Folder) BeginSetAside(t *task.T, to string, topicID [16]byte, s *segmen
 // EndSetAside makes Discard delete segments again instead of moving them.
 func (f *Folder) EndSetAside() { f.aside = nil }
 
-// takes reports whether a segment is moved to the folder. a may be nil.
+// takes reports whether Discard must move s to the set-aside folder. The receiver may be nil.
 func (a *setAside) takes(s *segment.Segment) bool {
 	return a != nil && s.Base > a.above && s.Size() > 0
 }

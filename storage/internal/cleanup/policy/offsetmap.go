@@ -44,15 +44,16 @@ type OffsetMap struct {
 	prefetched  uint32 // keeps the compiler from removing the reads of prefetch
 }
 
-// Reset empties the map and sizes it for at most keys keys, within maxBytes. It accepts keys until
-// loadPPM of its slots are used, and always at least one. seed randomizes the slots of keys.
+// Reset empties the map and sizes it for the given number of keys, using at most maxBytes. The map then
+// accepts keys until its load factor reaches loadPPM (parts per million), and always accepts at least one. The
+// seed randomizes the hash function.
 func (m *OffsetMap) Reset(keys, maxBytes, loadPPM int64, seed uint64) {
 	loadPPM = min(max(loadPPM, 1), Million)
 	wanted := (min(keys, math.MaxInt32) + 1) * Million / min(loadPPM, Million/2)
 	most := max(min(maxBytes/SlotBytes, math.MaxInt32), 2)
 	n := int(min(wanted, most))
 	if cap(m.slots) < n || int64(cap(m.slots)) > most {
-		m.slots = nil // the collector may free it before the next one is allocated
+		m.slots = nil // lets the garbage collector free the old slice before the new one is allocated
 		m.slots = make([]slot, n)
 	} else {
 		m.slots = m.slots[:n]

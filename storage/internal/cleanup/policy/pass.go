@@ -13,7 +13,8 @@ import (
 type Options struct {
 	// From and To bound the dirty offsets, [From, To). All transactions below To are decided.
 	From, To int64
-	// AllTombstones also indexes the tombstones below From, in case their values remain.
+	// AllTombstones adds the tombstones below From to the offset map too, in case records that they delete are
+	// still in the log.
 	AllTombstones bool
 	// LogStart is the log start offset. The first segment may hold batches below it.
 	LogStart int64
@@ -35,7 +36,7 @@ type Pass struct {
 	// NextHorizonMs is the earliest delete horizon of the tombstones and markers that were kept,
 	// or 0 if there are none.
 	NextHorizonMs int64
-	// Read and Removed count the records given to Filter.
+	// Read counts the records passed to Filter, and Removed those that it removed.
 	Read, Removed int64
 
 	producers
@@ -76,7 +77,7 @@ func (p *Pass) Index(batch []byte) (more bool, err error) {
 		for _, r := range p.group {
 			if r.keyed && (r.offset >= p.opts.From || r.tombstone && p.opts.AllTombstones) && !p.latest.put(r.key, r.offset) {
 				p.End = r.offset
-				return false, p.readToEnd(it) // the keys of an unreadable batch must replace nothing
+				return false, p.readToEnd(it) // fail if the rest is unreadable: keys from such a batch must not replace older records
 			}
 		}
 	}
@@ -116,7 +117,8 @@ type Filtered struct {
 	Aborted *index.Txn
 }
 
-// Filter decides which records of a batch to keep. last means that the batch ends the segment being written.
+// Filter decides which records of a batch to keep. The boolean argument is set if the batch is the last of the
+// segment being written.
 func (p *Pass) Filter(batch []byte, last bool) (Filtered, error) {
 	batch, h, err := p.parse(batch)
 	if err != nil {
@@ -175,8 +177,8 @@ func (p *Pass) selectRecords(h *record.Header, batch []byte) (kept int32, tombst
 	return kept, tombstones, nil
 }
 
-// filterControl keeps a marker while anything of its transaction is left, and then for
-// delete.retention.ms, like a tombstone.
+// filterControl filters a control batch. It keeps a transaction marker while any batch of its transaction
+// remains, and then for another delete.retention.ms, like a tombstone.
 func (p *Pass) filterControl(h *record.Header, batch []byte, boundary bool) (Filtered, error) {
 	if h.Count == 0 {
 		return p.drop(h, boundary), nil

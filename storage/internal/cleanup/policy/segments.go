@@ -23,8 +23,9 @@ func (r Retention) Expired(timestampMs, nowMs int64) bool {
 	return r.Ms >= 0 && timestampMs < nowMs-r.Ms
 }
 
-// Deletes reports whether s, the oldest segment of a log of logBytes, is to be deleted: it is
-// committed, and it has expired or the log still has retention.bytes without it.
+// Deletes reports whether retention deletes s, the oldest segment of a log whose total size is logBytes. The
+// segment must be committed. In addition, either it has expired, or the rest of the log is at least
+// retention.bytes in size.
 func (r Retention) Deletes(s Segment, logBytes, highWatermark, nowMs int64) bool {
 	if s.End > highWatermark {
 		return false
@@ -68,9 +69,9 @@ func (b Backlog) DirtyPPM() int64 {
 	return Million - int64(clean)
 }
 
-// Merge returns how many of the segments, from the first on, are compacted into one of at most
-// maxBytes. With a positive windowMs, only segments of the same time window are merged: a segment
-// that kept gaining recent records would never expire.
+// Merge returns how many leading segments of segs to compact into one segment of at most maxBytes. If windowMs
+// is positive, it merges only segments with the same NewestMs/windowMs, because a segment that kept gaining
+// recent records would never expire.
 func Merge(segs []Segment, maxBytes, windowMs int64) int {
 	first, size := segs[0], segs[0].Size
 	for n, s := range segs[1:] {
