@@ -17,7 +17,7 @@ import (
 
 // The kinds of data that are set aside.
 const (
-	SetAsideStray        = "stray"         // a former replica, or records that an election cut
+	SetAsideStray        = "stray"         // a former replica, or records that were truncated after a leader election
 	SetAsideDamaged      = "damaged"       // a segment as it was before an offline repair
 	SetAsideQuorumBackup = "quorum-backup" // the metadata log as it was before a recovery
 )
@@ -44,7 +44,8 @@ type Inventory struct {
 // NewInventory returns an inventory that is empty until Scan.
 func NewInventory(d *Dir) *Inventory { return &Inventory{dir: d} }
 
-// Items returns what the last scan found and was not removed since. The caller must not change it.
+// Items returns the items that the last Scan found, except those removed since. The caller must not change the
+// slice.
 func (v *Inventory) Items() []SetAside { return v.items }
 
 // Scan refreshes Items from the disk. Unless thorough is set, it skips the folders of logs that had no
@@ -123,8 +124,9 @@ func ignoreMissing(err error) error {
 	return err
 }
 
-// Remove durably removes one of Items. It keeps files that the broker did not create, with their folder, and
-// returns their number.
+// Remove durably removes the item at itemPath, which must be listed in Items. If the item is a folder that
+// holds files that the broker did not create, Remove keeps those files and the folder, and returns the number
+// of files kept.
 func (v *Inventory) Remove(t *task.T, itemPath string, why destroy.Reason) (kept int, err error) {
 	i := slices.IndexFunc(v.items, func(item SetAside) bool { return item.Path == itemPath })
 	if i < 0 {
@@ -134,7 +136,7 @@ func (v *Inventory) Remove(t *task.T, itemPath string, why destroy.Reason) (kept
 		return 0, err
 	}
 	v.awaitCuts(t, path.Base(itemPath))
-	// This comes first so that a symbolic link is removed and not followed.
+	// Try to remove the path itself before listing it, so that a symbolic link is removed and not followed.
 	dk, changed := v.dir.env.Disk, path.Dir(itemPath)
 	if err = dk.Remove(t, itemPath); errors.Is(err, disk.ErrNotEmpty) {
 		if kept, err = v.removeOwnFiles(t, itemPath); kept > 0 {

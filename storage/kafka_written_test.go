@@ -27,7 +27,8 @@ var kafkaLogs = map[string]struct {
 	"unclean-0":     {40, 2, 1, 40, 0}, // the shutdown and the restart each bump the epoch
 }
 
-// copyKafkaLogs copies the partitions into a log directory. With clean, it adds a clean-shutdown marker.
+// copyKafkaLogs copies the partitions of kafkaLogs into the log directory root. If clean is true, it adds a
+// clean-shutdown marker.
 func copyKafkaLogs(root string, clean bool) {
 	for name := range kafkaLogs {
 		if clean && name == "unclean-0" {

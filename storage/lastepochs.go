@@ -64,7 +64,8 @@ func takeLastEpochs(t *task.T, dk disk.Disk, dir string, brokerEpoch int64) (las
 	return epochs, checkpoint.Remove(t, dk, path)
 }
 
-// contradict reports whether a loaded log ends with a record of another leader epoch than at the shutdown.
+// contradict reports whether the leader epoch of a loaded log's last record differs from the epoch that was
+// stored for the log at the shutdown.
 func (e lastEpochs) contradict(name string, log *recovery.Loaded) bool {
 	last := log.Epochs.EpochFor(log.End - 1)
 	stored, known := e[name]

@@ -32,7 +32,8 @@ func TestConcurrentUseOnARealDisk(t *testing.T) {
 		}
 		g.Go("deleter", func(t *task.T) {
 			for range 20 {
-				// A truncation may take the high watermark down in between.
+				// A concurrent truncation may lower the high watermark before DeleteRecords runs, so tolerate
+				// ErrOffsetOutOfRange.
 				if _, err := l.DeleteRecords(t, l.HighWatermark()/2); err != nil && !errors.Is(err, ErrOffsetOutOfRange) {
 					panic(err)
 				}

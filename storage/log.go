@@ -31,13 +31,15 @@ type Log struct {
 	everSuspected task.Int64 // 1 once there was a sign of damage
 	pointInferred bool       // recovery inferred the recovery point; set before the log is shared, or under gate
 
-	// replacing is held while a replacement segment exists. It is entered before gate.
+	// replacing is held while a logview.Replacement is being written. A task that needs both locks takes it before
+	// Log.gate.
 	replacing task.Gate
 
 	// gate orders everything that changes files, and guards writer. It is held across disk calls.
 	gate   task.Gate
 	writer writer
-	// epochDeferred means that the leader epoch checkpoint may lack the latest epoch, which has no batch. Guarded by gate.
+	// epochDeferred means that the latest leader epoch has no batch yet, and may be missing from the leader epoch
+	// checkpoint (see BeginEpoch). Guarded by gate.
 	epochDeferred bool
 
 	mu task.Mutex // guards the state below; held only briefly
@@ -80,9 +82,9 @@ func (l *Log) Name() string { return layout.LogName(l.topic, l.partition) }
 func (l *Log) Path() string { return l.folder.Path() }
 
 // dirErr returns the error that took the log's directory offline, or nil. For the metadata log it returns nil
-// if the cause is a full disk, because the deletions that would free space must be recorded in that log. Those
-// writes use the space that Dir.ReleaseBallast frees. The metadata log still goes offline if one of its own
-// writes fails.
+// if the cause is a full disk, because the deletions that would free space must be recorded in that log. It
+// then writes into the space that Dir.ReleaseBallast frees, and goes offline only if one of its own writes
+// fails.
 func (l *Log) dirErr() error {
 	err := l.Dir().Err()
 	if err != nil && l.topic == MetadataTopic && errors.Is(err, disk.ErrNoSpace) {
@@ -247,8 +249,8 @@ func (l *Log) Epochs() []epoch.Entry {
 }
 
 // AssignEpochStart durably records that leader epoch e starts at the log end offset, and returns that offset.
-// A new leader calls it before its first append. Appends of earlier epochs that are in progress finish first,
-// and later ones are rejected.
+// A new leader calls it before its first append. Appends that are already in progress finish first. After the
+// call, appends with an epoch below e are rejected.
 func (l *Log) AssignEpochStart(t *task.T, e int32) (start int64, err error) {
 	return l.beginEpoch(t, e, false)
 }

@@ -158,7 +158,8 @@ func TestFirstBatchComesWholeOrIsReported(t *testing.T) {
 	})
 }
 
-// A pinned range stays readable after a roll or a deletion, but not after a truncation.
+// The file range that a read has returned stays readable after a roll or a deletion, but not after a
+// truncation.
 func TestReadersAndDisappearingBytes(t *testing.T) {
 	inLog(t, Config{SegmentBytes: 1000, FileDeleteDelayMs: 60_000}, func(tk *task.T, _ *machine, d *Dir, l *Log) {
 		for range 30 {
@@ -186,7 +187,7 @@ func TestReadersAndDisappearingBytes(t *testing.T) {
 	})
 }
 
-// The late unlinking of a truncated segment does not hit its successor of the same name.
+// The delayed unlinking of a truncated segment must not remove a newer segment that has the same name.
 func TestLateUnlinkingSparesTheSuccessor(t *testing.T) {
 	inLog(t, Config{SegmentBytes: 1000, FileDeleteDelayMs: 50}, func(tk *task.T, _ *machine, d *Dir, l *Log) {
 		var want []byte
@@ -234,7 +235,8 @@ func TestAFailedUnlinkIsRepeated(t *testing.T) {
 	})
 }
 
-// A segment is as old as its first batch: the timestamps decide, not the clock.
+// For segment.ms, a segment's age is the time from its first batch's timestamp to the new batch's. The wall
+// clock does not matter.
 func TestSegmentsRollByTimestamp(t *testing.T) {
 	inLog(t, Config{SegmentMs: 10_000}, func(tk *task.T, m *machine, _ *Dir, l *Log) {
 		base := int64(1_000_000)
@@ -353,8 +355,9 @@ func TestDescriptorsAreBounded(t *testing.T) {
 	})
 }
 
-// A truncation cuts a pinned range even after many other files have passed through the cache. Otherwise later
-// appends would be sent in its place.
+// A truncation invalidates the file range that an earlier read has returned, even if many other files have
+// passed through the descriptor cache since. Otherwise the response would carry later appends in place of the
+// truncated bytes.
 func TestATruncationCutsRangesDespiteCacheEviction(t *testing.T) {
 	m := newMachine(t, 12)
 	m.boot(func(tk *task.T, env Env) {

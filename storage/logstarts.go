@@ -24,7 +24,7 @@ func (l *Log) PlanDeleteRecords(t *task.T, before int64) (int64, *StartMove, err
 	return to, newStartMove(l, m), err
 }
 
-// startAfterDeletion is the log start that DeleteRecords leads to.
+// startAfterDeletion returns the log start offset that DeleteRecords would set for the given offset.
 func (w *writer) startAfterDeletion(before int64) (int64, error) {
 	if err := w.Err(); err != nil {
 		return -1, err
@@ -52,7 +52,8 @@ func (l *Log) AdoptLogStart(t *task.T, why destroy.RecordedStart) error {
 	return l.MoveLogStart(t, to)
 }
 
-// PlanLeaderStart plans what [Log.MoveLogStart] does. It returns nil if that changes nothing.
+// PlanLeaderStart plans the move that [Log.MoveLogStart] would make. It returns nil if the log start offset
+// would not change.
 func (l *Log) PlanLeaderStart(t *task.T, to int64) *StartMove {
 	w := l.enter(t)
 	defer l.gate.Leave(t)

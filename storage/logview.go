@@ -7,9 +7,9 @@ import (
 	"seedlog/storage/internal/logview"
 )
 
-// invalidateCleanup must be called before the records at offsets >= from are changed by anything but an
+// invalidateCleanup must be called before records at or above the given offset are changed by anything but an
 // append, retention or compaction. It interrupts running compactions, cancels planned moves of the log start,
-// and lowers the cleaner offset to at most from. It rewrites the affected checkpoints.
+// and caps the cleaner offset at the given offset. It rewrites the affected checkpoints.
 func (w *writer) invalidateCleanup(t *task.T, from int64) error {
 	w.mu.Lock()
 	cleaned, planned := w.progress.CleanerOffset > from, w.plannedStart > w.start
@@ -29,7 +29,7 @@ func (w *writer) invalidateCleanup(t *task.T, from int64) error {
 	return nil
 }
 
-// prepareCut must be called before the segments from a base offset on are cut or removed.
+// prepareCut must be called before the segments at or above the given base offset are truncated or removed.
 func (w *writer) prepareCut(t *task.T, base int64) error {
 	if err := w.invalidateCleanup(t, base); err != nil {
 		return err

@@ -154,7 +154,7 @@ func TestDamageIsNotCutWithoutARecoveryPoint(t *testing.T) {
 		cfg := writePlain(m, clean)
 		batch, at := rapid.Int64Range(0, 31).Draw(t, "batch"), rapid.Int64Range(0, int64(len(plainBatch()))-1).Draw(t, "byte")
 		if batch == 31 && at <= 16 {
-			at = 17 // a last batch with a wrong length or magic is an unfinished write
+			at = 17 // skip the length and magic: recovery takes damage to them in the last batch for an unfinished write
 		}
 		m.d.FlipBits(layout.SegmentName(lossFolder, batch/5*5, layout.LogSuffix), batch%5*int64(len(plainBatch()))+at, 1<<rapid.IntRange(0, 7).Draw(t, "bit"))
 		m.lose(rand.New(rand.NewPCG(rapid.Uint64().Draw(t, "loss"), 0)))
@@ -224,7 +224,7 @@ func TestASegmentThatLostItsTailIsNotTakenForCompacted(t *testing.T) {
 	b, _ := m.d.ReadFile(torn)
 	m.d.WriteFile(torn, b[:len(plainBatch())])
 	b, _ = m.d.ReadFile(lossFolder + "/" + layout.SummariesFile)
-	m.d.WriteFile(lossFolder+"/"+layout.SummariesFile, b[:5*segment.SummarySize]) // it was never synced
+	m.d.WriteFile(lossFolder+"/"+layout.SummariesFile, b[:5*segment.SummarySize]) // as if the later summaries had never been synced
 	m.d.RemoveFile(lossDir + "/" + checkpoint.RecoveryPointFile)
 	for range 2 {
 		m.load(cfg, func(_ *task.T, l *Log) { expectOffline(l.Err(), ErrCorrupt) })

@@ -15,7 +15,7 @@ import (
 // new log's folder has the file layout.NewLogMarker until a checkpoint lists the log. Without that file,
 // recovery infers a recovery point that lets it truncate only an unfinished last write.
 
-// markedLogs lists the logs that have the marker of a new log.
+// markedLogs lists the logs whose folders still have layout.NewLogMarker.
 func (d *Dir) markedLogs() []*Log {
 	return slices.DeleteFunc(d.Logs(), func(l *Log) bool {
 		l.mu.Lock()

@@ -8,12 +8,12 @@ const (
 	SegmentRolled Kind = iota
 	// LogFlushed: everything below Offset is durable.
 	LogFlushed
-	// LogRecovered: recovery verified the offsets [From, Offset) and read Bytes. Clean means that it skipped the
-	// verification.
+	// LogRecovered: recovery verified the offsets [From, Offset). Event.Bytes is how much it read. Event.Clean
+	// means that it skipped the verification.
 	LogRecovered
-	// LogCut: recovery removed a torn tail of Bytes, starting at Offset.
+	// LogCut: recovery removed a torn tail that began at Offset. Event.Bytes is its size.
 	LogCut
-	// LogTruncated: From was the end offset, Offset is the new one.
+	// LogTruncated: Event.From is the old log end offset, and Event.Offset the new one.
 	LogTruncated
 	// LogStartMoved: Offset is the new log start.
 	LogStartMoved
@@ -36,15 +36,15 @@ const (
 	LogMoved
 	// DirFull: the directory refuses producers because of Err.
 	DirFull
-	// DirWritable: a full directory accepts producers again; Bytes are free.
+	// DirWritable: a full directory accepts producers again. Event.Bytes is the free space.
 	DirWritable
 	// DescriptorsExhausted: file operations wait for a free descriptor.
 	DescriptorsExhausted
-	// ForeignFile: Err names a file or folder that is not ours and is left untouched.
+	// ForeignFile: Err names a file or folder that the broker did not create and leaves untouched.
 	ForeignFile
-	// LogDamaged: the offsets [From, Offset), Bytes of them, cannot be read because of Err.
+	// LogDamaged: the offsets [From, Offset) cannot be read because of Err. Event.Bytes is the size of the damage.
 	LogDamaged
-	// LogRepaired: the offsets [From, Offset) were restored with Bytes from other replicas.
+	// LogRepaired: the offsets [From, Offset) were restored from other replicas. Event.Bytes is their size.
 	LogRepaired
 	// RecordsSetAside: the records at the offsets [From, Offset) are moved to a -stray folder because the leader
 	// lacks them. Bytes is their size.

@@ -13,8 +13,9 @@ import (
 
 var unmerged = Config{Compact: true, DeleteRetentionMs: 1000, SegmentBytes: 100}
 
-// mixedFolder writes two replicas in which key a is deleted. In one of them, it restores the files with the
-// given prefix from before the deletion. With expire, the tombstone has been removed by then.
+// mixedFolder writes two replicas in which a tombstone deletes the key "a". In one replica, it then overwrites
+// the files whose names begin with prefix with backups taken before the deletion. If expire is true,
+// compaction removes the tombstone before that.
 func mixedFolder(t *testing.T, prefix string, expire, clean bool) *machine {
 	m, backup := newMachine(t, 1), map[string][]byte{}
 	m.boot(func(t *task.T, env Env) {

@@ -24,7 +24,8 @@ func writeHistory(t *task.T, l *Log, history string) {
 	check(errors.Join(l.Flush(t), l.Dir().CheckpointRecoveryPoints(t)))
 }
 
-// backUp copies the files of lossFolder that have a prefix, and returns a function that puts them back.
+// backUp copies the files in lossFolder whose names begin with prefix, and returns a function that puts them
+// back.
 func backUp(m *machine, prefix string) (restore func()) {
 	backup := map[string][]byte{}
 	for _, in := range m.d.List(lossFolder) {
@@ -39,8 +40,9 @@ func backUp(m *machine, prefix string) (restore func()) {
 	}
 }
 
-// expectEqualAfterRepair requires that the replica in lossDir ends up with the records of its peer.
-// After a crash it may lack the last one, which the recovery point does not cover.
+// expectEqualAfterRepair repairs the replica in lossDir, and checks that it then has the same records as its
+// peer. If clean is false, the replica has crashed and is allowed to lack the last record, which the recovery
+// point does not cover.
 func expectEqualAfterRepair(m *machine, clean bool) {
 	m.boot(func(t *task.T, env Env) {
 		l, peer := loadMixed(t, env, true), loadReplica(t, env, 1)

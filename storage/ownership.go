@@ -19,7 +19,8 @@ import (
 type Catalog interface {
 	// HasName reports whether a topic of that name has or had the partition.
 	HasName(topic string, partition int32) bool
-	// Contradicts reports that the topic id is known, with another name or fewer partitions.
+	// Contradicts reports whether the metadata knows the topic ID, but under another name or without this
+	// partition.
 	Contradicts(id [16]byte, topic string, partition int32) bool
 }
 
@@ -42,7 +43,7 @@ type logFolder struct {
 	id       [16]byte
 	files    []disk.Info // only the files that belong to a log
 	segments int
-	foreign  string // why it is not ours, or empty
+	foreign  string // the reason why the folder is not one of the broker's logs, or "" if it is one
 }
 
 // examine reads a folder that has the name of a partition.
@@ -100,8 +101,9 @@ func (d *Dir) warnForeign(path, why string) {
 	d.env.observe(Event{Kind: ForeignFile, Dir: d.path, Err: fmt.Errorf("%s is left untouched: %s", path, why)})
 }
 
-// IsSystemFile reports whether an otherwise empty log directory may contain the name: it is the
-// lock, the ballast, or something that file systems and deployment tools create.
+// IsSystemFile reports whether a log directory still counts as empty if it holds a file of this name. Such
+// files are the lock file, the filler files that reserve disk space, and those that file systems and
+// deployment tools create.
 func IsSystemFile(name string) bool {
 	switch name {
 	case layout.LockFile, "lost+found", ".snapshot", ".snapshots", ".zfs", ".keep", ".gitkeep", ".gitignore", ".DS_Store":

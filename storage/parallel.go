@@ -2,8 +2,8 @@ package storage
 
 import "seedlog/clock/task"
 
-// each calls fn for 0 to n-1, on at most the given number of tasks. It starts no call after the first error,
-// which it returns.
+// each calls fn for every i in [0, n), on at most the given number of concurrent tasks. Once a call has
+// failed, it starts no more calls, and returns that first error.
 func (d *Dir) each(t *task.T, name string, tasks, n int, fn func(t *task.T, i int) error) error {
 	var next, failed task.Int64
 	var first error

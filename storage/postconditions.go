@@ -12,14 +12,14 @@ import (
 // postconditions holds the assertions that Log's methods run when they return without an error. They are
 // evaluated only in simulation, and inspect only in-memory state; storage/models also checks the files.
 //
-// Most are called with defer, so they take pointers to the results of the method that they check. All except
-// synced and flushed require the log's Gate.
+// Most are called with defer, so they take pointers to the results of the method that they check. All require
+// the log's Gate, except postconditions.synced and postconditions.flushed.
 type postconditions struct{ l *Log }
 
 func (p postconditions) apply(err *error) bool { return *err == nil && task.Checked(p.l.env.RT) }
 
-// check calls broken with the log's mu held. broken returns a description of what is wrong, which check
-// reports as a violation, or "" if all is well.
+// check runs the callback with the log's mu held. The callback returns "" if all is well. Otherwise it returns
+// a description of what is wrong, which is reported as a violation.
 func (p postconditions) check(call string, offset int64, broken func(l *Log) string) {
 	l := p.l
 	l.mu.Lock()
@@ -62,7 +62,8 @@ func (p postconditions) rebuilt() string {
 	}
 	for _, e := range l.producers.Entries() {
 		last, ok := e.LastBatch()
-		// A future replica may begin within a batch. It restarts below that batch before it copies it.
+		// A future replica (the target of a move between log directories) may have a log start inside a batch that it
+		// has not copied yet. It resets its start to below that batch before it copies the batch.
 		beginsWithin := l.future && last.FirstOffset() < l.start
 		if ok && last.LastOffset >= l.leo.offset && !beginsWithin || e.TxnFirstOffset >= l.leo.offset {
 			return "a producer has a batch above the log end"
@@ -71,7 +72,7 @@ func (p postconditions) rebuilt() string {
 	return p.consistent()
 }
 
-// appended checks a leader's append, which may be staged.
+// appended checks the log after a leader's append. The batch may still be staged in memory, not yet written.
 func (p postconditions) appended(leaderEpoch int32, info *AppendInfo, err *error) {
 	if !p.apply(err) {
 		return
@@ -127,8 +128,8 @@ func (p postconditions) truncated(offset int64, err *error) {
 	})
 }
 
-// restarted checks a log whose segments were all removed. It keeps epochs and producers only if it continues a
-// remote log.
+// restarted checks a log that was emptied to begin anew at offset. Such a log is allowed to have leader epochs
+// and producers only if remote is true, which means that its earlier segments are in the object store.
 func (p postconditions) restarted(offset int64, remote bool, err *error) {
 	if !p.apply(err) {
 		return
@@ -178,7 +179,8 @@ func (p postconditions) loaded(err *error) {
 	}
 }
 
-// priorState is a log at the start of a call. It is zero in production.
+// priorState holds a log's offsets from before the call that is being checked. It is the zero value outside
+// simulation.
 type priorState struct {
 	Offsets
 	generation int64
@@ -230,7 +232,8 @@ func (p postconditions) generation() int64 {
 	return l.truncations
 }
 
-// flushed asserts that an append up to end leaves fewer than flush.messages records unsynced.
+// flushed asserts that, after an append that ends at the given offset, the number of unsynced records is less
+// than flush.messages.
 func (p postconditions) flushed(end, generation int64) {
 	l := p.l
 	if !task.Checked(l.env.RT) {

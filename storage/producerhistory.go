@@ -14,7 +14,8 @@ import (
 // replica.
 type ProducerHistory struct{ Log *Log }
 
-// Missing reports whether the log may lack live producers, and where its first segment begins.
+// Missing reports whether the log's producer state may lack unexpired producers. If so, it also returns the
+// base offset of the first segment.
 func (h ProducerHistory) Missing() (below int64, missing bool) {
 	l := h.Log
 	l.mu.Lock()
@@ -44,9 +45,9 @@ func (h ProducerHistory) Export(t *task.T, offset int64) (*producer.State, error
 	return state, err
 }
 
-// Import merges other, the result of another replica's Export, into the log's producer state and snapshots. It
-// does nothing if other.End() is above the log end or below the first segment, because the batches in between
-// are unknown.
+// Import merges the result of another replica's Export into the log's producer state and snapshots. It does
+// nothing if other.End() is above the log end or below the first segment, because the batches in between are
+// unknown.
 func (h ProducerHistory) Import(t *task.T, other *producer.State) error {
 	w := h.Log.enter(t)
 	defer w.gate.Leave(t)
@@ -72,8 +73,9 @@ func (h ProducerHistory) Import(t *task.T, other *producer.State) error {
 	return nil
 }
 
-// mergeSnapshots creates the snapshot of the first segment, and completes the later ones. Each snapshot records whether
-// it is complete, so it is safe if a crash or a full disk skips some. The caller holds the log's Gate.
+// mergeSnapshots writes a producer snapshot at the first segment's base offset, and merges the other replica's
+// state into the later snapshots. Each snapshot records whether it is complete, so no harm is done if a crash
+// or a full disk keeps some from being updated. The caller holds the log's Gate.
 func (h ProducerHistory) mergeSnapshots(t *task.T, first int64, other *producer.State) error {
 	f := &h.Log.folder
 	offsets, err := f.Snapshots(t)

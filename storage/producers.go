@@ -10,8 +10,9 @@ import (
 	"seedlog/storage/record"
 )
 
-// checkProducer checks a batch, with the base offset and leader epoch in h, against the producer state. For a
-// duplicate it returns the original batch and true. askRetry is passed to [producer.State.CheckFirst].
+// checkProducer checks a batch against the producer state. h must already have the batch's base offset and
+// leader epoch. For a duplicate it returns the original batch and true. askRetry is passed to
+// [producer.State.CheckFirst].
 func (w *writer) checkProducer(t *task.T, h *record.Header, one []byte, origin Origin, askRetry bool) (producer.Batch, bool, error) {
 	if !h.HasProducerID() {
 		return producer.Batch{}, false, nil
@@ -34,7 +35,7 @@ func (w *writer) checkProducer(t *task.T, h *record.Header, one []byte, origin O
 	if !errors.Is(err, producer.ErrOutOfOrder) {
 		return dup, isDup, err
 	}
-	if err := w.admit(t, 1, false); err != nil { // a full disk is the likely cause of the gap, and no reason to bump the epoch
+	if err := w.admit(t, 1, false); err != nil { // a full disk probably caused the gap; report that, so the client keeps its epoch
 		return dup, false, err
 	}
 	if err := w.searchBatch(t, &a); err != nil {

@@ -41,8 +41,8 @@ func (w *writer) searchBatch(t *task.T, a *producer.Append) error {
 	return nil
 }
 
-// replaySegment returns the producers at the end of segment i, and whether earlier segments may have
-// batches of a's producer epoch.
+// replaySegment returns the producer state at the end of segment i. It also reports whether earlier segments
+// may have batches with a.ProducerID and a.Epoch.
 func (w *writer) replaySegment(t *task.T, segs []*segment.Segment, i int, a *producer.Append) (state *producer.State, more bool, err error) {
 	base, end := segs[i].Base, w.LogEndOffset()
 	if i+1 < len(segs) {

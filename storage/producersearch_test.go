@@ -9,7 +9,8 @@ import (
 	"seedlog/storage/producer"
 )
 
-// Java resends a batch in a new epoch after OUT_OF_ORDER_SEQUENCE_NUMBER, which would store it twice.
+// The retry must not get OUT_OF_ORDER_SEQUENCE_NUMBER: the Java client would then resend the batch in a new
+// epoch, and it would be stored twice.
 func TestARetryOfACompactedBatchIsADuplicate(t *testing.T) {
 	for _, replayed := range []bool{false, true} {
 		m := newMachine(t, 1)

@@ -78,8 +78,8 @@ func (l *Log) beginRead(offset int64, bound Bound, f *Fetched) (readView, error)
 	return v, nil
 }
 
-// ReadInto is Read into memory: it returns the bytes in dst, grown if need be. It is for replay,
-// and includes all empty batches.
+// ReadInto is like Read, but copies the batches into dst, which it grows if necessary, and returns them. It is
+// for replaying a log, and so omits no empty batches.
 func (l *Log) ReadInto(t *task.T, offset int64, max int32, bound Bound, minOne bool, dst []byte) ([]byte, error) {
 	f := Fetched{copied: true}
 	for {

@@ -22,7 +22,7 @@ type readView struct {
 	bound      position // where the read stops
 
 	folder   *folder.Folder
-	dir      *task.Published[Dir] // used only by reader
+	dir      *task.Published[Dir] // used only by the method readView.reader
 	metadata bool                 // reads of the metadata log are neither verified nor throttled
 
 	mu      *task.Mutex // the log's mutex; guards the fields below
@@ -51,7 +51,8 @@ func (v *readView) stale() bool {
 // errMoved means that the log's generation changed, so the read must be retried.
 var errMoved = errors.New("the log was truncated during the read")
 
-// fetch pins the batches from offset on in f. The offset must be below the bound.
+// fetch finds the batches from offset onwards and adds their file ranges to f. The offset must be below
+// v.bound.
 func (v *readView) fetch(t *task.T, offset, max int64, bound Bound, minOne bool, f *Fetched) error {
 	if err := v.resolve(t, bound, f); err != nil {
 		return err
@@ -60,7 +61,9 @@ func (v *readView) fetch(t *task.T, offset, max int64, bound Bound, minOne bool,
 	for i := segment.Floor(v.segs, offset); i >= 0 && i < len(v.segs) && offset < v.bound.offset; {
 		s := v.segs[i]
 		limit := v.limit(s)
-		// Kafka's cleaner leaves empty segments below the bound. A bound inside a hole has the hole's start position.
+		// A limit of 0 does not always mean that the read has reached its bound. Kafka's cleaner may leave empty
+		// segments below the bound. And a bound inside a damaged range has the position at which that range starts,
+		// which may be 0.
 		if limit <= 0 && s.Base >= v.bound.base && len(s.Holes()) == 0 {
 			return nil
 		}
@@ -74,7 +77,7 @@ func (v *readView) fetch(t *task.T, offset, max int64, bound Bound, minOne bool,
 		}
 		pos, size, limit := at.Pos, at.Size, at.Limit
 		if size == 0 {
-			i++ // a gap at the segment's end: the next one has the first batch
+			i++ // offset is in a gap at the end of this segment, so continue in the next one
 			continue
 		}
 		if consumer && size == record.HeaderSize && wanted > 0 {
@@ -186,8 +189,9 @@ func (v *readView) locate(t *task.T, s *segment.Segment, offset, n int64, bound 
 	return read.Span{Pos: b.Pos, Size: b.Bytes, Limit: at.Limit}, v.folder.Suspect(s, offset, err)
 }
 
-// pin adds n bytes of s to f. It returns errMoved if the log was truncated since the snapshot, because a
-// truncation invalidates only the ranges that already exist.
+// pin adds the file range [pos, pos+n) of s to f, which keeps the file open. It returns errMoved if the log
+// was truncated since the snapshot: a truncation invalidates only the ranges that exist at that time, so it
+// would have missed this one.
 func (v *readView) pin(t *task.T, s *segment.Segment, pos, n int64, f *Fetched) error {
 	var r *disk.Range
 	err := s.WithLog(t, func(file disk.File) error {
@@ -207,8 +211,8 @@ func (v *readView) pin(t *task.T, s *segment.Segment, pos, n int64, f *Fetched) 
 	return nil
 }
 
-// pinVisible pins n bytes for a consumer, omitting empty batches. The first batch must be visible. Damage
-// after it shortens the read.
+// pinVisible is like pin, but omits the empty batches that are withheld from consumers. The first batch must
+// not be one of those. If a later batch is damaged, the read ends before it.
 func (v *readView) pinVisible(t *task.T, s *segment.Segment, at read.Span, offset, n int64, f *Fetched) error {
 	end := at.Pos + n
 	v.mu.Lock()
@@ -233,8 +237,8 @@ func (v *readView) pinVisible(t *task.T, s *segment.Segment, at read.Span, offse
 	return nil
 }
 
-// collectAborted adds to f the aborted transactions that overlap the read, which extends from offset to
-// position end of segment i.
+// collectAborted adds to f the aborted transactions that overlap the read. The read begins at offset and stops
+// at the byte position "end" in segment i.
 func (v *readView) collectAborted(t *task.T, i int, offset, end int64, f *Fetched) error {
 	upper := v.bound.offset
 	if i+1 < len(v.segs) {

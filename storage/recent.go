@@ -4,7 +4,7 @@ package storage
 // watermark need no index lookup. The log's mu guards it.
 type recent struct {
 	ring []recentBatch // grows to recentBatches, so that an idle log holds little
-	n    int           // added since the reset
+	n    int           // number of batches added since the last reset
 }
 
 type recentBatch struct {

@@ -20,8 +20,9 @@ type PeerData struct {
 	LogStart int64
 }
 
-// ReadForRepair is Read for another replica's Repair. It returns verified batches only, committed or
-// not, and also works on an unloaded log. An empty result means that the log does not have the offset.
+// ReadForRepair is like Read, but serves another replica's Repair. It returns only verified batches, which may
+// be above the high watermark. It also works on a log that damage has kept from loading. An empty result means
+// that the log does not have the offset.
 func (l *Log) ReadForRepair(t *task.T, offset int64, maxBytes int32, f *Fetched) error {
 	f.Release()
 	f.Aborted = f.Aborted[:0]
@@ -87,8 +88,9 @@ func repairPeers(peers []Peer) (out []repair.Peer) {
 	return out
 }
 
-// DropDamaged truncates the log at the beginning of the damage that holds the offset. It is for
-// a follower whose log has diverged from the leader's there, so that no replica has a copy.
+// DropDamaged truncates the log at the start of the damaged range that contains offset. It is for a follower
+// whose log has diverged from the leader's in that range, in which case no replica has a copy to repair it
+// from.
 func (l *Log) DropDamaged(t *task.T, offset int64) error {
 	s, h := segment.HoleOf(*l.segs.Load(), offset)
 	switch {

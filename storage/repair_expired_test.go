@@ -9,11 +9,12 @@ import (
 	"seedlog/storage/internal/layout"
 )
 
-// One replica has the value of key a in its first segment and the tombstone in its second. The other has neither.
+// One replica has a value for the key "a" in its first segment, and that key's tombstone in its second. On the
+// other replica, compaction has removed both.
 func TestRepairBringsNoDeletedKeyBack(t *testing.T) {
 	cfg := Config{Compact: true, DeleteRetentionMs: 1000}
 	for name, c := range map[string]struct {
-		damaged int // replica 1 is compacted
+		damaged int // index of the replica to damage; replica 1 is the compacted one
 		base    int64
 		missing bool
 	}{

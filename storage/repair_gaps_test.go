@@ -12,7 +12,8 @@ import (
 	"seedlog/storage/record"
 )
 
-// sparseReplica has a sealed segment with batches at the offsets, as compaction leaves it.
+// sparseReplica creates a log whose sealed segment has batches only at the given offsets, as after a
+// compaction.
 func sparseReplica(t *task.T, env Env, dir string, offsets []int64) *Log {
 	var batches [][]byte
 	for i, offset := range offsets {
@@ -87,8 +88,9 @@ func TestSalvageBesideAGap(t *testing.T) {
 	}
 }
 
-// withForeignBatch returns two replicas with a batch at offsets 5-7, followed by more large batches. In the
-// first replica, a misdirected write has replaced that batch with zeros and another log's batch 7.
+// withForeignBatch returns two replicas with a batch at offsets 5-7. The last argument is the number of large
+// batches that follow it. In the first replica, a misdirected write has replaced the batch at 5-7 with zeros
+// and with another log's batch at offset 7.
 func (m *machine) withForeignBatch(t *task.T, env Env, more int64) (l, good *Log) {
 	first, foreign := batchOf(3, 100, 1, nil), numberedBatch(7)
 	record.Stamp(first, 5, 2)

@@ -18,7 +18,8 @@ import (
 	"seedlog/storage/record"
 )
 
-// numberedBatch has one record. Its key is one of 5, except that every fourth key is unique.
+// numberedBatch returns a batch of one record with the value i. The key is i%5, except that it is unique if i
+// is a multiple of 4.
 func numberedBatch(i int) []byte {
 	key := i % 5
 	if i%4 == 0 {
@@ -29,7 +30,7 @@ func numberedBatch(i int) []byte {
 
 var replicaConfig = Config{IndexIntervalBytes: 200, Compact: true}
 
-// newReplica has 20 synced batches, the first 10 of leader epoch 2 and the others of epoch 3.
+// newReplica creates a log in /data/<n> with 20 synced batches: 10 of leader epoch 2, then 10 of epoch 3.
 func newReplica(t *task.T, env Env, n int) *Log {
 	l := must(openDir(t, env, fmt.Sprint("/data/", n)).Create(t, "a", [16]byte{1}, 0, replicaConfig))
 	for i := range 20 {
@@ -61,7 +62,8 @@ func peersOf(logs ...*Log) (peers []Peer) {
 	return peers
 }
 
-// rot flips bits of a byte of the n-th batch in the log's first segment.
+// rot damages the n-th batch of the log's first segment: it flips the given bits in the byte at the given
+// position within that batch.
 func (m *machine) rot(l *Log, n, at int, bits byte) *simdisk.Flaw {
 	path := layout.SegmentName(l.Path(), 0, layout.LogSuffix)
 	data, _ := m.d.ReadFile(path)
@@ -328,7 +330,7 @@ func TestSalvageKeepsIntactBatchesBetweenDamage(t *testing.T) {
 			good, _ := m.d.ReadFile(path)
 			good, bad := slices.Clone(good), slices.Clone(good)
 			for _, h := range harms {
-				bad[h.At] ^= 4 << (h.At / size % 2) // neighbors with the same wrong leader epoch would confirm each other
+				bad[h.At] ^= 4 << (h.At / size % 2) // alternate the bit, or neighboring batches could agree on the same wrong leader epoch
 				clear(bad[h.At:min(h.At+h.Zeros, len(bad))])
 			}
 			m.d.WriteFile(path, bad)

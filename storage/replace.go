@@ -71,7 +71,8 @@ func (r *replacement) check() error {
 	return nil
 }
 
-// create creates .cleaned files. It takes the Gate, because a new log may reuse the path of a deleted one.
+// create runs a callback that creates .cleaned files. It holds the log's Gate meanwhile. Otherwise the log
+// could be deleted, and the files could end up in the folder of a new log with the same path.
 func (r *replacement) create(t *task.T, create func(*task.T) error) error {
 	r.l.enter(t)
 	defer r.l.gate.Leave(t)
@@ -110,7 +111,8 @@ func (r *replacement) syncDir(t *task.T) error {
 	return r.diskError(t, r.l.folder.Disk().SyncDir(t, r.dir))
 }
 
-// diskError takes the log offline for an error in its directory, unless that was renamed meanwhile.
+// diskError takes the log offline if err is not nil. It returns ErrInterrupted instead if the log's folder was
+// renamed or removed meanwhile.
 func (r *replacement) diskError(t *task.T, err error) error {
 	switch {
 	case err == nil:
@@ -157,8 +159,8 @@ func (r *replacement) swap(t *task.T, allowed func() bool) (err error) {
 	return nil
 }
 
-// announcedMax limits the cost of the folder.Manifest. A log with up to this many segments rewrites the
-// manifest for each swap. A longer log goes without one until the compaction pass ends.
+// announcedMax limits the cost of keeping the folder.Manifest current. A log with up to this many segments
+// rewrites the manifest for each swap. A log with more has no manifest until the compaction pass ends.
 const announcedMax = 16
 
 // announce stores a manifest that fits the log both before and after the swap. The caller holds the log's Gate.
@@ -177,8 +179,8 @@ func (r *replacement) announce(t *task.T) error {
 	return v.Folder.Manifest.Store(t, append(list, replaced))
 }
 
-// retire shows readers the new segment and deletes the old ones. Ranges that are being sent keep their files. The caller
-// holds the log's Gate.
+// retire publishes the new segment to readers and deletes the old ones. A fetch response that is being sent
+// from an old file keeps that file open. The caller holds the log's Gate.
 func (r *replacement) retire(t *task.T) error {
 	l := r.l
 	first, last := r.old[0].Base, r.old[len(r.old)-1].Base
@@ -216,7 +218,8 @@ func (r *replacement) Close(t *task.T) {
 		return // the files moved with the renamed folder
 	}
 	for _, path := range paths {
-		// Recovery would take a leftover file as a reason to undo a later swap.
+		// The removal must succeed, because recovery would take a leftover .cleaned file as a reason to undo a later
+		// swap.
 		if err := l.folder.Disk().Remove(t, path); err != nil && !errors.Is(err, disk.ErrNotExist) {
 			_ = l.failed(t, err)
 		}

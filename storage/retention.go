@@ -33,7 +33,7 @@ func (l *Log) PlanLogStart(t *task.T, to int64) *StartMove {
 	return newStartMove(l, m)
 }
 
-// planStart plans to raise the log start offset to the offset to. The directory's next log start checkpoint
+// planStart plans to raise the log start offset to the given offset. The directory's next log start checkpoint
 // will store that value, but readers do not see it yet.
 func (w *writer) planStart(t *task.T, to int64) (*logview.Move, error) {
 	if err := w.keepProducersBelow(t, to); err != nil {
@@ -110,8 +110,8 @@ func (view logView) RaiseStart(t *task.T, v logview.Snapshot, to int64) (*logvie
 		return nil, ErrInterrupted
 	}
 	reporter{w.Log}.retentionDecided(to)
-	// Roll the active segment now, or further appends would keep it from being deleted. If an append came first,
-	// the retention decision no longer applies to that segment.
+	// If the active segment is to be deleted, roll it now, before further appends prevent that. If an append has
+	// arrived since the snapshot, the retention decision no longer applies to that segment.
 	if !v.RollsAt(to) {
 		return w.planStart(t, to)
 	}

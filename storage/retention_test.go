@@ -86,7 +86,7 @@ func TestTruncationCancelsAPlannedLogStart(t *testing.T) {
 	})
 }
 
-// BenchmarkIdleCleanupCheck is what an idle partition costs per retention and compaction check.
+// BenchmarkIdleCleanupCheck measures one retention and compaction check of an idle partition.
 func BenchmarkIdleCleanupCheck(b *testing.B) {
 	onDisk(b, func(t *task.T, env Env, root string) {
 		d := openDir(t, env, root)

@@ -5,7 +5,8 @@ import (
 	"seedlog/storage/internal/segment"
 )
 
-// rollIfDue starts a new segment if the active one cannot take size more bytes with the offsets [first, last].
+// rollIfDue starts a new segment if the active one cannot take a write of the given size in bytes, with the
+// offsets [first, last].
 func (w *writer) rollIfDue(t *task.T, first, last, timestamp, size int64, cfg *Config) error {
 	s := w.active()
 	have, fill := s.Size(), s.Fill()
@@ -48,7 +49,8 @@ func (w *writer) segmentExpired(s *segment.Segment, timestamp, nowMs int64, cfg 
 	return s.AgeMs(timestamp, nowMs) > limit
 }
 
-// drawJitter picks the random time by which the active segment rolls ahead of segment.ms.
+// drawJitter picks a random duration, below segment.jitter.ms, to subtract from segment.ms for the active
+// segment.
 func (l *Log) drawJitter() {
 	l.mu.Lock()
 	most := min(l.cfg.SegmentJitterMs, l.cfg.SegmentMs)
@@ -81,16 +83,16 @@ func (w *writer) roll(t *task.T, base int64) (err error) {
 	old := w.active()
 	defer postconditions{w.Log}.rolled(base, old, &err)
 	if base <= w.loadedPoint && !w.pointStoredBelow(base) {
-		// After a clean shutdown the stored recovery point is the log end. Lower it, or the files that this roll
-		// writes would count as durable.
+		// After a clean shutdown the stored recovery point is the log end. Lower it, or recovery after a crash would
+		// trust the unsynced files that this roll writes.
 		if err := w.Dir().CheckpointRecoveryPoints(t); err != nil {
 			return w.failed(t, err)
 		}
 		w.loadedPoint = -1
 	}
 	if w.folder.SummariesMissing() {
-		// Without summaries, recovery would mistake a lost tail for a missing segment. Sync instead, which needs no
-		// free space.
+		// Without segment summaries, recovery would mistake a tail that a crash lost for a missing segment. So sync
+		// the old segment before the roll, which needs no free space.
 		if err := w.syncer.until(t, func() bool { return w.synced >= w.leo.offset && !w.namesDirty && !w.syncer.syncing }); err != nil {
 			return err
 		}
@@ -115,7 +117,8 @@ func (w *writer) roll(t *task.T, base int64) (err error) {
 		return w.failed(t, err)
 	}
 	w.mu.Lock()
-	// Publish both together: a sync finds the old segment's snapshot by the new segment's base offset.
+	// Update sealedDirty and the segment list under one lock, because a sync finds the old segment's producer
+	// snapshot by the new segment's base offset.
 	w.sealedDirty = append(w.sealedDirty, old)
 	w.addSegment(s)
 	w.mu.Unlock()
@@ -125,7 +128,7 @@ func (w *writer) roll(t *task.T, base int64) (err error) {
 	return nil
 }
 
-// addSegment publishes a list with s at its end. The caller holds mu.
+// addSegment publishes a copy of the log's segment list with s appended. The caller holds mu.
 func (w *writer) addSegment(s *segment.Segment) {
 	old := *w.segs.Load()
 	list := make([]*segment.Segment, len(old)+1)

@@ -269,7 +269,8 @@ func TestAFullDiskStartsWithoutSummaries(t *testing.T) {
 	}
 }
 
-// Without summaries, recovery would take a lost tail for a missing segment.
+// Without segment summaries, recovery would take a tail that a crash lost for a missing segment. So a roll
+// must sync the old segment first.
 func TestARollLeavesNoTailToLoseWhileSummariesAreMissing(t *testing.T) {
 	m := newMachine(t, 1)
 	cfg := writePlain(m, true)
@@ -358,7 +359,7 @@ func TestALackOfSpaceInALogsSyncLeavesRoomToRestart(t *testing.T) {
 		m.d.SetCapacity(m.d.Used())
 		m.d.Arm(&simdisk.Injection{Fault: simdisk.SyncFull, Match: isLog})
 		expectOffline(l.Flush(tk), disk.ErrNoSpace)
-		expectOffline(l.Flush(tk), disk.ErrNoSpace) // a second sync would prove nothing
+		expectOffline(l.Flush(tk), disk.ErrNoSpace) // the failure is final, because a retried sync could succeed despite lost data
 		expect("synced end", l.SyncedEnd(), int64(1))
 		expect("records of another log", countRecords(readAll(tk, other, ToLogEnd)), 1)
 		check(d.Delete(tk, other))

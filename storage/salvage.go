@@ -18,7 +18,7 @@ import (
 type Salvaged struct {
 	Damage
 	Segment string // the path of the .log
-	Backup  string // the path of its copy; empty in a dry run, or if the segment is missing
+	Backup  string // the path of the segment's backup; empty in a dry run, or if the segment is missing
 	Bytes   int64
 	// Restored means that only offsets or leader epochs were wrong, so that no record is lost.
 	Restored bool
@@ -67,7 +67,8 @@ func Salvage(t *task.T, env Env, folder string, dryRun bool) (done []Salvaged, e
 		}
 		stored[i] = offsets[l.Name()]
 	}
-	// Recovery would cut everything after damage above the recovery point, committed or not.
+	// Treat everything below the high watermark as durable, even above the recovery point. If damage were left
+	// there, recovery would truncate all that follows it, including committed records.
 	l.unloaded, l.start, l.synced, l.progress.CleanerOffset = true, stored[0], max(stored[1], stored[2]), stored[3]
 	if l.synced == 0 && slices.ContainsFunc(list, func(in disk.Info) bool { return in.Size > 0 && strings.HasSuffix(in.Name, layout.LogSuffix) }) {
 		return nil, fmt.Errorf("the checkpoints in %s do not say where %s ends; repair it inside its log directory", d.path, l.Name())

@@ -14,7 +14,8 @@ import (
 )
 
 // After a clean shutdown the recovery point is the log end. If the next append rolls there, the old segment's
-// files are rewritten but not yet synced. The point must be lowered first, or they would count as durable.
+// files are rewritten but not yet synced. The point must be lowered first, or recovery after a crash would
+// trust those files.
 func TestARollAtTheRecoveryPointLowersIt(t *testing.T) {
 	for seed := range uint64(40) {
 		m := newMachine(t, seed)

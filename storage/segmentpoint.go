@@ -45,7 +45,7 @@ func (w *writer) takePoint(t *task.T) *pendingPoint {
 	return p
 }
 
-// anyPoint makes withdrawPoint remove the point of any segment.
+// anyPoint, as the argument of withdrawPoint, removes the stored segment point whichever segment it is in.
 const anyPoint = math.MaxInt64
 
 // refusePendingPoints waits for a segment point that is being written, and cancels those not yet stored.
@@ -53,7 +53,7 @@ func (w *writer) refusePendingPoints(t *task.T) {
 	_ = w.folder.WithdrawSegmentPoint(t, -1) // it removes nothing, so it cannot fail
 }
 
-// withdrawPoint is Folder.WithdrawSegmentPoint. An error takes the log offline.
+// withdrawPoint calls Folder.WithdrawSegmentPoint, and takes the log offline if that fails.
 func (w *writer) withdrawPoint(t *task.T, upTo int64) error {
 	if err := w.folder.WithdrawSegmentPoint(t, upTo); err != nil {
 		return w.failed(t, err)

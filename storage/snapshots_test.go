@@ -137,7 +137,8 @@ func TestTrimKeepsADurableSnapshot(t *testing.T) {
 	})
 }
 
-// A producer outlives its deleted records, whichever of the roll and the deletion comes first.
+// The log must remember a producer after its records are deleted and the power fails, whether the segment
+// rolled before or after the deletion.
 func TestDeletedRecordsKeepTheirProducerOverAPowerLoss(t *testing.T) {
 	for seed := range uint64(100) {
 		m := newMachine(t, seed)
@@ -194,8 +195,8 @@ func TestSyncDuringARollLeavesTheSnapshotToTheNext(t *testing.T) {
 	}
 }
 
-// Recovery may crash, so it must not write to files below the recovery point. A shutdown may only replace them
-// atomically.
+// Recovery must not write to files below the recovery point, because a crash during the write would damage
+// them. A shutdown is allowed to change such files, but only by replacing them atomically.
 func TestDurableFilesAreNotWrittenInPlace(t *testing.T) {
 	m := newMachine(t, 3)
 	m.boot(func(tk *task.T, env Env) {

@@ -27,8 +27,8 @@ func (l *Log) AdmitTemporary(t *task.T, n int64) error { return l.folder.AdmitTe
 // the ballast again if there is space.
 func (d *Dir) ReleaseBallast(t *task.T) error { return d.space.ReleaseBallast(t) }
 
-// reclaim unlinks deleted data of a full directory without waiting for file.delete.delay.ms, and
-// checks whether producers can resume.
+// reclaim does nothing unless the directory is full. Then it unlinks deleted data without waiting for
+// file.delete.delay.ms, and checks whether producers can resume.
 func (d *Dir) reclaim(t *task.T) {
 	if !d.Full() {
 		return
@@ -58,8 +58,8 @@ func (l *Log) dropDeletedSegments(t *task.T) error {
 	return w.moveStart(t, o.LogEnd)
 }
 
-// admit returns ErrFull unless n bytes may be appended. The metadata log is never refused,
-// because deletions are written to it.
+// admit returns ErrFull unless n bytes may be appended. Appends to the metadata log are never refused, because
+// the topic deletions that would free space must be recorded there.
 func (w *writer) admit(t *task.T, n int, priority bool) error {
 	if w.Dir().space.BeginUse(t); n == 0 || w.topic == MetadataTopic {
 		return nil
@@ -110,8 +110,8 @@ func (w *writer) writeBatches(t *task.T, s *segment.Segment, batches []byte, at 
 	return w.Dir().space.FullError()
 }
 
-// Disk returns the disk for other files in the directory. Its calls wait for a free descriptor,
-// and take space from the ballast when the disk is full.
+// Disk returns the disk through which callers should access their own files in the log directory. Its calls
+// wait for a free descriptor, and take space from the ballast when the disk is full.
 func (d *Dir) Disk() disk.Disk { return d.env.Disk }
 
 // guardedDir adapts a Dir to space.Owner.

@@ -18,13 +18,13 @@ import (
 const (
 	stageBatchMax = 32 << 10  // copying a larger batch costs more than the system call it saves
 	stageBytes    = 256 << 10 // limit for one log
-	stagesPerDir  = 32        // logs that stage at a time; the others write each batch
+	stagesPerDir  = 32        // limit on the logs that may have staged batches at a time; the others write each batch at once
 )
 
 // stage holds the staged batches of one log. The log's Gate guards it.
 type stage struct {
 	batches []byte
-	fill    segment.Fill // of the active segment's indexes, once the batches are written
+	fill    segment.Fill // how full the active segment's indexes will be once the batches are written
 }
 
 // Stage is like Append for a client's batches, but the caller must call SyncTo if AppendInfo.MustSync is set.
@@ -41,7 +41,8 @@ func (l *Log) NextOffset() int64 {
 	return l.nextOffset()
 }
 
-// tryStage stages one stamped batch, unless it has to be written at once.
+// tryStage stages a batch whose offset and leader epoch are already set. It returns false if the batch must be
+// written at once instead.
 func (w *writer) tryStage(t *task.T, one []byte, cfg *Config) (staged bool, err error) {
 	b, _, err := segment.CutBatch(one)
 	if err != nil || !w.mayStage(&b, t.UnixMilli(), cfg) {

@@ -9,14 +9,14 @@ import (
 
 // writer is a Log whose Gate the caller holds: see Log.enter. Its methods are those that need the Gate.
 //
-// While the field staged is not nil, it holds batches that are accepted but not yet written (see stage.go).
-// They belong at the end of the active segment, have the latest leader epoch, and are already applied to the
+// If writer.staged is not nil, it holds batches that are accepted but not yet written (see stage.go). They
+// belong at the end of the active segment, have the latest leader epoch, and are already applied to the
 // producer state. stagedEnd is the offset after them.
 type writer struct {
 	*Log
 	staged      *stage // nil while nothing is staged
 	loadedPoint int64  // the recovery point on disk when the log was loaded, or -1
-	sweptBy     *Dir   // the directory that will unpin the active segment, or nil
+	sweptBy     *Dir   // the directory that will release the active segment's descriptor once it is idle, or nil
 	background  backgroundSync
 	gaps        gapMarker
 }
@@ -30,7 +30,7 @@ type writer struct {
 //   - The positions in hw, lso and recent are of the current generation, or unresolved.
 type offsetState struct {
 	start       int64
-	nextStart   int64 // the next value of start, while it is being checkpointed
+	nextStart   int64 // the new log start offset, while it is being checkpointed
 	leo         position
 	stagedEnd   int64 // the offset after the staged batches, or 0
 	hw          position
@@ -46,7 +46,7 @@ type offsetState struct {
 //   - fence never goes back.
 type historyState struct {
 	epochs    epoch.Cache
-	fence     int32 // leaders' appends of earlier epochs are refused
+	fence     int32 // a leader's append with an epoch below this is refused
 	producers *producer.State
 }
 
@@ -63,9 +63,8 @@ type syncState struct {
 	marked      bool // the folder has layout.NewLogMarker
 }
 
-// serviceState holds a log's settings and whether it is online.
-//
-//   - closed is final. So is err, unless Reload clears it together with unloaded.
+// serviceState holds a log's settings and whether it is online. Once set, the fields "closed" and "err" are
+// never cleared, except that Reload clears the error of an unloaded log.
 type serviceState struct {
 	cfg        Config
 	cfgVersion int64 // counts the changes of cfg
@@ -79,7 +78,8 @@ type serviceState struct {
 
 // cleanupState is a log's state for retention and compaction.
 //
-//   - cuts grows before the content changes, other than by appends and cleanup: see invalidateCleanup.
+//   - The counter "cuts" is incremented before any change to the log's content other than an append,
+//     retention or compaction: see invalidateCleanup.
 //   - The cleaner offset does not reach into the active segment.
 type cleanupState struct {
 	cuts int64
@@ -115,5 +115,5 @@ func (o *offsetState) locate(offset int64) position {
 	return unresolved(offset)
 }
 
-// nextOffset is NextOffset under mu.
+// nextOffset is Log.NextOffset for a caller that holds mu.
 func (o *offsetState) nextOffset() int64 { return max(o.leo.offset, o.stagedEnd) }

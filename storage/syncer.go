@@ -64,7 +64,8 @@ func (s *syncer) awaitSealed(t *task.T, seg *segment.Segment) error {
 	return s.until(t, func() bool { return !slices.Contains(s.state.sealedDirty, seg) })
 }
 
-// until syncs, or waits for other tasks' syncs, until done returns true. It calls done with mu held.
+// until keeps syncing, or waiting for other tasks' syncs, as long as done() returns false. It calls done()
+// with mu held.
 func (s *syncer) until(t *task.T, done func() bool) error {
 	for {
 		if err := s.owner.dirErr(); err != nil {
@@ -96,9 +97,9 @@ func (s *syncer) until(t *task.T, done func() bool) error {
 	}
 }
 
-// exclusive calls sync while no other task syncs, and takes the log offline if it fails. The kernel reports a
-// failure only once, so a second sync of the file would succeed without the lost writes. The caller holds the
-// Gate, so the files still exist even if the log is being deleted.
+// exclusive runs the callback, which syncs files, while no other task syncs. If the callback fails, exclusive
+// takes the log offline: the kernel reports a failure only once, so a second sync would succeed although
+// writes were lost. The caller holds the Gate, so the files still exist even if the log is being deleted.
 func (s *syncer) exclusive(t *task.T, sync func(*task.T) error) error {
 	s.mu.Lock()
 	for s.syncing && s.service.err == nil {
@@ -120,7 +121,8 @@ func (s *syncer) exclusive(t *task.T, sync func(*task.T) error) error {
 	return nil
 }
 
-// await parks a task in waiters until a sync or truncation ends, or the log goes offline.
+// await parks t, which the caller has added to s.waiters, until a sync or truncation ends or the log goes
+// offline.
 func (s *syncer) await(t *task.T) {
 	t.ParkHard()
 	s.forgetWaiter(t)
@@ -168,7 +170,7 @@ func (s *syncer) forgetWaiter(t *task.T) {
 	s.mu.Unlock()
 }
 
-// syncOnce syncs everything that is not yet durable. The caller has set syncing.
+// syncOnce syncs everything that is not yet durable. The caller has set s.syncing.
 func (s *syncer) syncOnce(t *task.T) error {
 	s.mu.Lock()
 	from, to, generation := s.state.synced, s.offsets.leo.offset, s.offsets.truncations
@@ -258,8 +260,9 @@ func (s *syncer) flushSealed(t *task.T) {
 	}
 }
 
-// startWriteback starts writing a range to the device, unless a sync or truncation is in progress. It excludes
-// syncs and treats an error as a failed sync, because the kernel might not report that error again.
+// startWriteback starts writing a range to the device, unless a sync or truncation is in progress. It keeps
+// syncs from running meanwhile, and treats an error as a failed sync, because the kernel might not report that
+// error again.
 func (s *syncer) startWriteback(t *task.T, r writtenRange) {
 	if s.owner.dirErr() != nil {
 		return

@@ -52,7 +52,8 @@ func (s *syncScheduler) init(rt task.Runtime, group *task.Group, path string, cf
 	s.mu.Init(rt, "storage.syncScheduler")
 }
 
-// step returns the size of a step in bytes, or 0 if syncs by size are disabled.
+// step returns the number of bytes by which a log must grow before it reports to the scheduler, or 0 if syncs
+// by size are disabled.
 func (s *syncScheduler) step() int64 { return (s.afterBytes + syncSteps - 1) / syncSteps }
 
 // addAged queues a log for the next time-based round of syncs (see syncAged).
@@ -70,8 +71,8 @@ func (s *syncScheduler) addAged(l *backgroundSync, now clock.Instant) {
 	}
 }
 
-// addGrown counts n appended bytes. If list is set, it also queues the log for the next size-based round of
-// syncs (see syncGrown).
+// addGrown counts n appended bytes. If the last argument is true, it also queues the log for the next
+// size-based round of syncs (see syncGrown).
 func (s *syncScheduler) addGrown(l *backgroundSync, n int64, list bool) {
 	s.mu.Lock()
 	if s.grownBytes += n; list {
@@ -119,7 +120,8 @@ func (s *syncScheduler) syncGrown(t *task.T) {
 	}
 }
 
-// syncRound syncs the logs. unlist marks a log as dequeued, so that its next append queues it again.
+// syncRound syncs the logs. The callback marks each log as dequeued, so that the log's next append queues it
+// again.
 func (s *syncScheduler) syncRound(t *task.T, logs []*backgroundSync, unlist func(*growth)) {
 	n := min(1+len(logs)/logsPerSyncer, syncersMax)
 	share := func(t *task.T, first int) {
@@ -148,7 +150,7 @@ func (s *syncScheduler) addWriteback(r writtenRange) {
 	}
 }
 
-// pace starts the writeback of the listed ranges until there are none.
+// pace starts the writeback of the ranges queued in s.writeback, until the queue is empty.
 func (s *syncScheduler) pace(t *task.T) {
 	for !t.Stopping() {
 		s.mu.Lock()

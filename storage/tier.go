@@ -18,7 +18,7 @@ type tier struct {
 	segs   *task.Published[[]*segment.Segment]
 
 	mu      *task.Mutex   // the log's mutex; guards the fields below
-	offsets *offsetState  // only start is used
+	offsets *offsetState  // only offsets.start is used
 	service *serviceState // read only
 
 	evicted folder.Eviction // changing it also requires the log's Gate
@@ -54,8 +54,8 @@ func (r *tier) evictedBelow() int64 {
 	return r.evicted.Below
 }
 
-// forgetRemote raises the log start to the local start. It needs no checkpoint: recovery concludes the same from the
-// settings. The caller holds mu.
+// forgetRemote abandons the remote log by raising the log start to the first local offset. It writes no
+// checkpoint, because recovery derives the same log start from the topic's settings. The caller holds mu.
 func (r *tier) forgetRemote() {
 	if local := r.localStart(); !r.service.unloaded && r.offsets.start < local {
 		r.offsets.start, r.forgot = local, true
@@ -80,7 +80,7 @@ func (r *tier) takeForgotten() (start int64, ok bool) {
 // storeEviction durably records that the segments below an offset are evicted, because a power loss may bring back any
 // of their files. The caller holds the log's Gate.
 func (r *tier) storeEviction(t *task.T, generation, below int64) error {
-	if r.evicted.Happened && r.evicted.Generation != generation { // checkpoint the raised log start, which only the old eviction record implies
+	if r.evicted.Happened && r.evicted.Generation != generation { // only the eviction record that is about to be replaced implies the raised log start
 		if err := r.owner.checkpointStart(t); err != nil {
 			return r.owner.failed(t, err)
 		}

@@ -56,7 +56,8 @@ func (w *writer) applyForgotten(t *task.T) error {
 // SegmentSpan describes a segment for retention.
 type SegmentSpan struct {
 	Base, End, Size int64
-	// NewestMs is its largest timestamp, or its file's modification time. If neither can be read, it is the present.
+	// NewestMs is the segment's largest timestamp or, if it has none, its file's modification time. If neither can
+	// be read, it is the current time.
 	NewestMs int64
 	Damaged  bool
 }
@@ -120,8 +121,8 @@ func (l *Log) Evict(t *task.T, generation, offset int64, lastEpoch int32) (bytes
 	return bytes, w.applyForgotten(t)
 }
 
-// RestoreEpochs adds the leader epochs of the remote log to a log that has lost its epoch checkpoint, and
-// could rebuild it only from its segments.
+// RestoreEpochs adds the leader epochs of the remote log. It is for a log that has lost its epoch checkpoint,
+// and so knows only the epochs of its local segments.
 func (l *Log) RestoreEpochs(t *task.T, remote []epoch.Entry) error {
 	w := l.enter(t)
 	defer l.gate.Leave(t)
@@ -152,7 +153,7 @@ type RemotePrefix struct {
 	Generation    int64
 	LogStart, End int64
 	Epochs        []epoch.Entry
-	// Producers is a producer snapshot at End. It is empty if there are none.
+	// Producers is a producer snapshot at End. It is empty if the remote log has no such snapshot.
 	Producers []byte
 }
 

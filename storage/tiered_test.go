@@ -42,8 +42,8 @@ func expectThat(ok bool, l *Log) {
 	}
 }
 
-// interrupt calls change on a new tiered log, and cuts the power at a random moment during the call or soon
-// after. It reports whether change had returned by then.
+// interrupt runs the callback on a new tiered log, and cuts the power at a random moment during the call or
+// soon after. It reports whether the callback had returned by then.
 func interrupt(m *machine, seed uint64, change func(t *task.T, l *Log)) (done bool) {
 	m.boot(func(t *task.T, env Env) {
 		l := tieredLog(t, env)
@@ -134,7 +134,8 @@ func TestALogForgetsTheRemoteLogOfAnotherGeneration(t *testing.T) {
 	}
 }
 
-// The first segment's name gives the log start only while the topic is not tiered.
+// The first segment's name implies the log start only while the topic is not tiered. So a startup must
+// checkpoint the log start before tiering can be enabled.
 func TestAStartStoresTheLogStartBeforeTieringIsEnabled(t *testing.T) {
 	m := newMachine(t, 1)
 	m.boot(func(tk *task.T, env Env) {
@@ -181,7 +182,7 @@ func TestOnlyDeletionRaisesTheStartOfATieredLog(t *testing.T) {
 	newMachine(t, 1).boot(func(t *task.T, env Env) {
 		l := tieredLog(t, env)
 		_, err := l.Evict(t, 0, 24, 1)
-		expectThat(errors.Is(err, ErrInterrupted), l) // the remote log has another history
+		expectThat(errors.Is(err, ErrInterrupted), l) // the given leader epoch differs from the local one
 		must(l.Evict(t, 0, 24, 2))
 		tight := tieredConfig
 		tight.RetentionBytes = 1
@@ -197,7 +198,7 @@ func TestOnlyDeletionRaisesTheStartOfATieredLog(t *testing.T) {
 func TestAnExportHasTheOutcomeOfItsOpenTransactions(t *testing.T) {
 	newMachine(t, 1).boot(func(t *task.T, env Env) {
 		l := must(openDir(t, env, "/data/logs").Create(t, "t", [16]byte{1}, 0, tieredConfig))
-		for i := range int32(10) { // four in a segment
+		for i := range int32(10) { // four batches fit in a segment
 			must(l.Append(t, 0, batchOf(1, 150, t.UnixMilli(), func(o *record.Options) { idempotent(7, 0, i)(o); o.Transactional = true }), Client))
 		}
 		l.SetHighWatermark(10)

@@ -48,8 +48,8 @@ func (w *writer) truncateTo(t *task.T, offset int64) (err error) {
 		return w.truncateFully(t, min(offset, l.LogStartOffset()))
 	}
 	if cut.offset == l.LogStartOffset() && !w.knowsEpochBelowStart() {
-		// Without the epoch below the log start, no leader can confirm the deleted records, so drop their producer
-		// state.
+		// The leader epoch of the record just below the log start is unknown, so no leader can confirm that the
+		// deleted records match its own. Empty the log, which also drops their producer state.
 		return w.truncateFully(t, cut.offset)
 	}
 	if err := w.prepareCut(t, cut.base); err != nil {
@@ -109,14 +109,14 @@ func (w *writer) cutAt(t *task.T, segs []*segment.Segment, offset int64) (positi
 			return false, nil
 		}
 		cut.offset, cut.pos = b.NextOffset(), b.End()
-		return cut.offset < offset, nil // what follows may be damaged
+		return cut.offset < offset, nil // stop as early as possible, because later batches may be damaged
 	})
 	return cut, err
 }
 
 // lowerRecoveryPoint durably lowers the recovery point before a truncation to offset. Otherwise, if a crash
-// tore the records appended after the truncation, recovery would report damage to synced data. The recovery
-// point stays <= most until liftRecoveryPoint is called.
+// tore the records appended after the truncation, recovery would report damage to synced data. The argument
+// "most" caps the recovery point until liftRecoveryPoint is called.
 //
 // The call is needed even if only unsynced records are removed: the stored point may equal offset, the new log
 // end, and it must stay below the log end (see syncer.recoveryPoint).
@@ -134,7 +134,7 @@ func (w *writer) lowerRecoveryPoint(t *task.T, offset, most int64) error {
 		return nil
 	}
 	if err := w.Dir().CheckpointRecoveryPoints(t); err != nil {
-		w.liftRecoveryPoint() // nothing was truncated, and the metadata log stays online on a full disk
+		w.liftRecoveryPoint() // let syncs resume, because the metadata log stays online if the cause is a full disk
 		return w.failed(t, err)
 	}
 	return nil
@@ -160,8 +160,8 @@ func (w *writer) lowerMark(t *task.T, before int64) error {
 	return nil
 }
 
-// hideAbove hides the batches above cut from readers. It returns the new active segment and the segments to
-// remove.
+// hideAbove hides from readers the batches from the given position onwards. It returns the new active segment
+// and the segments to remove.
 func (w *writer) hideAbove(segs []*segment.Segment, cut position) (keep *segment.Segment, gone []*segment.Segment) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -182,8 +182,9 @@ func (w *writer) hideAbove(segs []*segment.Segment, cut position) (keep *segment
 	return keep, gone
 }
 
-// truncateFiles removes the segments above cut, newest first so that a crash leaves no gap, and then truncates
-// keep. It durably removes the producer snapshots above cut, which describe the removed batches.
+// truncateFiles removes the segments listed in "gone", newest first so that a crash leaves no gap. It then
+// truncates the segment "keep" at cut.pos. It durably removes the producer snapshots above cut.offset, which
+// describe the removed batches.
 func (w *writer) truncateFiles(t *task.T, keep *segment.Segment, gone []*segment.Segment, cut position) error {
 	for _, s := range gone {
 		s.Unpin(t) // the segment has left the log, so nothing else would unpin it after a failure
@@ -253,7 +254,8 @@ func (w *writer) truncateFully(t *task.T, offset int64) (err error) {
 	}
 	end, committed := w.LogEndOffset(), w.HighWatermark()
 	lowersStart := offset < w.LogStartOffset()
-	// A crash may leave any subset of the files, so none of them may count as durable.
+	// A crash may leave any subset of the files. Lower the recovery point to 0, so that recovery trusts none of
+	// them.
 	if err := w.lowerRecoveryPoint(t, offset, 0); err != nil {
 		return err
 	}
@@ -291,9 +293,9 @@ func (w *writer) truncateFully(t *task.T, offset int64) (err error) {
 	if err := w.folder.Disk().SyncDir(t, w.folder.HeldPath()); err != nil {
 		return w.failed(t, err)
 	}
-	// Store a lower log start now, or the next startup would empty the log. A higher one can wait for the next
-	// checkpoint, because the first segment's name implies it unless the log is tiered. That matters when
-	// thousands of partitions restart at once.
+	// If the log start was lowered, store it now, or the next startup would empty the log. A raised log start can
+	// wait for the next checkpoint, because the first segment's name implies it unless the log is tiered. That
+	// saves many checkpoint writes when thousands of logs are emptied at once.
 	if lowersStart || w.topic == MetadataTopic || w.Config().Tiered {
 		if err := w.Dir().CheckpointLogStarts(t); err != nil {
 			return w.failed(t, err)
@@ -308,8 +310,8 @@ func (w *writer) truncateFully(t *task.T, offset int64) (err error) {
 	return nil
 }
 
-// DeleteRecords durably raises the log start offset to before, and returns the resulting log start. before
-// must not exceed the high watermark, and -1 means the high watermark.
+// DeleteRecords durably raises the log start offset to the given offset, and returns the resulting log start.
+// The offset must not exceed the high watermark, and -1 means the high watermark.
 func (l *Log) DeleteRecords(t *task.T, before int64) (int64, error) {
 	w := l.enter(t)
 	defer l.gate.Leave(t)
@@ -320,9 +322,9 @@ func (l *Log) DeleteRecords(t *task.T, before int64) (int64, error) {
 	return to, w.moveStart(t, to)
 }
 
-// MoveLogStart raises the log start offset, at most to the log end, as a follower does after its leader. The
-// change is durable on return, because the leader will report to its client that all replicas have deleted the
-// records.
+// MoveLogStart raises the log start offset, at most to the log end. A follower calls it to adopt its leader's
+// log start. The change is durable on return, because the leader will report to its client that all replicas
+// have deleted the records.
 func (l *Log) MoveLogStart(t *task.T, to int64) error {
 	w := l.enter(t)
 	defer l.gate.Leave(t)
@@ -355,10 +357,10 @@ func (w *writer) moveStart(t *task.T, to int64) error {
 	return w.applyStart(t, to)
 }
 
-// keepProducersBelow makes the producer state below start durable, before that log start is checkpointed.
-// Recovery removes the segments below the log start unread, so only the snapshot after them has their
-// producers. Recovery also discards a log that ends below its start, so the deleted batches of the first
-// segment must be durable too.
+// keepProducersBelow makes the producer state below a new log start offset durable. It must run before that
+// offset is checkpointed. Recovery removes the segments below the log start unread, so only the snapshot after
+// them has their producers. Recovery also discards a log that ends below its start, so the batches below the
+// new start in the first remaining segment must be durable too.
 func (w *writer) keepProducersBelow(t *task.T, start int64) error {
 	segs := *w.segs.Load()
 	n := segment.Floor(segs, start)
@@ -380,7 +382,7 @@ func (w *writer) keepProducersBelow(t *task.T, start int64) error {
 	return w.syncSnapshot(t, segs[n].Base)
 }
 
-// applyStart raises the log start to an offset that is durable.
+// applyStart raises the log start to an offset that has already been checkpointed.
 func (w *writer) applyStart(t *task.T, to int64) (err error) {
 	defer postconditions{w.Log}.startRaised(to, &err)
 	segs := *w.segs.Load()

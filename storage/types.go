@@ -6,7 +6,8 @@ import "seedlog/disk"
 type Origin uint8
 
 const (
-	// Client batches pass the producer's sequence check and LogAppendTime stamping.
+	// Client batches have their sequence numbers checked, and get the broker's timestamp if the topic uses
+	// LogAppendTime.
 	Client Origin = iota
 	// Coordinator batches (group and transaction state, markers) skip the sequence check.
 	Coordinator
@@ -50,11 +51,11 @@ type AbortedTxn struct {
 
 // Fetched is the result of one Read. It can be reused: Read resets it, and Release unpins its ranges.
 type Fetched struct {
-	// Ranges are the bytes, whole batches except that the last may be cut short by max.
-	// The first batch contains the offset asked for, or is the first after it.
+	// Ranges are the file ranges that were read. They hold whole batches, except that Read's size limit may cut
+	// the last one short. The first batch contains the requested offset, or is the first after it.
 	Ranges []*disk.Range
-	Size   int64 // the sum of Ranges
-	// FirstBatchIncomplete: max was below the first batch and minOne was false.
+	Size   int64 // total bytes in Ranges
+	// FirstBatchIncomplete is set if the first batch exceeds Read's size limit and minOne was false.
 	FirstBatchIncomplete bool
 	Aborted              []AbortedTxn
 
@@ -64,7 +65,8 @@ type Fetched struct {
 	LogEndOffset     int64
 	// SyncedEnd is the offset below which the log is durable.
 	SyncedEnd int64
-	// NextOffset is above LogEndOffset while batches are staged.
+	// NextOffset is the offset that the next record will get. It is above LogEndOffset while accepted batches wait
+	// in memory (see Log.Stage).
 	NextOffset int64
 
 	scratch []byte

@@ -78,7 +78,7 @@ func (l *Log) Reload(t *task.T) error {
 		return d.fault(t, err)
 	}
 	l.mu.Lock()
-	l.progress.CleanerOffset = 0 // a patch may hold records that compaction had removed
+	l.progress.CleanerOffset = 0 // the repair may have brought back records that compaction had removed
 	l.mu.Unlock()
 	if err := errors.Join(d.CheckpointHighWatermarks(t), d.CheckpointCleanerOffsets(t)); err != nil {
 		return err

@@ -84,7 +84,8 @@ func controlType(b []byte) record.ControlType {
 	return must(record.ParseControlKey(it.Record().Key))
 }
 
-// verifyEpochs compares the cache with one rebuilt from the batches above the log start.
+// verifyEpochs compares the log's leader epoch cache with one rebuilt from the batches at or above the log
+// start.
 func (m *batchList) verifyEpochs(l *Log) {
 	var c epoch.Cache
 	for _, b := range m.live() {

@@ -25,7 +25,7 @@ import "math/bits"
 const (
 	// TickNs is the resolution in nanoseconds.
 	TickNs = 1_000_000
-	// Slots is the number of slots of each wheel.
+	// Slots is the number of slots in each level.
 	Slots = 20
 
 	// farthest is the largest distance in ticks at which an entry is inserted, and fits in fourteen levels. A
@@ -69,7 +69,7 @@ type Wheel[V any] struct {
 	expired slot[V]
 }
 
-// New returns an empty wheel whose current time is now.
+// New returns an empty wheel whose time starts at the given instant.
 func New[V any](now int64) *Wheel[V] {
 	return &Wheel[V]{cur: max(now/TickNs, 0)}
 }
@@ -104,7 +104,8 @@ func (w *Wheel[V]) Cancel(e *Entry[V]) bool {
 	return true
 }
 
-// Advance moves the wheel to now, if that is ahead. Entries whose time has come expire.
+// Advance moves the wheel's time forward to the given instant, and expires the entries that are due by then.
+// The wheel's time never moves backward.
 func (w *Wheel[V]) Advance(now int64) {
 	target := now / TickNs
 	for {

@@ -20,13 +20,13 @@ type model struct {
 	pending map[int]int64
 }
 
-// due are the ids whose deadline, rounded up to a tick, is at most now, rounded down.
+// due returns the IDs whose deadline, rounded up to a tick, is at or before m.now.
 func (m *model) due() (ids []int) {
 	for id, d := range m.pending {
 		up := d
 		if r := d % wheel.TickNs; d > 0 && r != 0 {
 			if up = d - r + wheel.TickNs; up < d {
-				continue // rounds up past the end of time
+				continue // rounding up overflowed int64, so the entry is never due
 			}
 		}
 		if up <= m.now {

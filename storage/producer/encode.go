@@ -45,7 +45,7 @@ func (s *State) Encode(end int64) (b []byte) {
 	return b
 }
 
-// Decode reverses [State.Encode]. The error is ErrSnapshot.
+// Decode reverses [State.Encode]. It returns ErrSnapshot if b is invalid.
 func Decode(b []byte) (*State, error) {
 	r := varints{rest: b}
 	s := NewState(r.next())
@@ -71,7 +71,7 @@ func Decode(b []byte) (*State, error) {
 	return s, nil
 }
 
-// varints reads numbers, and zeros after an error.
+// varints decodes a sequence of varints. After an error, every read returns 0.
 type varints struct {
 	rest []byte
 	bad  bool

@@ -52,8 +52,8 @@ type Entry struct {
 	run     int64 // how many records up to LastSeq are known to have been appended without a gap
 	// activeMs is the broker's time when it applied the last batch or marker, or 0 without a clock.
 	activeMs int64
-	// abridged is set if the producer may have stored earlier batches that run does not count: the entry came from
-	// a snapshot with only the last batch, or from a compacted log.
+	// abridged is set if the log may hold earlier batches of the producer that Entry.run does not count. That
+	// happens if the entry came from a snapshot with only the last batch, or from a compacted log.
 	abridged bool
 	// span is the value of State.span when the last batch was applied, or 0 if unknown.
 	span int64
@@ -113,8 +113,9 @@ func (e *Entry) find(firstSeq, lastSeq int32) (Batch, bool) {
 	return Batch{}, false
 }
 
-// appended reports whether the sequences are known to be in the log. Only the latest gapless run counts,
-// because a producer's first batch may have any sequence, and lower ones may never have arrived.
+// appended reports whether the sequences firstSeq to lastSeq are known to be in the log, that is, whether they
+// are among the last e.run sequences. Lower sequences may never have arrived, because a producer's first batch
+// may have any sequence.
 func (e *Entry) appended(firstSeq, lastSeq int32) bool {
 	if e.LastSeq() < 0 {
 		return false

@@ -10,15 +10,16 @@ var (
 	// ErrDuplicate means a duplicate of a batch so old that its offsets are forgotten (DUPLICATE_SEQUENCE_NUMBER).
 	// Clients treat it as an acknowledgement.
 	ErrDuplicate = errors.New("producer: duplicate sequence number")
-	// ErrUnconfirmed: a batch without a known predecessor may have overtaken another, and is to be
-	// retried (NOT_ENOUGH_REPLICAS, which all clients retry unchanged).
+	// ErrUnconfirmed means that the log does not know the batch's predecessor in sequence, so the batch may have
+	// overtaken it. The client should retry. The code is NOT_ENOUGH_REPLICAS, because all clients then resend the
+	// batch unchanged.
 	ErrUnconfirmed = errors.New("producer: unconfirmed first sequence")
 	// ErrEpoch: an epoch below the last seen one (INVALID_PRODUCER_EPOCH).
 	ErrEpoch = errors.New("producer: invalid producer epoch")
 	// ErrCoordinatorFenced: a marker from a coordinator that has been replaced
 	// (TRANSACTION_COORDINATOR_FENCED).
 	ErrCoordinatorFenced = errors.New("producer: transaction coordinator fenced")
-	// ErrTxnState: a batch outside the transaction while one is open (INVALID_TXN_STATE).
+	// ErrTxnState: a non-transactional batch from a producer that has an open transaction (INVALID_TXN_STATE).
 	ErrTxnState = errors.New("producer: invalid transaction state")
 	// ErrSnapshot: a snapshot file that is damaged or of an unknown version.
 	ErrSnapshot = errors.New("producer: corrupt snapshot")

@@ -17,7 +17,7 @@ import (
 // constants. See docs/formats/producer-snapshot.md.
 const (
 	extBatch      = iota // an earlier batch of the preceding producer, the newest first
-	extProducer          // the preceding producer's run, flags and time of its last write
+	extProducer          // the preceding producer's Entry.run, its flags, and the time of its last write
 	extIncomplete        // see State.Incomplete
 )
 
@@ -93,9 +93,9 @@ func Matches(abridged, full []byte) bool {
 	return checkSnapshot(full) == nil && bytes.Equal(Abridge(full), abridged)
 }
 
-// RestorePair is like Restore, for a snapshot that is stored both in Kafka's format (abridged) and as a
-// FullSnapshot (full). If the two do not match, it restores abridged, uses full only for the producers on
-// which both agree, and marks the state as Incomplete.
+// RestorePair is like Restore, for a snapshot that is stored both in Kafka's format (the argument "abridged")
+// and as a FullSnapshot (the argument "full"). If the two do not match, it restores Kafka's format, takes
+// details from the FullSnapshot only for the producers on which both agree, and marks the state as Incomplete.
 func RestorePair(offset int64, abridged, full []byte, nowMs int64) (*State, error) {
 	if Matches(abridged, full) {
 		return Restore(offset, full, nowMs)
@@ -115,8 +115,8 @@ func RestorePair(offset int64, abridged, full []byte, nowMs int64) (*State, erro
 	return s, nil
 }
 
-// Restore returns the state in a snapshot taken at offset, without expiring producers. The error is
-// ErrSnapshot.
+// Restore returns the state in a snapshot taken at offset, without expiring producers. It returns ErrSnapshot
+// if b is invalid.
 func Restore(offset int64, b []byte, nowMs int64) (*State, error) {
 	if err := checkSnapshot(b); err != nil {
 		return nil, err

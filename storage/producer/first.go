@@ -20,7 +20,7 @@ type refusal struct {
 	gaps            gaps
 }
 
-// NoteRefused records that batch a was refused, and that the client will retry it. It reports whether
+// NoteRefused records that the batch was refused, and that the client will retry it. It reports whether
 // a.FirstSeq lies within the range of sequences already refused for this producer.
 func (s *State) NoteRefused(a *Append, leaderEpoch int32) (again bool) {
 	r, ok := s.refusals[a.ProducerID]
@@ -44,9 +44,9 @@ func (s *State) NoteRefused(a *Append, leaderEpoch int32) (again bool) {
 	return again
 }
 
-// CheckFirst checks a batch whose predecessor in sequence the log does not know. If askRetry is set, it
+// CheckFirst checks a batch whose predecessor in sequence is unknown to the log. If askRetry is set, it
 // refuses the first attempt of a batch above sequence 0, normally with ErrUnconfirmed. Regardless of askRetry,
-// a batch may not overtake one that was refused earlier (ErrOutOfOrder).
+// it returns ErrOutOfOrder for a batch that would overtake one that was refused earlier.
 func (s *State) CheckFirst(a *Append, leaderEpoch int32, askRetry bool) error {
 	again := s.NoteRefused(a, leaderEpoch) // Apply clears the refusal if the batch is accepted
 	switch lowest := s.refusals[a.ProducerID].lowest; {
@@ -59,11 +59,11 @@ func (s *State) CheckFirst(a *Append, leaderEpoch int32, askRetry bool) error {
 	return nil
 }
 
-// MayFollowCompacted reports whether compaction may explain a sequence gap before batch a. Another replica may
-// have expired the producer, and compacted its last batches away before this replica copied them. That is
-// possible only if the producer's last known timestamp is at or before idleMs, and this replica has skipped
-// compacted offsets since the producer's last known batch. The timestamp alone is not enough, because clients
-// choose it.
+// MayFollowCompacted reports whether compaction may explain a sequence gap before the given batch. Another
+// replica may have expired the producer, and compacted its last batches away before this replica copied them.
+// That is possible only if the producer's last known timestamp is at or before idleMs, and this replica has
+// skipped compacted offsets since the producer's last known batch. The timestamp alone is not enough, because
+// clients choose it.
 func (s *State) MayFollowCompacted(a *Append, idleMs int64) bool {
 	e := s.entries[a.ProducerID]
 	return e != nil && e.span != s.span && e.TxnFirstOffset == None && e.LastTimestamp <= idleMs &&

@@ -12,7 +12,7 @@ type gaps struct {
 	lowest, last int32
 }
 
-// DeferGap reports whether the leader should answer the out-of-order batch a with a retriable error instead of
+// DeferGap reports whether the leader should answer an out-of-order batch with a retriable error instead of
 // OUT_OF_ORDER_SEQUENCE_NUMBER. epochStart is the offset at which leaderEpoch began.
 func (s *State) DeferGap(a *Append, leaderEpoch int32, epochStart int64) bool {
 	if _, refused := s.refusals[a.ProducerID]; !refused && s.entries[a.ProducerID] != nil {
@@ -33,8 +33,8 @@ func (s *State) DeferGap(a *Append, leaderEpoch int32, epochStart int64) bool {
 	return true
 }
 
-// forgetRefusals drops the refusals that an appended batch resolves. The batch may be a delayed one, so
-// refusals of later sequences stay.
+// forgetRefusals updates a producer's recorded refusals after one of its batches was appended. Refusals of
+// later sequences stay, because the batch may come from a delayed request.
 func (s *State) forgetRefusals(a *Append) {
 	r, ok := s.refusals[a.ProducerID]
 	switch {

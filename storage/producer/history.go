@@ -19,9 +19,9 @@ func NewWithoutHistory(offset, nowMs int64) *State {
 // start of this replica's log.
 func (s *State) Incomplete() bool { return s.incompleteMs != 0 }
 
-// Merge adds to s what other, the state of another replica, knows about batches below s.End(). It does not
-// copy open transactions: the records that only other knows about are deleted, and compaction may have removed
-// the marker that would end their transaction.
+// Merge adds to s what another replica's state knows about batches below s.End(). It does not copy open
+// transactions: records that only the other replica knows about are already deleted, and compaction may have
+// removed the marker that would end their transaction.
 func (s *State) Merge(other *State) {
 	s.Extend(other)
 	for _, e := range other.sorted() {
@@ -37,8 +37,8 @@ func (s *State) Merge(other *State) {
 	s.incompleteMs = min(s.incompleteMs, other.incompleteMs)
 }
 
-// Extend copies older batches from other, another state of the same log, to the producers that s already
-// knows.
+// Extend adds older batches to the producers that s already knows. It takes them from another state of the
+// same log.
 func (s *State) Extend(other *State) {
 	for id, earlier := range other.entries { //order: each is changed by itself
 		e := s.entries[id]
@@ -67,16 +67,17 @@ func (e *Entry) prepend(b Batch) {
 	}
 }
 
-// SearchFrom reports whether a may be a retry of a batch that s does not remember, because snapshots from
-// Kafka or an earlier release keep only a producer's last batch. If so, the caller should read the log
-// backwards from the returned offset, and pass what it finds to Extend.
+// SearchFrom reports whether the given append may be a retry of a batch that s does not remember. That is
+// possible because snapshots from Kafka or an earlier release keep only a producer's last batch. If ok is
+// true, the caller should read the log backwards from the returned offset, and pass what it finds to Extend.
 func (s *State) SearchFrom(a *Append) (offset int64, ok bool) {
 	e := s.entries[a.ProducerID]
 	if e == nil || !e.abridged || e.n == 0 || e.Epoch != a.Epoch || !precedes(a.LastSeq, e.LastSeq()) {
 		return None, false
 	}
 	_, found := e.find(a.FirstSeq, a.LastSeq)
-	// The search for another producer may have added older batches, and left out those in between.
+	// Start at the oldest batch of the gapless run. A search on behalf of another producer may have added still
+	// older batches to e, and left out those in between.
 	i := slices.IndexFunc(e.Batches(), func(b Batch) bool { return e.appended(b.LastSeq, b.LastSeq) })
 	return e.batches[max(i, 0)].LastOffset, !found && !e.appended(a.FirstSeq, a.LastSeq)
 }

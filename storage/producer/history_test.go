@@ -98,7 +98,8 @@ func TestUnknownProducerBeginsWithItsOldestBatch(t *testing.T) {
 	}
 }
 
-// librdkafka aborts its transaction after OUT_OF_ORDER_SEQUENCE_NUMBER.
+// Pipelined batches of an expired producer must get a retriable error, because librdkafka would abort its
+// transaction after OUT_OF_ORDER_SEQUENCE_NUMBER.
 func TestExpiredTransactionalProducerMayPipeline(t *testing.T) {
 	s := NewState(0)
 	for sequence := int32(40); sequence < 45; sequence++ {

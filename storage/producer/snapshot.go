@@ -140,7 +140,7 @@ func (s *State) insert(e *Entry) {
 	}
 }
 
-// Reset empties the state, which covers the log below offset from then on.
+// Reset empties the state and sets s.End() to offset.
 func (s *State) Reset(offset int64) { *s = *NewState(offset) }
 
 // ReloadPlan chooses among snapshot offsets for a log truncated to [logStart, logEnd). It returns the

@@ -16,8 +16,8 @@ import (
 	"seedlog/storage/producer"
 )
 
-// go test ./storage/producer -run Golden -update rewrites testdata. The test also compares the bytes with
-// Kafka's schema.
+// To rewrite testdata, run "go test ./storage/producer -run Golden -update". Even then, the test compares the
+// bytes with Kafka's schema.
 var update = flag.Bool("update", false, "rewrite testdata")
 
 func goldenState() *producer.State {

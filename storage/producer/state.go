@@ -62,22 +62,23 @@ type Txn struct {
 	LastOffset  int64 // of the marker
 }
 
-// Completed is a transaction that a marker ended: an entry of the transaction index if Aborted.
+// Completed is a transaction that a marker has ended. If it was aborted, it becomes an entry of the
+// transaction index.
 type Completed struct {
 	ProducerID  int64
 	FirstOffset int64
 	LastOffset  int64 // of the marker
 	Aborted     bool
-	// LastStableOffset is where the partition's stable part ends once the marker is replicated,
-	// as the transaction index records it.
+	// LastStableOffset is the last stable offset that the partition will have once the marker is replicated. The
+	// transaction index stores it.
 	LastStableOffset int64
 }
 
 // State is the producer state of one partition. It is not safe for concurrent use.
 type State struct {
 	entries map[int64]*Entry
-	// ongoing are the open transactions, unreplicated the completed ones whose marker is not
-	// below the high watermark; both ascend by first offset.
+	// The field "ongoing" lists the open transactions. The field "unreplicated" lists the completed ones whose
+	// marker is at or above the high watermark. Both are sorted by first offset.
 	ongoing      []Txn
 	unreplicated []Txn
 	end          int64                   // see End
@@ -87,8 +88,8 @@ type State struct {
 	nowMs        int64                   // see SetClock
 	// incompleteMs is the time since which the state has been incomplete (see Incomplete), or 0.
 	incompleteMs int64
-	// span numbers the gapless runs of applied offsets, from 1. It increases wherever compaction has removed
-	// batches.
+	// span identifies the current gapless run of applied offsets. It starts at 1, and increases each time the
+	// state skips offsets that compaction has removed.
 	span int64
 }
 
@@ -100,7 +101,8 @@ func NewState(offset int64) *State {
 // End returns the offset below which the state covers the log. A snapshot is named after it.
 func (s *State) End() int64 { return s.end }
 
-// SetEnd records that the log has been applied up to end. Skipped offsets count as compacted.
+// SetEnd records that the log has been applied up to the given offset. If that skips offsets, the state
+// assumes that compaction has removed them.
 func (s *State) SetEnd(end int64) {
 	if end > s.end {
 		s.span++
@@ -108,8 +110,9 @@ func (s *State) SetEnd(end int64) {
 	s.end = end
 }
 
-// SetClock sets the broker's time for the batches and markers that are applied next. Their producers are
-// idle from then on. A state without a clock goes by record timestamps, which clients choose.
+// SetClock sets the broker's time for the batches and markers that are applied next. Expire measures their
+// producers' idle time from it. If SetClock is never called, Expire uses record timestamps, which clients
+// choose.
 func (s *State) SetClock(nowMs int64) { s.nowMs = nowMs }
 
 // Len is the number of producers.
@@ -282,8 +285,8 @@ func ReadMarker(h *record.Header, batch []byte, origin Origin) (m Marker, ok boo
 const markerMaxBytes = 1 << 16
 
 // Replay applies a batch without checking it, and advances End past it. It is for batches that are already in
-// the log: on a follower, in recovery or after a truncation. The bytes in batch are needed only for a control
-// batch. If the batch ends a transaction, ok is true and done describes that transaction.
+// the log: on a follower, in recovery or after a truncation. It reads the batch's bytes only if h is the
+// header of a control batch. If the batch ends a transaction, Replay returns that transaction and true.
 func (s *State) Replay(h *record.Header, batch []byte) (done Completed, ok bool, err error) {
 	if h.BaseOffset > s.end || h.Count == 0 && !h.HasProducerID() {
 		s.span++ // compaction leaves a gap or an empty batch
@@ -308,7 +311,7 @@ func (s *State) Replay(h *record.Header, batch []byte) (done Completed, ok bool,
 	return done, ok, nil
 }
 
-// entry returns the entry of a producer that has just written.
+// entry returns the entry of a producer that has just written, and creates the entry if there is none.
 func (s *State) entry(id int64) *Entry {
 	e, ok := s.entries[id]
 	if !ok {

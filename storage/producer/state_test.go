@@ -11,7 +11,7 @@ import (
 	"seedlog/storage/record"
 )
 
-// log drives a state as a leader does: check, then apply at the end of the log.
+// log uses a producer.State as a leader does: it checks each batch, and then applies it at the log end.
 type log struct {
 	t *testing.T
 	s *producer.State

@@ -14,9 +14,9 @@ func (s *State) Ongoing() []Txn { return slices.Clone(s.ongoing) }
 // Deprecated: Use [State.FirstUnstable].
 func (s *State) Unreplicated() []Txn { return slices.Clone(s.unreplicated) }
 
-// FirstUnstable is the first offset of a transaction that is open, or whose marker is not below
-// the high watermark: consumers with read_committed stop there. ok is false if there is none, and
-// the high watermark is the last stable offset.
+// FirstUnstable returns the lowest first offset among the transactions that are open or whose marker is at or
+// above the high watermark. Consumers with read_committed stop there. If there is no such transaction, ok is
+// false, and the last stable offset equals the high watermark.
 func (s *State) FirstUnstable() (offset int64, ok bool) {
 	offset, ok = s.FirstUndecided()
 	if len(s.unreplicated) > 0 && (!ok || s.unreplicated[0].FirstOffset < offset) {
@@ -56,7 +56,7 @@ func (s *State) OnLogStart(logStart int64) {
 	s.end = max(s.end, logStart)
 }
 
-// DropTxn forgets an open transaction of which compaction has left nothing.
+// DropTxn forgets an open transaction whose batches compaction has all removed.
 func (s *State) DropTxn(x Txn) {
 	s.entries[x.ProducerID].TxnFirstOffset = None
 	s.ongoing = removeTxn(s.ongoing, x.FirstOffset)

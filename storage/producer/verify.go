@@ -20,7 +20,8 @@ type Verification struct {
 
 // TxnCheck configures the checks that a leader applies to a transactional batch or a marker.
 type TxnCheck struct {
-	// V2 is set in version 2 of the protocol, where each transaction has its own epoch.
+	// V2 is set for version 2 of the transaction protocol (KIP-890), in which each transaction has its own
+	// producer epoch.
 	V2 bool
 	// Verify requires a data batch to continue an open transaction or to have a valid Verification.
 	Verify       bool
@@ -30,8 +31,8 @@ type TxnCheck struct {
 	Attempt Attempt
 }
 
-// Attempt orders the requests in which coordinators send markers. In version 1 of the protocol nothing
-// else tells a delayed marker from that of the producer's next transaction.
+// Attempt orders the requests in which coordinators send markers. In version 1 of the transaction protocol,
+// only this order distinguishes a delayed marker from the marker of the producer's next transaction.
 type Attempt struct {
 	CoordinatorEpoch int32
 	Serial           int64 // above 0, and higher in each request
@@ -101,7 +102,7 @@ func (s *State) AdmitTxn(h *record.Header, c TxnCheck) error {
 		return fmt.Errorf("%w: producer %d: the batch is not part of an open transaction", ErrTxnState, h.ProducerID)
 	}
 	if r, ok := s.refusals[h.ProducerID]; ok && !c.V2 && r.epoch == v.epoch && r.lowest == v.lowestSeq {
-		return nil // CheckFirst keeps the order, with an error for which librdkafka does not abort
+		return nil // CheckFirst enforces the order instead; its error does not make librdkafka abort the transaction
 	}
 	// An unknown producer may start at any sequence, but must not skip a batch whose verification failed.
 	if _, known := s.entries[h.ProducerID]; !known && (h.BaseSequence > v.lowestSeq || c.V2 && h.BaseSequence > 0) {
@@ -111,13 +112,14 @@ func (s *State) AdmitTxn(h *record.Header, c TxnCheck) error {
 }
 
 // admitMarker applies KIP-1228. In transaction protocol version 2, a marker carries the bumped epoch that the
-// producer's next transaction will use, so a late marker must be kept from ending that transaction. open means
-// that a transaction with the marker's epoch is open.
+// producer's next transaction will use, so a late marker must be kept from ending that transaction. The
+// argument "open" is true if the producer has an open transaction in the marker's epoch.
 func (s *State) admitMarker(h *record.Header, v2, open bool) error {
 	if v2 && open && h.ProducerEpoch < math.MaxInt16 {
 		return fmt.Errorf("%w: late marker of producer %d: a transaction of epoch %d is open", ErrEpoch, h.ProducerID, h.ProducerEpoch)
 	}
-	// After a version 2 marker the epoch check alone refuses the batches of its transaction.
+	// Revoke the producer's Verification, unless it belongs to the next transaction under protocol version 2.
+	// There the bumped epoch is enough to reject late batches of the ended transaction.
 	if v := s.verifying[h.ProducerID]; v != nil && !(v2 && v.epoch >= h.ProducerEpoch) {
 		delete(s.verifying, h.ProducerID)
 	}

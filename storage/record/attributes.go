@@ -63,7 +63,7 @@ func (t TimestampType) String() string {
 	}
 }
 
-// Attributes is the bit set of a batch.
+// Attributes is the bit field "attributes" of a batch header.
 type Attributes int16
 
 const (

@@ -20,7 +20,7 @@ import (
 	"seedlog/storage/record/recordtest"
 )
 
-// go test ./storage/record -run Golden -update regenerates testdata/*.hex from franz-go's encoder.
+// To regenerate testdata/*.hex with franz-go's encoder, run "go test ./storage/record -run Golden -update".
 var update = flag.Bool("update", false, "regenerate testdata from franz-go's encoder")
 
 var codecs = []record.Codec{record.None, record.Gzip, record.Snappy, record.Lz4, record.Zstd}
@@ -208,7 +208,7 @@ func TestEveryCodecRoundTrips(t *testing.T) {
 		o.BaseOffset = rapid.Int64Range(0, 1<<40).Draw(t, "base")
 		o.LeaderEpoch = r.Int32N(100)
 		records := recordtest.Records(r, 1+r.IntN(60))
-		if rapid.Bool().Draw(t, "large") { // straddles windows
+		if rapid.Bool().Draw(t, "large") { // a value that spans more than one decompression window
 			records[0].Value = bytes.Repeat([]byte("0123456789abcdef"), 5000+r.IntN(5000))
 		}
 		b := record.NewBuilder(o, comp)

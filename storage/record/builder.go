@@ -33,7 +33,7 @@ type Options struct {
 	BaseSequence    int32
 	Transactional   bool
 	Control         bool
-	DeleteHorizonMs int64 // -1 none
+	DeleteHorizonMs int64 // -1 if the batch has no delete horizon
 }
 
 // NewOptions returns options for a batch at baseOffset without codec, producer or epoch.
@@ -109,8 +109,8 @@ func (b *Builder) AppendAt(r Record) {
 	b.count++
 }
 
-// KeepLastOffset gives the batch a last offset beyond that of its last record, as compaction does
-// when it drops the last ones.
+// KeepLastOffset raises the batch's last offset to the given one, which may be beyond its last record.
+// Compaction needs that when it drops a batch's last records.
 func (b *Builder) KeepLastOffset(offset int64) { b.last = max(b.last, offset) }
 
 func (b *Builder) fail(err error) {

@@ -18,8 +18,8 @@ const lz4FastLevel = 9
 // zstdWindowBytes keeps what we write within the window that every decoder must accept.
 const zstdWindowBytes = 8 << 20
 
-// Compressor deflates records, and keeps its codecs from one batch to the next. One task at a
-// time uses it. The zero value is ready; codecs run synchronously.
+// Compressor compresses records, and reuses its encoders from one batch to the next. Only one task may use it
+// at a time. It starts no goroutines. The zero value is ready to use.
 type Compressor struct {
 	gzip      *gzip.Writer
 	gzipLevel int
@@ -127,10 +127,10 @@ func (c *Compressor) take() []byte {
 	return b
 }
 
-// Recompress appends to dst the batch compressed with another codec and level, for a compression.type other
-// than producer. It keeps the other fields and recomputes the CRC. The batch must have passed
-// [ValidateProduce]. The uncompressed records are held in memory. inflatedMaxBytes limits their size, and
-// maxBytes that of the new batch (ErrTooLarge). 0 means no limit.
+// Recompress appends to dst the batch compressed with another codec and level. It is for topics whose
+// compression.type is not "producer". It keeps the other fields and recomputes the CRC. The batch must have
+// passed [ValidateProduce]. The uncompressed records are held in memory. inflatedMaxBytes limits their size,
+// and maxBytes limits the size of the new batch (ErrTooLarge). A limit of 0 means no limit.
 func Recompress(dst, batch []byte, codec Codec, level int, d *Decompressor, c *Compressor,
 	inflatedMaxBytes int64, maxBytes int32) ([]byte, error) {
 	h, err := ParseHeader(batch)

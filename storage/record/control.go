@@ -38,7 +38,8 @@ func AppendControlKey(dst []byte, t ControlType) []byte {
 	return binary.BigEndian.AppendUint16(dst, uint16(t))
 }
 
-// ParseControlKey reads the type from a control record's key. Later versions only add to the key.
+// ParseControlKey reads the type from a control record's key. It accepts newer key versions, because they can
+// only append fields.
 func ParseControlKey(key []byte) (ControlType, error) {
 	if len(key) < 4 {
 		return -1, fmt.Errorf("%w: control record key of %d bytes", ErrInvalid, len(key))
@@ -61,8 +62,8 @@ func (m EndTxnMarker) AppendValue(dst []byte) []byte {
 	return binary.BigEndian.AppendUint32(dst, uint32(m.CoordinatorEpoch))
 }
 
-// ParseEndTxnMarker reads a marker from key and value of its record. Another control type is
-// ErrInvalid.
+// ParseEndTxnMarker decodes a transaction marker from the key and value of its record. It returns ErrInvalid
+// for any other type of control record.
 func ParseEndTxnMarker(key, value []byte) (EndTxnMarker, error) {
 	t, err := ParseControlKey(key)
 	if err != nil {
@@ -80,8 +81,8 @@ func ParseEndTxnMarker(key, value []byte) (EndTxnMarker, error) {
 	return EndTxnMarker{Type: t, CoordinatorEpoch: int32(binary.BigEndian.Uint32(value[2:]))}, nil
 }
 
-// AppendEndTxnBatch appends the control batch with one marker, at offset 0, to be stamped when
-// it is appended to a log.
+// AppendEndTxnBatch appends to dst a control batch that holds the marker m. Its base offset is 0 until a log
+// assigns the real one.
 func AppendEndTxnBatch(dst []byte, producerID int64, producerEpoch int16, m EndTxnMarker, nowMs int64) []byte {
 	o := NewOptions(0)
 	o.ProducerID, o.ProducerEpoch, o.Transactional, o.Control = producerID, producerEpoch, true, true

@@ -94,7 +94,7 @@ func TestATransactionMarkerIsABatchOfItsOwn(t *testing.T) {
 	if err := record.CheckCRC(b); err != nil {
 		t.Fatal(err)
 	}
-	if len(b) != 78 { // as Kafka's: 61 + 17
+	if len(b) != 78 { // as in Kafka: a 61-byte header and a 17-byte record
 		t.Errorf("%d bytes", len(b))
 	}
 	h, _ := record.ParseHeader(b)

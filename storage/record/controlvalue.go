@@ -20,7 +20,7 @@ type LeaderChangeValue struct {
 // LeaderChangeVoter is a voter as a [LeaderChangeValue] names it.
 type LeaderChangeVoter struct {
 	ID          int32
-	DirectoryID [16]byte // version 1
+	DirectoryID [16]byte // only in version 1
 }
 
 // SnapshotHeaderValue opens a metadata snapshot.
@@ -201,7 +201,8 @@ func (r *fieldReader) voters() VotersValue {
 	return v
 }
 
-// fieldReader reads flexible fields. Past a failure it returns zeros, and bad stays set.
+// fieldReader decodes fields in Kafka's flexible encoding. After a failure, fieldReader.bad stays set and all
+// reads return zeros.
 type fieldReader struct {
 	b   []byte
 	bad bool

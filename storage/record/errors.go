@@ -5,7 +5,8 @@ import (
 	"fmt"
 )
 
-// Errors to test with errors.Is, each with its error code in a Produce response.
+// The errors of this package, for use with errors.Is. Each comment names the matching error code of a Produce
+// response.
 var (
 	// ErrShort means that the data ends inside a header or batch. A reader of a file may just need to read more.
 	// For a client's batch it is INVALID_RECORD.
@@ -18,10 +19,10 @@ var (
 	ErrInvalid = errors.New("record: invalid record")
 	// ErrInvalidTimestamp: a timestamp outside the topic's limits (INVALID_TIMESTAMP).
 	ErrInvalidTimestamp = errors.New("record: invalid timestamp")
-	// ErrTooLarge: larger than max.message.bytes, or inflating beyond the limit
-	// (MESSAGE_TOO_LARGE).
+	// ErrTooLarge means that the batch exceeds max.message.bytes, or that its decompressed size exceeds the
+	// caller's limit (MESSAGE_TOO_LARGE).
 	ErrTooLarge = errors.New("record: batch too large")
-	// ErrCodec: an unknown codec, or zstd from a client older than Produce 7
+	// ErrCodec means an unknown codec, or zstd in a Produce request below version 7
 	// (UNSUPPORTED_COMPRESSION_TYPE).
 	ErrCodec = errors.New("record: unsupported compression type")
 )

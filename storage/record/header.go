@@ -13,7 +13,7 @@ const (
 	HeaderSize = 61
 	// LogOverhead is the size of the base offset and length fields, which the length excludes.
 	LogOverhead = 12
-	// PeekSize is how many bytes [Peek] needs to tell size and magic of any version.
+	// PeekSize is the number of bytes that [Peek] needs to read the size and magic of a batch in any format.
 	PeekSize = 17
 	// MagicV2 is the magic of everything that is written today.
 	MagicV2 = 2
@@ -44,8 +44,8 @@ const (
 // castagnoli is the CRC table for batches of magic 2.
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
-// Header is the decoded header of one batch of magic 2. Offsets are in records, timestamps in
-// milliseconds since 1970, Length in bytes.
+// Header is the decoded header of one batch of magic 2. Timestamps are in milliseconds since 1970, and Length
+// is in bytes.
 type Header struct {
 	BaseOffset      int64
 	Length          int32
@@ -141,8 +141,8 @@ func (h *Header) encode(b []byte) {
 // Size is the batch's whole size in bytes, header included.
 func (h *Header) Size() int { return int(h.Length) + LogOverhead }
 
-// LastOffset is the offset of the last record the batch was written with; compaction may have
-// removed that record, the offset stays.
+// LastOffset returns the offset of the batch's last record as originally written. It stays the same if
+// compaction removes that record.
 func (h *Header) LastOffset() int64 { return h.BaseOffset + int64(h.LastOffsetDelta) }
 
 // NextOffset is the offset after the batch.
@@ -171,8 +171,8 @@ func (h *Header) Codec() Codec { return h.Attributes.Codec() }
 // TimestampType describes what MaxTimestamp means.
 func (h *Header) TimestampType() TimestampType { return h.Attributes.TimestampType() }
 
-// DeleteHorizonMs is the time from which on compaction may drop the batch's tombstones and
-// markers, if it has been set (KIP-534).
+// DeleteHorizonMs returns the earliest time at which compaction may drop the batch's tombstones and markers
+// (KIP-534). ok is false if the batch has no delete horizon.
 func (h *Header) DeleteHorizonMs() (ms int64, ok bool) {
 	if !h.Attributes.HasDeleteHorizon() {
 		return NoTimestamp, false
@@ -186,8 +186,8 @@ func AddSequence(seq, n int32) int32 { return int32((uint32(seq) + uint32(n)) & 
 // SubSequence subtracts n ≥ 0 from a producer's sequence, which wraps from 0 to 2^31-1.
 func SubSequence(seq, n int32) int32 { return int32((uint32(seq) - uint32(n)) & math.MaxInt32) }
 
-// CheckCRC compares the CRC of exactly one batch with its bytes. ErrShort if the slice ends
-// before the batch does, ErrCorrupt if they differ.
+// CheckCRC verifies the CRC of a single batch. It returns ErrShort if the slice ends before the batch does,
+// and ErrCorrupt if the CRC does not match.
 func CheckCRC(batch []byte) error {
 	h, err := ParseHeader(batch)
 	if err != nil {
@@ -218,7 +218,8 @@ func SetMaxTimestamp(batch []byte, ms int64) bool {
 	return setTimestamp(batch, CreateTime, ms)
 }
 
-// SetLogAppendTime stamps a batch with the broker's time: all its records have it from then on.
+// SetLogAppendTime gives the batch the timestamp type LogAppendTime and the time ms, which then applies to all
+// its records. It reports whether the batch changed.
 func SetLogAppendTime(batch []byte, ms int64) bool {
 	return setTimestamp(batch, LogAppendTime, ms)
 }

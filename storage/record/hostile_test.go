@@ -129,7 +129,8 @@ func bomb(t *testing.T, codec record.Codec, n int) []byte {
 
 func TestABombDoesNotFillTheMemory(t *testing.T) {
 	for codec, inflated := range map[record.Codec]int{record.Zstd: 1 << 30, record.Gzip: 1 << 27, record.Lz4: 1 << 28} {
-		// The worst case is a record length near 2^31, which makes validation skip all the data.
+		// The worst case is a record length near 2^31, which makes validation decompress all the data in search of the
+		// record's end.
 		head := recordOf(1<<31 - 20)
 		batch := bomb(t, codec, inflated)
 		packed := chain(t, codec, head, batch)
@@ -265,8 +266,8 @@ func count(it *record.Records) (n int) {
 	return n
 }
 
-// In S2, a copy with offset 0 repeats the previous offset. Snappy's format forbids it, so other
-// clients could not read the batch.
+// In S2, an extension of Snappy, a copy with offset 0 repeats the previous offset. Snappy itself forbids that,
+// so the batch must be rejected: consumers could not read it.
 func TestAnS2BlockIsNotSnappy(t *testing.T) {
 	records := append([]byte{2 * 18, 0, 0, 0, 1, 2 * 12}, "aaaaaaaaaaaa\x00"...)
 	for offset, want := range map[byte]error{1: nil, 0: record.ErrInvalid} {

@@ -26,7 +26,7 @@ const (
 	DefaultBlockMaxBytes = 32 << 20
 
 	inflateWindowBytes = 64 << 10
-	keepWindowBytes    = 8 << 20 // a codec that grew beyond this is not kept
+	keepWindowBytes    = 8 << 20 // a decoder whose memory grew beyond this is not reused
 )
 
 // SmallWindowBytes is a zstd window size that suffices for nearly all batches. It covers the reference encoder
@@ -50,7 +50,7 @@ func InflateNeeds(batch []byte) (bytes int64, windowMaxBytes int) {
 		if l := (lz4Blocks{}); l.reset(batch[HeaderSize:]) {
 			return slack + int64(l.max)*5/4, 0 // the extra quarter covers the buffers discarded while growing
 		}
-		return slack + 2*(4<<20), 0 // the largest block, and the one before
+		return slack + 2*(4<<20), 0 // room for two blocks of the largest size: the current and the previous one
 	case Zstd:
 		window, _ := zstdWindow(batch[HeaderSize:])
 		return slack + int64(window)*5/4, window
@@ -69,7 +69,7 @@ type Decompressor struct {
 	gzip   *gzip.Reader
 	zstd   *zstd.Decoder
 	lz4    *lz4.Reader
-	blocks lz4Blocks // used instead of lz4 while it has a source
+	blocks lz4Blocks // used instead of the lz4.Reader while blocks.src is set
 	snappy snappyBlocks
 
 	codec  Codec
@@ -87,9 +87,9 @@ type Decompressor struct {
 // Decoders is a free list of decompressors, which only compressed batches need. It is not safe for concurrent
 // use.
 type Decoders struct {
-	// Keep bounds how many idle ones are held; 0 means 4.
+	// Keep limits the number of idle decompressors in the list; 0 means 4.
 	Keep int
-	// WindowMaxBytes and BlockMaxBytes are given to each new one.
+	// WindowMaxBytes and BlockMaxBytes are copied into each new Decompressor.
 	WindowMaxBytes int
 	BlockMaxBytes  int
 	idle           []*Decompressor
@@ -266,7 +266,7 @@ func (d *Decompressor) read() ([]byte, error) {
 	for range 100 {
 		n, err := d.reader.Read(d.buf)
 		if n > 0 {
-			return d.buf[:n], nil // an error comes back with the next read
+			return d.buf[:n], nil // if err is not nil, the next Read returns it again
 		}
 		if err != nil {
 			return nil, err
@@ -349,7 +349,8 @@ func (d *Decompressor) skip(n int) error {
 	return nil
 }
 
-// gather appends n bytes to dst, which grows only as they arrive.
+// gather appends the next n decompressed bytes to dst. It does not allocate for n in advance, because n comes
+// from untrusted input.
 func (d *Decompressor) gather(dst []byte, n int) ([]byte, error) {
 	for n > len(d.window) {
 		dst = append(dst, d.window...)
@@ -364,7 +365,7 @@ func (d *Decompressor) gather(dst []byte, n int) ([]byte, error) {
 	return dst, nil
 }
 
-// inflate appends all that is left to dst.
+// inflate decompresses the rest of the stream and appends it to dst.
 func (d *Decompressor) inflate(dst []byte) ([]byte, error) {
 	for {
 		dst = append(dst, d.window...)

@@ -66,9 +66,9 @@ type Records struct {
 	err  error
 }
 
-// NewRecords iterates over the records of batch, whose CRC the caller has checked or trusts. d
-// may be nil if no codec is set; it is in use until Close, or until Next returns false.
-// inflatedMaxBytes bounds what a compressed batch may inflate to; 0 means no bound.
+// NewRecords returns an iterator over the records of batch. It does not check the CRC. d may be nil if the
+// batch is uncompressed. The iterator uses d until Close, or until Next returns false. inflatedMaxBytes limits
+// the decompressed size; 0 means no limit.
 func NewRecords(batch []byte, d *Decompressor, inflatedMaxBytes int64) *Records {
 	it := new(Records)
 	it.Reset(batch, d, inflatedMaxBytes)
@@ -202,8 +202,8 @@ func (d *Decompressor) body() ([]byte, error) {
 	return d.record, err
 }
 
-// parseRecord fills r from the bytes after a record's length; Timestamp is the delta. Headers
-// are reused.
+// parseRecord decodes into r a record without its length prefix. It sets r.Timestamp to the timestamp delta,
+// not the absolute time, and reuses the memory of r.Headers.
 func parseRecord(b []byte, r *Record) (offsetDelta int32, err error) {
 	w, bad := walkRecord(b)
 	if bad != "" {

@@ -31,10 +31,11 @@ const (
 	legacyKeyAtV1    = 26
 )
 
-// Message is one message of magic 0 or 1; with a codec it wraps others.
+// Message is one message of magic 0 or 1. If it is compressed, it is a wrapper: its value holds further
+// messages.
 type Message struct {
 	Offset    int64 // of the last message within, if it is a wrapper
-	Size      int   // in bytes, offset and length included
+	Size      int   // in bytes, including the offset and length fields
 	CRC       uint32
 	Magic     int8
 	Codec     Codec

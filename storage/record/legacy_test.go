@@ -25,7 +25,7 @@ func legacyRecords(magic int8) []record.Record {
 	return list
 }
 
-// messages reads a whole set, wrapped or not.
+// messages returns all records of a message set, including those inside compressed messages.
 func messages(t testing.TB, set []byte) []record.Record {
 	t.Helper()
 	d := new(record.Decompressor)

@@ -83,7 +83,8 @@ func TestDamagedLz4FramesFareAsInTheLibrary(t *testing.T) {
 	}
 }
 
-// Kafka does not compare the content checksum, but consumers in Go and C do.
+// A wrong content checksum must be rejected. Kafka does not verify it, but Go and C consumers do, and could
+// not read the batch.
 func TestLz4ChecksumsAreVerified(t *testing.T) {
 	content := []byte("a record")
 	frame := lz4Frame(t, content)

@@ -22,8 +22,8 @@ const (
 
 var errLz4Frame = errors.New("not an LZ4 frame")
 
-// errLz4Dependent rejects blocks that depend on earlier ones. Kafka's Java consumers cannot read them, so one
-// such batch would block them on its partition.
+// errLz4Dependent rejects an LZ4 frame whose blocks depend on earlier ones. Kafka's Java consumers cannot
+// decode such a frame, so they would be stuck at that batch.
 var errLz4Dependent = errors.New("an LZ4 frame of dependent blocks")
 
 // lz4Head reads an LZ4 frame with a corrected header checksum.

@@ -5,14 +5,14 @@ import (
 	"hash/crc32"
 )
 
-// This file is the fast path of record validation. It skips ordinary, valid records and stops at any other,
+// This file is the fast path of record validation. It accepts ordinary, valid records and stops at any other,
 // which walkRecord and walk.record then check. It never rejects a record itself.
 
 const (
 	// shortMax is above every varint of up to three bytes, before zigzag decoding.
 	shortMax = 1 << 21
-	// skimSlack bytes must follow the start and the end of a record, so that its varints can be
-	// loaded as words.
+	// skimSlack is the number of bytes that must remain in the buffer after a record for skim to handle it. They
+	// allow its varints to be loaded as whole words without reading past the buffer.
 	skimSlack = 20
 	// crcPieceBytes is how much is checksummed at a time. It fits the L1 cache, and is a multiple of hash/crc32's
 	// block size.
@@ -38,7 +38,8 @@ func isLength(u int) bool { return u&(shortMax|1) == 0 }
 // zigzagNull is the length -1.
 const zigzagNull = 1
 
-// skim walks records from the start of b, and returns how many bytes they have.
+// skim validates records from the start of b until one needs the slow path, and returns the number of bytes
+// that it has accepted.
 func (w *walk) skim(b []byte) (n int) {
 	if w.badType {
 		return 0

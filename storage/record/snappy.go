@@ -36,7 +36,8 @@ func (s *snappyBlocks) reset(src []byte, max int) {
 	}
 }
 
-// next inflates the next block, of at most left bytes. It returns io.EOF at the end.
+// next decompresses the next block. Its argument limits the block's decompressed size. It returns io.EOF at
+// the end.
 func (s *snappyBlocks) next(left int64) ([]byte, error) {
 	chunk, err := s.chunk()
 	if err != nil {
@@ -67,7 +68,8 @@ func (s *snappyBlocks) chunk() ([]byte, error) {
 		s.src = nil
 		return chunk, nil
 	}
-	// Streams may be concatenated. A header cannot be mistaken for a block length, which would be negative.
+	// Streams may be concatenated, so skip any further headers. A header cannot be mistaken for a block length:
+	// read as a length, its first bytes are negative.
 	for len(s.src) >= xerialHeaderSize && string(s.src[:len(xerialMagic)]) == xerialMagic {
 		s.src = s.src[xerialHeaderSize:]
 	}

@@ -17,8 +17,8 @@ type Limits struct {
 	RequireKey    bool  // cleanup.policy contains compact
 	// ProduceVersion is the version of the Produce request; zstd needs 7.
 	ProduceVersion int16
-	// InflatedMaxBytes bounds the work spent on a compressed batch, not the memory, which is
-	// bounded anyway; 0 means no limit.
+	// InflatedMaxBytes limits the decompressed size of a batch, and thus the CPU time spent on it. Memory use is
+	// bounded regardless. 0 means no limit.
 	InflatedMaxBytes int64
 }
 
@@ -30,7 +30,7 @@ type Info struct {
 	// OffsetOfMaxTimestamp the offset delta of the first record that has it.
 	MaxTimestamp         int64
 	OffsetOfMaxTimestamp int32
-	InflatedBytes        int64 // of the records, header not counted
+	InflatedBytes        int64 // uncompressed size of the records, without the batch header
 }
 
 const zstdProduceVersion = 7
@@ -79,9 +79,9 @@ func ValidateProduce(batch []byte, lim Limits, d *Decompressor) (Info, error) {
 	return w.info, nil
 }
 
-// Admit calls ValidateProduce and then applies the leader's changes. It corrects a wrong max timestamp, or
-// sets lim.NowMs with message.timestamp.type=LogAppendTime. It recomputes the CRC only after a change. The
-// returned Info describes the changed batch.
+// Admit calls ValidateProduce and then applies the leader's changes. With message.timestamp.type=LogAppendTime
+// it sets the batch's timestamp to lim.NowMs. Otherwise it corrects a wrong max timestamp. It recomputes the
+// CRC only after a change. The returned Info describes the changed batch.
 //
 // Deprecated: Use [ValidateProduce], and then [SetMaxTimestamp] or [SetLogAppendTime], as the broker does.
 func Admit(batch []byte, lim Limits, d *Decompressor) (Info, error) {
@@ -151,7 +151,7 @@ type walk struct {
 	base     int64
 	lo, hi   int64 // timestamps in [lo, hi] are good
 	needKey  bool
-	badType  bool  // the client set LogAppendTime where it may not
+	badType  bool  // the client set the LogAppendTime flag where that is not allowed
 	inflated int64 // limit for the uncompressed size
 	want     int32
 	info     Info
@@ -165,7 +165,7 @@ func makeWalk(h *Header, lim *Limits) walk {
 		info: Info{Header: *h, MaxTimestamp: NoTimestamp},
 	}
 	if lim.TimestampType == CreateTime {
-		// NowMs and both limits are not negative: only the sum can overflow.
+		// NowMs and both limits are at least 0, so the subtraction cannot overflow, but the addition can.
 		w.lo = lim.NowMs - lim.BeforeMaxMs
 		if lim.AfterMaxMs <= math.MaxInt64-lim.NowMs {
 			w.hi = lim.NowMs + lim.AfterMaxMs

@@ -13,7 +13,8 @@ import (
 	"seedlog/storage/record/recordtest"
 )
 
-// eventBatch has JSON records of recordBytes, which compress about as application events do.
+// eventBatch returns a batch of JSON records of recordBytes each, which compress about as well as real
+// application events.
 func eventBatch(r *rand.Rand, codec record.Codec, batchBytes, recordBytes int) []byte {
 	records := make([]record.Record, batchBytes/(recordBytes+10))
 	for i := range records {

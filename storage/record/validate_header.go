@@ -7,12 +7,12 @@ import (
 	"github.com/klauspost/compress/zstd"
 )
 
-// ValidateHeader accepts a compressed batch by its header and CRC, without inflating it. The records
-// may then be unreadable or differ from the header. The Info has no InflatedBytes and no
-// OffsetOfMaxTimestamp.
+// ValidateHeader validates a compressed batch using only its header and CRC, without decompressing it. So an
+// accepted batch might have records that are unreadable or contradict the header. The Info has no
+// InflatedBytes and no OffsetOfMaxTimestamp.
 //
-// It never rejects a batch. ok is false if the header is not enough to apply lim, or if anything looks
-// wrong or unusual. [ValidateProduce] must then decide.
+// A false result is not a rejection. It means that the header is not enough to apply lim, or that something
+// looks wrong or unusual. The caller must then use [ValidateProduce].
 func ValidateHeader(batch []byte, lim Limits) (info Info, ok bool) {
 	h, err := checkEnvelope(batch, &lim)
 	if err != nil || lim.RequireKey || !startsAs(h.Codec(), batch[HeaderSize:]) || checkHeader(&h) != nil {
@@ -35,7 +35,8 @@ func timestampsSuffice(h *Header, lim *Limits) bool {
 		0 <= h.BaseTimestamp && h.BaseTimestamp <= h.MaxTimestamp && h.MaxTimestamp-lim.NowMs <= lim.AfterMaxMs
 }
 
-// startsAs reports whether src starts as a stream of the codec that Java clients can read.
+// startsAs reports whether src begins like a stream of the given codec, in a variant that Java clients can
+// read.
 func startsAs(codec Codec, src []byte) bool {
 	switch codec {
 	case Gzip:

@@ -100,7 +100,7 @@ func TestRefusedRecordsAreNamed(t *testing.T) {
 	lim.AfterMaxMs = 0
 	_, err = record.ValidateProduce(golden(t, "batch-snappy"), lim, nil)
 	if !errors.As(err, &bad) || !errors.Is(err, record.ErrInvalidTimestamp) || bad.Total != 2 || bad.Records[1].Index != 3 {
-		t.Fatalf("%+v", err) // one timestamp is enough to make it INVALID_TIMESTAMP
+		t.Fatalf("%+v", err) // one bad timestamp makes the whole batch's error INVALID_TIMESTAMP
 	}
 }
 

@@ -21,8 +21,8 @@ type walked struct {
 	keyed          bool
 }
 
-// walkRecord checks the structure of one record, given without its length prefix. bad is the reason if it is
-// malformed.
+// walkRecord checks the structure of one record, given without its length prefix. The second result says why
+// the record is malformed, or is "" if it is not.
 func walkRecord(b []byte) (w walked, bad string) {
 	if len(b) == 0 {
 		return w, badLength
@@ -74,7 +74,7 @@ func walkRecord(b []byte) (w walked, bad string) {
 }
 
 func walkHeaders(b []byte, p int, headers int32) (end int, bad string) {
-	if headers < 0 || int(headers) > (len(b)-p)/2 { // each takes two lengths at least
+	if headers < 0 || int(headers) > (len(b)-p)/2 { // each header takes at least two bytes
 		return p, badHeaders
 	}
 	for range headers {

@@ -16,8 +16,8 @@ const (
 	zstdRLEBlock         = 1
 )
 
-// zstdWindow returns the window that decoding the first frame of src needs, from
-// SmallWindowBytes to LargeWindowBytes. reduced reports that the frame declares more than it can use.
+// zstdWindow returns the window size needed to decode the first frame of src, which is between
+// SmallWindowBytes and LargeWindowBytes. The second result is true if that is less than the frame declares.
 func zstdWindow(src []byte) (bytes int, reduced bool) {
 	var h zstd.Header
 	if h.Decode(src) != nil {

@@ -13,8 +13,8 @@ import (
 
 // A producer snapshot is two files. The .snapshot has Kafka's format. The .producers file has more detail (see
 // producer.State.FullSnapshot), and is omitted if it would add nothing. The .producers file is written first
-// and removed last. The parameter full in this file is the detailed encoding, from which the .snapshot is
-// derived.
+// and removed last. In the functions below, the parameter named "full" holds the detailed encoding, from which
+// the .snapshot is derived.
 
 func unlessAbsent(err error) error {
 	if errors.Is(err, disk.ErrNotExist) {
@@ -113,8 +113,9 @@ func (f *Folder) syncSnapshotIn(t *task.T, dir string, offset int64) error {
 	return files.Sync(t, f.Disk(), layout.SegmentName(dir, offset, layout.SnapshotSuffix))
 }
 
-// ReplaceSnapshot writes a snapshot durably. It replaces each file atomically, because one of that name may
-// already exist below the recovery point. The caller syncs the directory.
+// ReplaceSnapshot writes a snapshot durably. It replaces each file atomically, because a snapshot at the same
+// offset may already exist, and recovery relies on it if it is below the recovery point. The caller syncs the
+// directory.
 func (f *Folder) ReplaceSnapshot(t *task.T, offset int64, full []byte) error {
 	return f.writeSnapshotFiles(t, offset, full, func(path string, b []byte) error {
 		temp := path + layout.CleanedSuffix // Seedlog and Kafka both remove such leftovers at startup
@@ -150,7 +151,8 @@ func (f *Folder) ReplaceSnapshotIfRoom(t *task.T, offset int64, full []byte) err
 	return err
 }
 
-// orphanedProducers lists the .producers files whose .snapshot is gone. Kafka and earlier releases leave them.
+// orphanedProducers lists the .producers files whose .snapshot is gone. Kafka and earlier Seedlog releases
+// leave such a file behind when they delete a snapshot.
 func orphanedProducers(infos []disk.Info) (names []string) {
 	snapshots := map[int64]bool{}
 	for _, in := range infos {

@@ -36,7 +36,7 @@ func (f *Folder) listSnapshots(t *task.T) (*snapshotList, error) {
 	return list, nil
 }
 
-// noteSnapshot adds a snapshot that was written.
+// noteSnapshot adds the offset of a newly written snapshot to the cached list, if there is one.
 func (f *Folder) noteSnapshot(offset int64) {
 	if list := f.knownSnapshots(); list != nil {
 		if i, found := slices.BinarySearch(list.offsets, offset); !found {
@@ -53,7 +53,7 @@ func (f *Folder) BeginLoading(t *task.T, snapshots []int64) {
 	f.loader, f.snapshotList = t, &snapshotList{slices.Clone(snapshots)}
 }
 
-// EndLoading makes the loading task's calls list the folder again.
+// EndLoading ends the period that BeginLoading started. From then on, Snapshots always lists the folder.
 func (f *Folder) EndLoading() {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -87,7 +87,7 @@ func (f *Folder) Snapshots(t *task.T) ([]int64, error) {
 	return list, nil
 }
 
-// RemoveSnapshots lists the folder and removes the snapshots whose offset satisfies which.
+// RemoveSnapshots lists the folder and removes each snapshot if which(offset) returns true for it.
 func (f *Folder) RemoveSnapshots(t *task.T, which func(offset int64) bool) error {
 	list, err := f.listSnapshots(t)
 	if err != nil {

@@ -25,8 +25,8 @@ func (f *Folder) summarize(s *segment.Segment, end int64) Summarized {
 	return Summarized{s, s.Summarize(end, f.owner.EpochAt(end-1))}
 }
 
-// SummarizeSealed returns summaries for the segments in sealed that are still in segs. end is the log end
-// offset.
+// SummarizeSealed returns a summary for each segment of the list "sealed" that is still among segs, the log's
+// current segments. The parameter "end" is the log end offset.
 func (f *Folder) SummarizeSealed(segs, sealed []*segment.Segment, end int64) (list []Summarized) {
 	for _, s := range sealed {
 		switch i := segment.Floor(segs, s.Base); {
@@ -95,8 +95,8 @@ func (f *Folder) CreateSummaries(t *task.T, list []Summarized) error {
 	return f.replaceSummaries(t)
 }
 
-// SummariesMissing reports that CreateSummaries had no room for the file, and that it has not been written since.
-// It does not wait.
+// SummariesMissing reports whether the summaries file is still absent because the disk had no room for it in
+// CreateSummaries. It does not block.
 func (f *Folder) SummariesMissing() bool { return f.summariesMissing.Load() != 0 }
 
 // replaceSummaries rewrites the summaries file, unless the directory is full. The caller holds f.summarizing.

@@ -26,9 +26,9 @@ type Trash struct {
 	trashed map[string]bool // the paths in entries
 }
 
-// Init prepares an empty Trash. Whenever an entry is added, due is called under mu with the time at which the
-// entry is to be unlinked, and returns a task to wake, or nil. foreign is called for each file that is found
-// in a deleted log's folder but is not one of the log's files.
+// Init prepares an empty Trash. Whenever an entry is added, the callback "due" is called under mu with the
+// time at which the entry is to be unlinked. It returns a task to wake, or nil. The callback "foreign" is
+// called for each file that is found in a deleted log's folder but is not one of the log's files.
 func (r *Trash) Init(dk disk.Disk, c *files.Cache, mu *task.Mutex, due func(at clock.Instant) *task.T, foreign func(path, why string)) {
 	*r = Trash{disk: dk, files: c, due: due, foreign: foreign, mu: mu, trashed: map[string]bool{}}
 }
@@ -46,7 +46,7 @@ func (r *Trash) AddFolder(path string, at clock.Instant) {
 	r.add(entry{path: path, dir: true, at: at})
 }
 
-// FolderRenamed notes the new paths of the entries in a folder.
+// FolderRenamed updates the paths of the entries inside a folder that has been renamed.
 func (r *Trash) FolderRenamed(from, to string) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -73,7 +73,8 @@ const (
 	maxUnlinkPause = time.Minute
 )
 
-// name returns a .deleted name for a file that no other entry of the trash uses.
+// name returns the path, ending in .deleted, to which a file should be renamed. No entry of the trash has that
+// path yet.
 func (r *Trash) name(from string) string {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -84,7 +85,7 @@ func (r *Trash) name(from string) string {
 	return name
 }
 
-// trashDue returns the number of entries that are due at now. The caller holds mu.
+// trashDue returns the number of entries that are due at the given time. The caller holds mu.
 func (r *Trash) trashDue(now clock.Instant) int {
 	n, _ := slices.BinarySearchFunc(r.entries, now, func(x entry, now clock.Instant) int {
 		if x.at <= now {
@@ -126,8 +127,8 @@ func (r *Trash) UnlinkDue(t *task.T, until clock.Instant) (unlinked bool) {
 	return unlinked
 }
 
-// takeDue removes and returns the entries that are due by until. It keeps failed entries whose back-off has
-// not ended by now.
+// takeDue removes and returns the entries with entry.at <= until. An entry whose last unlink failed stays in
+// the trash as long as its back-off lasts.
 func (r *Trash) takeDue(until, now clock.Instant) (due []entry) {
 	r.mu.Lock()
 	defer r.mu.Unlock()

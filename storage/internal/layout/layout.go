@@ -1,5 +1,5 @@
-// Package layout names the files and folders of a log directory, and tells them apart from those that no
-// broker created. It does no I/O.
+// Package layout defines the names of the files and folders in a log directory. It also recognizes by name
+// whether a broker created a file or folder. It does no I/O.
 package layout
 
 import (
@@ -37,7 +37,8 @@ const (
 	StrayDirSuffix  = "-stray"
 )
 
-// LockFile has the same name as in Kafka, so that Kafka and Seedlog exclude each other.
+// LockFile has the same name as in Kafka, so that Kafka and Seedlog cannot use a log directory at the same
+// time.
 const LockFile = ".lock"
 
 // SummariesFile, in a partition's folder, holds a segment.Summary for each durable segment. Summaries are
@@ -57,7 +58,8 @@ const GapMarker = "offset-gaps-pending"
 // RemoteLogFile is in the folder of a log that has evicted segments to the object store.
 const RemoteLogFile = "remote-log-checkpoint"
 
-// RemoteCacheDir, in a log directory, holds downloaded parts of remote segments. Kafka skips the name too.
+// RemoteCacheDir, in a log directory, holds downloaded parts of remote segments. Kafka also skips a folder of
+// this name when it loads logs.
 const RemoteCacheDir = "remote-log-index-cache"
 
 // QuorumBackupPrefix begins the name of a folder in which a recovery of the quorum has kept the old metadata log.
@@ -110,8 +112,8 @@ func ParseGeneration(name string) (stem string, number int64) {
 	return "", 0
 }
 
-// SegmentFileBase returns the base offset in name, if name is a segment's file name followed by the suffix
-// extra, such as "<base>.log.swap". Otherwise it returns -1.
+// SegmentFileBase returns the base offset in a name of the form "<segment file><extra>", such as
+// "<base>.log.swap" for extra = ".swap". For any other name it returns -1.
 func SegmentFileBase(name, extra string) int64 {
 	name, ok := strings.CutSuffix(name, extra)
 	if !ok {
@@ -125,7 +127,7 @@ func SegmentFileBase(name, extra string) int64 {
 	return -1
 }
 
-// IsLogFile reports whether Seedlog or Kafka gives a file in a partition's folder this name.
+// IsLogFile reports whether a file has one of the names that Seedlog or Kafka uses in a partition's folder.
 func IsLogFile(in disk.Info) bool {
 	if in.Dir {
 		return false
@@ -189,7 +191,8 @@ func cutUniqueSuffix(name, suffix string) (stem string, ok bool) {
 	return rest[:i], true
 }
 
-// IsRetiredLogDir reports whether name is that of a log that was renamed with the suffix.
+// IsRetiredLogDir reports whether name has the form "<topic>-<partition>.<32 hex digits><suffix>", which a
+// log's folder gets when the log is deleted or set aside.
 func IsRetiredLogDir(name, suffix string) bool {
 	stem, ok := cutUniqueSuffix(name, suffix)
 	_, _, isLog := ParseLogDir(stem)

@@ -27,7 +27,7 @@ func IsQuorumBackup(name string) bool {
 	return ok && (number == "tmp" || isNumber(number))
 }
 
-// IsMetadataFile reports whether only the metadata log's folder has a file of this name.
+// IsMetadataFile reports whether a file has one of the names that are used only in the metadata log's folder.
 func IsMetadataFile(in disk.Info) bool {
 	name := strings.TrimSuffix(strings.TrimSuffix(in.Name, ".tmp"), DeletedSuffix)
 	id, rest, isSnapshot := strings.Cut(name, ".checkpoint")

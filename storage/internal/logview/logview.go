@@ -29,9 +29,9 @@ type Log interface {
 	// Roll seals the active segment, unless it is empty.
 	Roll(t *task.T) error
 
-	// Replace starts writing a segment that will replace the consecutive sealed segments in old. cuts is the value
-	// that Snapshot.Cuts had before the caller read them. A log allows one Replacement at a time, so the caller
-	// must close it.
+	// Replace starts writing a segment that will replace the given consecutive sealed segments. The argument
+	// "cuts" is the value that Snapshot.Cuts had before the caller read those segments. A log allows one
+	// Replacement at a time, so the caller must close it.
 	Replace(t *task.T, old []*segment.Segment, cuts int64) (Replacement, error)
 	// RaiseStart plans to delete the records below the offset, unless the segments or the settings have
 	// changed since the snapshot. The log's owner carries the plan out, together with those of other logs.
@@ -45,10 +45,11 @@ type Replacement interface {
 	Add(t *task.T, batch []byte) error
 	// Written returns the number of bytes written so far.
 	Written() int64
-	// Commit syncs the segment and its transaction index, and swaps it in. allowed, if not nil, can cancel the
-	// swap at the last moment. A failure during the swap takes the log offline. An earlier one changes nothing.
+	// Commit syncs the segment and its transaction index, and swaps the segment in. The callback "allowed", if not
+	// nil, can cancel the swap at the last moment by returning false. A failure during the swap takes the log
+	// offline. An earlier failure changes nothing.
 	Commit(t *task.T, aborted []index.Txn, allowed func() bool) error
-	// Close removes its files unless it was committed.
+	// Close removes the new segment's files, unless the segment was committed.
 	Close(t *task.T)
 }
 
@@ -72,8 +73,7 @@ type Snapshot struct {
 
 	// Generation changes when segments leave the log or their batches move.
 	Generation int64
-	// Cuts counts the changes to the log's content, such as truncations, that are not appends, retention or
-	// compaction.
+	// Cuts counts truncations and all other changes to the log's content except appends, retention and compaction.
 	Cuts int64
 	// SettingsVersion changes with the topic's settings.
 	SettingsVersion int64
@@ -119,9 +119,9 @@ type OldestRecord struct {
 	Start, Generation, TimestampMs int64
 }
 
-// RollsAt reports whether raising the log start to start requires rolling the active segment, which cannot be
-// deleted while it is active. That is so if all its records are below start, or if some are and v.Exact() is
-// true.
+// RollsAt reports whether raising the log start offset to the given offset requires rolling the active
+// segment, which cannot be deleted while it is active. That is so if all its records are below that offset, or
+// if some are and v.Exact() is true.
 func (v *Snapshot) RollsAt(start int64) bool {
 	return start > v.Segments[len(v.Segments)-1].Base && (start == v.LogEnd || v.Exact())
 }

@@ -31,8 +31,8 @@ type Reader struct {
 	coldPercent time.Duration
 
 	turn      task.Gate
-	notBefore clock.Instant // earliest start of the next throttled read; guarded by turn
-	tailUntil task.Int64    // a clock.Instant
+	notBefore clock.Instant // earliest start of the next throttled read; guarded by Reader.turn
+	tailUntil task.Int64    // the clock.Instant until which cold reads are throttled
 
 	bytes, delayNanos task.Int64
 
@@ -67,7 +67,8 @@ type Span struct {
 	Limit     int64 // the position at which the read must stop
 }
 
-// Verify verifies the batches that a read touches. Damage after the first one shortens the read.
+// Verify checks the batches that a read of n bytes at offset touches, and returns their span. If a batch other
+// than the first is damaged, the span ends before that batch.
 func (r *Reader) Verify(t *task.T, f *folder.Folder, s *segment.Segment, offset, n, limit int64) (at Span, err error) {
 	buf := r.takeBuffer()
 	defer func() { r.giveBuffer(buf) }()

@@ -9,10 +9,10 @@ import (
 )
 
 // Compaction and repair leave empty batches that replicas and recovery need (see package cleanup/policy).
-// kafka-go and KafkaJS cannot get past a response that holds nothing else, so consumers are not
-// sent them. The exception is one that ends at the read's bound: the high watermark, or the last
-// stable offset for read_committed. Kafka keeps that batch too (KAFKA-17076): without it a consumer's
-// position would never reach the end offset.
+// kafka-go and KafkaJS cannot get past a response that holds only empty batches, so these are withheld from
+// consumers. The exception is an empty batch that ends at the read's bound: the high watermark, or the last
+// stable offset for read_committed. Kafka keeps that batch too (KAFKA-17076): without it a consumer's position
+// would never reach the end offset.
 
 const (
 	// RangesMax limits the number of byte ranges in one read. Leaving out empty batches splits a read into several
@@ -31,8 +31,8 @@ func hidden(t *task.T, sc *segment.Scanner, b *segment.Batch, bound int64) (bool
 	return true, sc.Check(t, b)
 }
 
-// SkipHidden skips the empty batches at the start of the span at that are withheld from consumers, up to about
-// n bytes of them. It returns the offset after them, or offset if there are none.
+// SkipHidden skips up to about n bytes of hidden batches (empty ones that are withheld from consumers) at the
+// start of the given span. It returns the offset after them, or its offset argument if there are none.
 func SkipHidden(t *task.T, f *folder.Folder, s *segment.Segment, at Span, offset, n, bound int64) (int64, error) {
 	next := offset
 	err := s.Walk(t, at.Pos, at.Limit, segment.LookupChunk, func(sc *segment.Scanner, b *segment.Batch) (bool, error) {
@@ -51,11 +51,12 @@ func SkipHidden(t *task.T, f *folder.Folder, s *segment.Segment, at Span, offset
 
 // VisibleSpan is a run of consecutive batches, none of which is withheld from consumers.
 type VisibleSpan struct {
-	From, To  int64 // positions
+	From, To  int64 // byte positions in the segment
 	EmptyTail int64 // the size of its last batch if that is empty
 }
 
-// ScanVisible reads the headers of the batches that begin below end.
+// ScanVisible returns the byte ranges of the given span that may be sent to consumers. It reads the headers of
+// the batches that begin before the byte position "end".
 func (r *Reader) ScanVisible(t *task.T, s *segment.Segment, at Span, end, bound int64) (visible []VisibleSpan, err error) {
 	visible = []VisibleSpan{{From: at.Pos, To: at.Pos + at.Size}}
 	err = s.WithLog(t, func(file disk.File) error {
@@ -67,7 +68,8 @@ func (r *Reader) ScanVisible(t *task.T, s *segment.Segment, at Span, end, bound 
 	return visible, err
 }
 
-// appendVisible extends visible with the batches that begin below end. size is the size of the previous batch.
+// appendVisible scans the batches that begin before the byte position "end", and adds those that are not
+// hidden to the given spans. The argument "size" is the size of the batch just before sc's position.
 func appendVisible(t *task.T, visible []VisibleSpan, sc *segment.Scanner, size, end, bound int64) ([]VisibleSpan, error) {
 	for sc.Position() < end {
 		if sc.SetChunk(int(min(segment.ReplayChunk, end-sc.Position()+record.HeaderSize))); size >= hopBytes {

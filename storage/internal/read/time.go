@@ -63,7 +63,7 @@ func Newest(t *task.T, f *folder.Folder, segs []*segment.Segment, start int64) (
 // NoTime returns the result of a search that found nothing.
 func NoTime() TimeOffset { return TimeOffset{Timestamp: -1, Offset: -1, LeaderEpoch: -1} }
 
-// searchTime finds the first record at or above offset from with a timestamp at or above ts.
+// searchTime returns the first record of s with offset >= from and timestamp >= ts.
 func searchTime(t *task.T, f *folder.Folder, s *segment.Segment, from, ts int64) (TimeOffset, error) {
 	indexed, err := s.FloorTime(t, ts)
 	if err != nil {
@@ -84,8 +84,8 @@ func searchTime(t *task.T, f *folder.Folder, s *segment.Segment, from, ts int64)
 	return out, err
 }
 
-// SearchRecords returns the first record of b with offset >= from and timestamp >= ts. whole holds the bytes
-// of b, which must have been verified.
+// SearchRecords returns the first record of b with offset >= from and timestamp >= ts. The argument "whole"
+// holds the bytes of b, which must have been verified.
 func SearchRecords(f *folder.Folder, b *segment.Batch, whole []byte, from, ts int64) (out TimeOffset, err error) {
 	if b.Magic < record.MagicV2 {
 		return searchLegacy(whole, from, ts)
@@ -128,8 +128,9 @@ func searchLegacy(whole []byte, from, ts int64) (TimeOffset, error) {
 	return NoTime(), nil
 }
 
-// scanMax scans all batches from start on for the largest timestamp. It reads the records of the batch that
-// contains start, because that batch's largest timestamp may belong to a deleted record.
+// scanMax finds the record with the largest timestamp among those with offset >= start, by scanning all
+// batches. In the batch that contains the start offset it reads each record, because that batch's largest
+// timestamp may belong to a deleted record.
 func scanMax(t *task.T, f *folder.Folder, segs []*segment.Segment, start int64) (TimeOffset, error) {
 	best, bestTs := -1, int64(record.NoTimestamp)
 	for i, s := range segs {

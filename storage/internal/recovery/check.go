@@ -55,9 +55,10 @@ func (p *loading) check(t *task.T, i int) error {
 			return false, fmt.Errorf("%w at position %d: offsets [%d, %d], expected %d or above in segment %d",
 				segment.ErrBadBatch, b.Pos, b.BaseOffset, b.LastOffset(), p.End, s.Base)
 		}
-		// The CRC covers neither the offset nor the epoch. A damaged, higher offset would make the following synced
-		// batches seem to lie above the recovery point, and they would be cut. So a gap across the recovery point is
-		// accepted only if compaction explains it. The current cleanup.policy does not rule out earlier compactions.
+		// The CRC covers neither the offset nor the epoch. If damage raised an offset, the following synced batches
+		// would seem to lie above the recovery point, and would be truncated. So a gap across the recovery point is
+		// accepted only if compaction can explain it. cleanup.policy is not consulted, because the log may have been
+		// compacted under an earlier policy.
 		compacted = compacted || b.BaseOffset > p.End && p.End < p.Point && b.LastOffset() > p.Point
 		if compacted && (i+1 == len(p.Segments) || b.NextOffset() > p.Segments[i+1].Base) {
 			return false, fmt.Errorf("%w at position %d: offset %d, expected %d", segment.ErrBadBatch, b.Pos, b.BaseOffset, p.End)

@@ -41,8 +41,8 @@ func (p *loading) checkGap(t *task.T, i int) error {
 	return p.missing(bases[0], p.Segments[i+1].Base)
 }
 
-// missing returns ErrCorrupt for the missing offsets [from, to). It raises the recovery point above them, so
-// that they are repaired and nothing after them is truncated.
+// missing returns ErrCorrupt for the missing offsets [from, to). It raises the recovery point above that
+// range, so that recovery leaves the range to be repaired instead of truncating the log there.
 func (p *loading) missing(from, to int64) error {
 	if p.End = from; p.Point < to {
 		p.Point, p.StorePoint = to, true
@@ -81,8 +81,9 @@ func (p *loading) adopted() bool {
 	return !summarized && !p.Marked
 }
 
-// missingAfter returns the base offsets of the segments that are missing after segment i, whose batches end at
-// end. dense is true if the log was never compacted, in which case every gap is damage.
+// missingAfter returns the base offsets of the segments that are missing after segment i. The argument "end"
+// is the offset after segment i's last batch. The result "dense" is true if the log was never compacted, in
+// which case every gap is damage.
 func (p *loading) missingAfter(t *task.T, i int, end int64) (bases []int64, dense bool, err error) {
 	s, next := p.Segments[i], p.Segments[i+1].Base
 	if m, ok := p.summaryOfSize(s); end >= next || tooWide(s.Base, next) || ok && m.End == next {
@@ -201,8 +202,8 @@ func (p *loading) summaryOfSize(s *segment.Segment) (segment.Summary, bool) {
 }
 
 // summarizedAfter returns the base offsets of the segments that the summaries list between segments i and i+1.
-// The batches of segment i end at end. all is true if the listed segments fill the gap and end in the expected
-// leader epoch.
+// The argument "end" is the offset after segment i's last batch. The second result is true if the listed
+// segments fill the whole gap, and the last of them has the expected leader epoch.
 func (p *loading) summarizedAfter(i int, end int64) (bases []int64, all bool) {
 	next := p.Segments[i+1].Base
 	m, ok := p.summaryOfSize(p.Segments[i])
@@ -217,8 +218,8 @@ func (p *loading) summarizedAfter(i int, end int64) (bases []int64, all bool) {
 	return bases, ok && len(bases) > 0 && m.Epoch == p.Epochs.EpochFor(next-1)
 }
 
-// summariesOutdated reports whether a durable segment differs from its summary or has none. Kafka may
-// have run on the log then, and its cleaner may have removed segments that the summaries still list.
+// summariesOutdated reports whether any durable segment differs from its summary or has none. In that case
+// Kafka may have run on the log, and its cleaner may have removed segments that the summaries still list.
 func (p *loading) summariesOutdated() bool {
 	for i, s := range p.Segments[:len(p.Segments)-1] {
 		if _, ok := p.summaryOfSize(s); !ok && p.durable(i) && s.Size() > 0 {
@@ -228,8 +229,8 @@ func (p *loading) summariesOutdated() bool {
 	return false
 }
 
-// showsCompaction reports whether a cleaner left a .swap file, or records are missing within any segment.
-// The topic's current cleanup.policy says nothing about earlier compactions.
+// showsCompaction reports whether the log has traces of compaction: a .swap file, or skipped offsets within a
+// segment. It ignores the topic's cleanup.policy, which may have changed since a compaction.
 func (p *loading) showsCompaction(t *task.T) (bool, error) {
 	for i := 0; i < len(p.Segments) && !p.searched && !p.thinning; i++ {
 		s := p.Segments[i]

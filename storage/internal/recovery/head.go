@@ -29,11 +29,11 @@ func (p *loading) missingHead() []int64 {
 	}
 	first := p.Segments[0]
 	if len(p.Segments) == 1 && first.Size() == 0 && (p.Point < first.Base || p.inferred) {
-		return nil // a crash interrupted the log's restart at this offset
+		return nil // a crash came while the log was being emptied to begin anew at first.Base
 	}
 	start := max(p.Start, p.Eviction.Below)
 	earliest, hasEpochs := p.Epochs.Earliest()
-	// Seedlog keeps the epoch of the record below the log start, and Kafka does not.
+	// The +1 is needed because Seedlog, unlike Kafka, keeps the epoch of the record just below the log start.
 	byEpochs := hasEpochs && earliest.Start+1 < first.Base
 	if hasEpochs {
 		start = max(start, earliest.Start)
@@ -87,7 +87,9 @@ func (p *loading) formerSegments(from, to int64) (bases []int64) {
 		}
 	}
 	for _, base := range p.orphans {
-		// Epochs that were rebuilt after a compaction begin inside the first segment.
+		// An orphaned index counts even if base < from, provided that it is not below the stored log start. The lower
+		// bound may come from leader epochs that were rebuilt after a compaction, and those begin inside the first
+		// segment.
 		if kept := !p.StartsLost && base >= max(p.Start, p.Eviction.Below); (kept || from <= base) && base < to {
 			bases = append(bases, base)
 		}
@@ -97,8 +99,8 @@ func (p *loading) formerSegments(from, to int64) (bases []int64) {
 }
 
 // checkStart lowers p.Start if the checkpointed value cannot belong to this log, for example because an
-// earlier topic of the same name left it behind. It acts only after a clean shutdown. Then the leader epochs
-// must begin at the true log start, and no whole segment can lie below that start.
+// earlier topic of the same name left it behind. It acts only after a clean shutdown, which guarantees that
+// the leader epochs begin at the true log start and that no whole segment lies below that start.
 func (p *loading) checkStart() {
 	earliest, ok := p.Epochs.Earliest()
 	if !ok || !p.Clean || p.Snapshotted || len(p.Segments) == 0 || p.Start <= max(earliest.Start+1, p.Segments[0].Base) {
@@ -108,7 +110,7 @@ func (p *loading) checkStart() {
 		return // the stored start is within the first segment, which is plausible
 	}
 	if !p.Eviction.Holds(p.Settings) && p.Segments[0].Base > earliest.Start+1 {
-		return // the epochs begin below the first segment, so they are outdated, not the start
+		return // the epochs begin below the first segment, so it is the epochs that are outdated
 	}
 	if p.Start <= p.Point && p.oldSummaries(segment.Floor(p.Segments, p.Start)) {
 		return // an old copy of the folder restored deleted segments together with their epochs

@@ -14,8 +14,8 @@ import (
 // Listing describes the files of a log that could not be loaded. It changes none of them.
 type Listing struct{ p *loading }
 
-// Inspect reads the epochs and the summaries among the files in a log's folder. It leaves out the
-// segments below the log start.
+// Inspect builds a Listing from infos, the files in a log's folder, and reads the stored leader epochs and
+// segment summaries. It leaves out the segments below the log start.
 func Inspect(t *task.T, f *folder.Folder, cfg folder.Settings, s Stored, infos []disk.Info) (Listing, error) {
 	p := newLoading(Log{Folder: f, Settings: cfg}, s)
 	p.list(layout.LogFiles(infos))
@@ -39,7 +39,8 @@ func (l Listing) Epochs() epoch.Cache { return l.p.Epochs }
 // Close closes the segments.
 func (l Listing) Close(t *task.T) error { return l.p.close(t) }
 
-// MissingAfter returns a hole for each segment that is missing after segment i, whose batches end at end.
+// MissingAfter returns a hole for each segment that is missing after segment i. The argument "end" is the
+// offset after segment i's last batch.
 func (l Listing) MissingAfter(t *task.T, i int, end int64) (holes []segment.Hole, err error) {
 	bases, dense, err := l.p.missingAfter(t, i, end)
 	return l.holes(bases, l.p.Segments[i+1].Base, dense), err

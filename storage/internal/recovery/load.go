@@ -42,9 +42,10 @@ type Log struct {
 	Snapshotted bool
 	// Files is the log's files, if the caller has listed them. Otherwise it is nil.
 	Files []disk.Info
-	// EpochsFrom is the lowest offset whose epoch the log keeps, given its start.
+	// EpochsFrom returns, for a given log start offset, the lowest offset whose leader epoch the log keeps.
 	EpochsFrom func(start int64) int64
-	// OnSegment is called after each segment, and may be nil. OnCut is called when a tail is removed.
+	// OnSegment, if not nil, is called after each segment has been loaded. OnCut is called when recovery truncates
+	// the log.
 	OnSegment func()
 	OnCut     func(offset, bytes int64, why error)
 	// SetAside durably copies a segment's batches, starting at pos, into a -stray folder.
@@ -78,17 +79,17 @@ type loading struct {
 	// startConfirmed is set once a batch has shown the epoch of the record below the log start.
 	startConfirmed bool
 	epochsStale    bool               // a batch has corrected the stored epochs
-	rewriteEpochs  bool               // the checkpoint and its copy differ
+	rewriteEpochs  bool               // the leader epoch checkpoint and its backup copy differ
 	cut            bool               // a tail was removed
 	fresh          bool               // the folder had no segment, so an empty one was created
 	txnsLost       []*segment.Segment // segments whose transaction indexes must be rebuilt
 
-	inferred     bool // the recovery point was lost
+	inferred     bool // the stored recovery point was lost, so Point is inferred from the files
 	snapshots    []int64
 	summaries    map[int64]segment.Summary // as stored, by base offset
 	unsummarized []*segment.Segment        // segments that were scanned and need a new summary
 	rescanned    bool
-	replayed     *producer.State // see findAborted
+	replayed     *producer.State // the producer state at which findAborted last stopped
 	manifest     manifestIndex
 	gapEvidence
 	resumption
@@ -98,7 +99,7 @@ func newLoading(log Log, s Stored) *loading {
 	return &loading{Log: log, Stored: s, Loaded: Loaded{Start: s.LogStart, Point: s.RecoveryPoint}}
 }
 
-// Load recovers a log and passes it to publish. After an error its segments are closed.
+// Load recovers a log and calls publish with the result. If Load fails, it closes the log's segments.
 func Load(t *task.T, log Log, s Stored, publish func(Loaded)) (Loaded, error) {
 	p := newLoading(log, s)
 	err := p.load(t)
@@ -248,8 +249,8 @@ func (p *loading) dropBelowStart(t *task.T) error {
 	return nil
 }
 
-// readEpochs reads the stored leader epochs. Lost or damaged ones are rebuilt from the batches, which do not
-// show epochs without records.
+// readEpochs reads the stored leader epochs. If they are lost or damaged, it sets p.noEpochs, so that they are
+// rebuilt from the batches. An epoch in which no record was written cannot be rebuilt that way.
 func (p *loading) readEpochs(t *task.T) error {
 	p.Folder.Epochs.NoCopy = p.Snapshotted
 	c, found, rewrite, err := p.Folder.Epochs.Read(t, p.Files)
@@ -397,8 +398,9 @@ func (p *loading) restoreIndexes(t *task.T, i int) error {
 	return s.StoreRebuilt(t)
 }
 
-// finishEpochs trims the epochs to the log's offsets and writes them if they changed. It trims the end last,
-// so that a log emptied by a crash keeps no epoch that begins at or above the log start.
+// finishEpochs trims the leader epochs to the log's offsets and writes them if they changed. It trims at the
+// log start first and at the log end second, so that a log emptied by a crash keeps no epoch that begins at or
+// above the log start.
 func (p *loading) finishEpochs(t *task.T) error {
 	before := p.Epochs.Entries()
 	if p.startConfirmed {

@@ -46,8 +46,8 @@ func (p *loading) readManifest(t *task.T, infos []disk.Info) error {
 func (x *manifestIndex) has(v folder.Version) bool { return slices.Contains(x.versions[v.Base], v) }
 
 // outdated reports whether segment i is an obsolete version, such as one restored from a backup: the manifest
-// lists no version with its size and end offset. It must then be fetched from another replica, so the result
-// is false if there are none.
+// lists no version with its size and end offset. Such a segment can only be repaired from another replica, so
+// the result is always false if the partition has no other replica.
 func (p *loading) outdated(i int) bool {
 	s, x := p.Segments[i], &p.manifest
 	if !p.Folder.HasPeers || i+1 == len(p.Segments) || s.Size() == 0 || s.Base < x.from || s.Base >= x.to {
@@ -62,8 +62,8 @@ func (p *loading) endsEarly(s *segment.Segment, end int64) bool {
 	return known && next < end && p.Folder.Manifest.ReachesEnd(folder.Version{Base: s.Base, End: end, Bytes: s.Size()})
 }
 
-// checkOutdated returns ErrCorrupt if a segment is outdated. It puts the recovery point above the segments that
-// the manifest covers, which were durable.
+// checkOutdated returns ErrCorrupt if any segment is outdated. In that case it also raises the recovery point
+// above all segments that the manifest covers, because they were durable.
 func (p *loading) checkOutdated(t *task.T) error {
 	for i, s := range p.Segments {
 		if !p.outdated(i) {
@@ -82,8 +82,8 @@ func (p *loading) checkOutdated(t *task.T) error {
 }
 
 // oldSummaries reports whether one of the first n segments lacks a matching summary although Seedlog shut down
-// cleanly. That means that an older copy of the folder was restored over it. It is false for a replica without
-// peers.
+// cleanly. That is a sign that an old backup was copied over the log's folder. The result is always false if
+// the partition has no other replica.
 func (p *loading) oldSummaries(n int) bool {
 	if !p.Clean || !p.Folder.HasPeers || p.adopted() || !p.ranLast() {
 		return false

@@ -85,9 +85,9 @@ func (x *storedTxns) has(producerID, marker int64) bool {
 	return ok && x.list[i].ProducerID == producerID
 }
 
-// covers reports whether the stored transaction index has every transaction in found, and the segment has an
-// abort marker for each of its entries. Such an index is better than a rebuilt one, because it knows where a
-// transaction began even if its first batches are deleted.
+// covers reports whether the stored transaction index has all the given transactions, and each entry of the
+// index has its abort marker in the segment. Such an index is better than a rebuilt one, because it records
+// where a transaction began even if the transaction's first batches are deleted.
 func (x *storedTxns) covers(found []index.Txn) bool {
 	return !x.damaged && x.markers == len(x.list) && !slices.ContainsFunc(found, func(e index.Txn) bool { return !x.has(e.ProducerID, e.LastOffset) })
 }
@@ -140,8 +140,9 @@ func (p *loading) findAborted(t *task.T, i int, visit func(sc *segment.Scanner, 
 	return aborted, err
 }
 
-// beginReplay returns the position in segment i from which findAborted reads, with the open and the aborted
-// transactions before it.
+// beginReplay returns the byte position in segment i from which findAborted reads. It also returns a producer
+// state with the transactions that are open at that position, and the segment's aborted transactions up to
+// there.
 func (p *loading) beginReplay(t *task.T, i int) (state *producer.State, aborted []index.Txn, pos int64, err error) {
 	if s := p.Segments[i]; s == p.resumed {
 		if aborted, err = s.LoadTxns(t); err == nil {

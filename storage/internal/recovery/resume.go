@@ -15,12 +15,12 @@ import (
 type resumption struct {
 	inner   *folder.SegmentPoint // the segment point, or nil if it is absent or does not match the log
 	raised  bool                 // the segment point has raised the recovery point
-	resumed *segment.Segment     // the segment that was checked from the point on, or nil
+	resumed *segment.Segment     // the segment whose verification began at the segment point, or nil
 }
 
 // readSegmentPoint reads the segment point and, after a crash, raises the recovery point to it. If the segment
-// point does not match the log's batches, its file is removed. Otherwise later appends could happen to match
-// it, and would be taken for durable.
+// point does not match the log's batches, its file is removed. If the file stayed, later appends could happen
+// to match it, and would be taken for durable.
 func (p *loading) readSegmentPoint(t *task.T) error {
 	if _, exists := p.sizes[layout.SegmentPointFile]; !exists {
 		return nil

@@ -44,7 +44,7 @@ func (p *loading) settleSnapshots(t *task.T) error {
 // log would forget producers once their batches are deleted. It stops at a damaged batch, which package repair
 // handles.
 func (p *loading) restoreSnapshots(t *task.T) error {
-	have := p.Folder.ListedSnapshots() // LoadProducers has listed them
+	have := p.Folder.ListedSnapshots() // LoadProducers has already filled the cache of snapshot offsets
 	var state *producer.State
 	for i, s := range p.Segments {
 		n, exists := slices.BinarySearch(have, s.Base)

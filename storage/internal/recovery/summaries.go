@@ -28,8 +28,8 @@ func (p *loading) summaryOf(i int) (segment.Summary, bool) {
 	return m, ok && m.End == end && m.Epoch == p.Epochs.EpochFor(end-1)
 }
 
-// indexesIntact reports whether the index files of segment i agree with its summary. If so, it has
-// loaded the aborted transactions.
+// indexesIntact reports whether the index files of segment i agree with its summary. If they do, it also loads
+// the segment's aborted transactions.
 func (p *loading) indexesIntact(t *task.T, i int) (bool, error) {
 	s := p.Segments[i]
 	m, ok := p.summaryOf(i)
@@ -63,8 +63,8 @@ func (p *loading) storeSummaries(t *task.T) error {
 }
 
 // distrustIndexes invalidates the index sizes in a segment's stored summary before the indexes are rewritten.
-// Otherwise, after a crash before their sync, the next startup would take the matching sizes as proof that
-// they are durable.
+// Without this, if the node crashed before it synced the new indexes, the next startup would take their
+// matching sizes as proof that they are durable.
 func (p *loading) distrustIndexes(t *task.T, s *segment.Segment) error {
 	m, stored := p.summaries[s.Base]
 	if !stored {

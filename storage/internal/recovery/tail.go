@@ -11,9 +11,9 @@ import (
 	"seedlog/storage/record"
 )
 
-// checkTailHeader checks the offset and the leader epoch of a batch of segment i above the recovery point. The
-// CRC covers neither. If damage raised the last batch's offset, the replica would never fetch the skipped
-// records.
+// checkTailHeader checks the offset and the leader epoch of b, which is in segment i and above the recovery
+// point. The CRC covers neither field. If damage raised the last batch's offset and went unnoticed, the
+// replica would never fetch the skipped records.
 func (p *loading) checkTailHeader(t *task.T, i int, sc *segment.Scanner, b *segment.Batch) error {
 	listed := p.Epochs.EpochFor(b.BaseOffset)
 	gap := b.BaseOffset > p.End
@@ -36,7 +36,8 @@ func (p *loading) checkTailHeader(t *task.T, i int, sc *segment.Scanner, b *segm
 	return nil
 }
 
-// acceptGap reports whether compaction explains the gap before a batch. next is the offset that follows the batch.
+// acceptGap reports whether compaction explains the offset gap before b. The argument "next" is the base
+// offset of the following batch, or -1 if that is unknown.
 func (p *loading) acceptGap(b *segment.Batch, next int64) bool {
 	// Kafka and earlier releases do not write layout.GapMarker.
 	unmarked := p.adopted() && !p.Folder.Epochs.HasCopy() && (p.Settings.Compact || p.Cleaned > 0) || p.earlierGap && !oneBitApart(b.BaseOffset, p.End)
@@ -49,9 +50,9 @@ func (p *loading) acceptGap(b *segment.Batch, next int64) bool {
 	return p.MayHaveGaps || unmarked || next <= p.End && b.NextOffset() <= p.HighWatermark
 }
 
-// checkpointIsOld reports whether to trust the epoch found in a batch over the epoch listed in the checkpoint.
-// An epoch is stored before its first batch, so one of the two is wrong. next is the epoch of the following
-// batch.
+// checkpointIsOld reports whether to trust a batch's leader epoch ("found") over the different epoch that the
+// checkpoint has for its offset ("listed"). An epoch is stored before its first batch, so one of the two must
+// be wrong. The argument "next" is the epoch of the following batch.
 func checkpointIsOld(listed, found, next int32) bool {
 	return next == found || next == epoch.None && found == listed+1 && !oneBitApart(int64(found), int64(listed))
 }

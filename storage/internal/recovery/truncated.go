@@ -61,7 +61,8 @@ func (p *loading) checkTruncationPoints(t *task.T) error {
 	return nil
 }
 
-// setAsideTruncated sets the truncated tails of all segments aside after a failed load, and reports whether there was one.
+// setAsideTruncated runs after a failed load. It looks for segments that end with batches that the replica had
+// already truncated, and moves those batches to a -stray folder. It reports whether it moved any.
 func (p *loading) setAsideTruncated(t *task.T) (found bool, err error) {
 	if !p.Folder.HasPeers || len(p.Folder.Epochs.TruncationPoints()) == 0 {
 		return false, nil
@@ -91,7 +92,8 @@ func (p *loading) setAsideTail(t *task.T, i int, last segment.Batch, adjacent bo
 	} else if err != nil {
 		return false, err
 	}
-	// These snapshots may list the truncated batches, and a retry would then be acknowledged as a duplicate.
+	// These snapshots may list the truncated batches. If they stayed, a producer's retry of such a batch would be
+	// acknowledged as a duplicate and not written.
 	if err := p.Folder.RemoveSnapshots(t, func(o int64) bool { return first.BaseOffset < o && o <= last.NextOffset() }); err != nil {
 		return false, err
 	}

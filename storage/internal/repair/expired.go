@@ -17,21 +17,20 @@ import (
 	"seedlog/storage/internal/segment"
 )
 
-// adoption is one run of RepairExpired: it replaces the log's records below the offset a.below with those of
+// adoption is one run of RepairExpired: it replaces the log's records in the offsets [0, below) with those of
 // one peer.
 type adoption struct {
 	Repairer
 	below int64
-	// damaged and intact are the segments with a base offset less than below.
+	// The segments that begin in [0, below), divided into those with and those without holes.
 	damaged, intact []*segment.Segment
 }
 
-// RepairExpired replaces all records at offsets less than below with those of a single peer, if that range is
+// RepairExpired replaces all records in the offsets [0, below) with those of a single peer, if that range is
 // damaged. Call it before Repair if tombstones or markers in the range may have expired on some replica.
 //
-// If the peers have exactly the lost bytes, it returns nil and leaves the holes to Repair. It does the same if
-// no single peer has the whole range, unless a segment is outdated (see segment.ErrOutdated). Then the error
-// is ErrNoCopy.
+// If the peers have exactly the lost bytes, it returns nil and leaves the holes to Repair. If no single peer
+// has the whole range, it also returns nil, or ErrNoCopy if a segment is outdated (see segment.ErrOutdated).
 func (r Repairer) RepairExpired(t *task.T, below int64, peers []Peer) error {
 	a := adoption{Repairer: r, below: below}
 	for _, s := range r.folder.Segments() {
@@ -182,8 +181,9 @@ func (a adoption) scan(t *task.T, x *segment.Extent, visit func(b *segment.Batch
 	return part, nil
 }
 
-// apply writes the patches, those of damaged segments last. The remaining damage keeps consumers from reading
-// through a half-replaced log, and makes the repair run again after a crash.
+// apply writes the patches, first to the intact segments and then to the damaged ones. So some damage remains
+// until the end, which keeps consumers from reading through a half-replaced log, and makes the repair run
+// again after a crash.
 func (a adoption) apply(t *task.T, patches map[*segment.Segment]*patch) error {
 	unloaded := a.log.Snapshot().Unloaded
 	if unloaded {
@@ -217,7 +217,8 @@ func (a adoption) replace(t *task.T, s *segment.Segment, p *patch, unloaded bool
 	case unloaded:
 		err = a.whileUnchanged(t, s, cuts, func() error { return a.replaceUnloaded(t, s, []*patch{p}) })
 	default:
-		// A compaction may have run during the copy, because only damage stops it. Lower the cleaner offset again.
+		// Compaction pauses only while the log is damaged, so it may have run during the copy. Lower the cleaner
+		// offset again.
 		if err = a.replaceSegment(t, s, []*patch{p}); err == nil {
 			err = a.host.Uncompact(t, s.Base)
 		}

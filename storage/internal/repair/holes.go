@@ -22,7 +22,8 @@ func holesRemain(t *task.T, x *segment.Extent) bool {
 	})
 }
 
-// findHoles reads the whole extent. It passes the intact batches to note, if that is not nil.
+// findHoles reads the whole extent and returns its damaged parts. It calls the callback, if not nil, for each
+// intact batch.
 func findHoles(t *task.T, x segment.Extent, note func(b *segment.Batch)) (holes []segment.Hole, err error) {
 	x.Holes = nil
 	err = x.Segment.WithLog(t, func(f disk.File) error {
@@ -101,7 +102,8 @@ type holeSearch struct {
 	*segment.Extent
 	sc    *segment.Scanner
 	after int64 // the hole's first offset
-	// expected is the lowest offset that may follow the batch that ends at position expectedAt.
+	// The bad batch's header claims that it ends at the byte position expectedAt. The field "expected" is the
+	// lowest offset that a batch at that position may have.
 	expectedAt, expected int64
 }
 
@@ -143,7 +145,8 @@ func (s *holeSearch) intactFrom(t *task.T, pos, bytes int64) (offset int64, ok b
 	return offset, v.Next == s.End || s.End > s.Point
 }
 
-// firstOffset returns the first offset of the batch that begins with head. For a damaged one, it is the offset in head.
+// firstOffset returns the first offset of the batch at pos, whose first bytes are in the argument "head". If
+// the batch cannot be decoded, it returns the offset field of those bytes.
 func firstOffset(t *task.T, sc *segment.Scanner, pos int64, head []byte) int64 {
 	stated := segment.BaseOffsetOf(head)
 	if first, err := sc.FirstOffsetAt(t, pos); err == nil {

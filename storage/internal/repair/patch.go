@@ -11,10 +11,12 @@ import (
 	"seedlog/storage/record"
 )
 
-// Peer reads from another replica. The result is empty if that fails, and valid until the next call of any peer.
+// Peer fetches batches from another replica, starting at offset. The result is empty if the fetch fails. It is
+// valid only until the next call of any Peer.
 type Peer func(t *task.T, offset int64) PeerData
 
-// PeerData is verified batches, the aborted transactions among them, and the leader's log start offset.
+// PeerData is the result of a fetch from a Peer: verified batches, the aborted transactions among them, and
+// the leader's log start offset.
 type PeerData struct {
 	Batches  []byte
 	Aborted  []AbortedTxn
@@ -23,7 +25,8 @@ type PeerData struct {
 	sameHistory bool
 }
 
-// AbortedTxn is a producer's transaction from an offset on, up to its abort marker.
+// AbortedTxn identifies an aborted transaction: the producer's records from FirstOffset up to its next abort
+// marker.
 type AbortedTxn struct{ ProducerID, FirstOffset int64 }
 
 // patch generates the batches that replace a hole (a damaged part of a segment). It streams them from the
@@ -42,7 +45,8 @@ type patch struct {
 	compacted bool
 	// markers is the segment's transaction index. Consumers need a marker for each entry.
 	markers []index.Txn
-	// anchor is an offset that no gap may span: the recovery point of an unloaded log.
+	// anchor is the recovery point if the log is unloaded. The patch must not leave an offset gap across it,
+	// because recovery would take such a gap for damage.
 	anchor int64
 	// adopted is set if the patch also replaces intact batches; see RepairExpired. ownMarkers are the transaction
 	// markers among those batches, in order. They are kept, because a producer snapshot may list their
@@ -50,7 +54,7 @@ type patch struct {
 	adopted    bool
 	ownMarkers [][]byte
 
-	// Set by copy.
+	// The method patch.copy sets the fields below.
 	lastEpoch int32 // the highest leader epoch emitted
 	next      int64 // the offset after the last emitted batch
 	bytes     int64
@@ -157,8 +161,8 @@ func (p *patch) accepts(b *segment.Batch, sameHistory bool) bool {
 	return sameHistory && follows && (b.NextOffset() <= p.To || p.Open)
 }
 
-// skipTo advances to offset end without data batches. It emits only the required transaction markers, and
-// empty batches at p.anchor and at the end of the hole.
+// skipTo advances p.next to the given offset without emitting data batches. It emits only the required
+// transaction markers, and empty batches at p.anchor and at the end of the hole.
 func (p *patch) skipTo(end int64, emit func([]byte) error) error {
 	if p.next >= end {
 		return nil

@@ -86,7 +86,8 @@ func (r Repairer) repairSegment(t *task.T, s *segment.Segment, peers []Peer) err
 	return nil
 }
 
-// overwrite repairs a hole in place. It changes damaged bytes only, so a crash can lose nothing.
+// overwrite repairs a hole in place. It changes only bytes that are already damaged, so a crash during the
+// write cannot lose intact data.
 func (r Repairer) overwrite(t *task.T, s *segment.Segment, cuts int64, p *patch) error {
 	online := !r.log.Snapshot().Unloaded
 	if online {
@@ -136,7 +137,7 @@ func (r Repairer) overwrite(t *task.T, s *segment.Segment, cuts int64, p *patch)
 	})
 }
 
-// replaceSegment swaps a segment for a copy with the patches in place of its holes, and new indexes.
+// replaceSegment replaces s with a copy that has the patches in place of the holes, and that has new indexes.
 func (r Repairer) replaceSegment(t *task.T, s *segment.Segment, patches []*patch) error {
 	if segs := r.folder.Segments(); segs[len(segs)-1] == s {
 		if err := r.log.Roll(t); err != nil {
@@ -182,8 +183,8 @@ func stillFit(patches []*patch, x *segment.Extent) bool {
 	return !slices.ContainsFunc(x.Holes, uncovered) && !slices.ContainsFunc(patches, outdated)
 }
 
-// patched emits the batches of the extent with the patches in place of its holes. aborted is the
-// segment's transaction index.
+// patched emits the batches of the extent with the patches in place of its holes. The argument "aborted" holds
+// the entries of the segment's transaction index.
 func patched(t *task.T, x *segment.Extent, patches []*patch, aborted []index.Txn, emit func(one []byte) error) error {
 	v, pos := x.Verifier(x.Segment.Base), int64(0)
 	copyTo := func(limit int64) error {

@@ -27,7 +27,7 @@ type InPlace interface {
 	ForgetPositions()
 	// StoreRecoveryPoint checkpoints the log's synced end.
 	StoreRecoveryPoint(t *task.T) error
-	// Uncompact interrupts the log's retention and compaction, and lowers its cleaner offset to from.
+	// Uncompact interrupts the log's retention and compaction, and lowers its cleaner offset to the given offset.
 	Uncompact(t *task.T, from int64) error
 	// Fail takes the log offline, and returns the error to report to callers.
 	Fail(t *task.T, err error) error
@@ -51,7 +51,7 @@ func New(log logview.Log, host InPlace, f *folder.Folder) Repairer {
 	return Repairer{log, host, f}
 }
 
-// flush makes everything durable that was appended before.
+// flush syncs all batches that have been appended so far.
 func (r Repairer) flush(t *task.T) error { return r.log.Sync(t, r.log.Snapshot().Next) }
 
 // stableExtent returns a segment's extent and the log's Snapshot.Cuts, read while no truncation is in

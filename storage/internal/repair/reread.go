@@ -8,11 +8,11 @@ import (
 	"seedlog/disk"
 )
 
-// rereads is how often a range must fail again before it counts as unreadable.
+// rereads is how many retries of a failed read must also fail before its bytes are considered unreadable.
 const rereads = 5
 
-// Rereader is a disk that records its failed reads for Confirm, so that a salvage drops no records because of
-// a transient error. Only one task may use it.
+// Rereader is a disk.Disk that records its failed reads, so that Confirm can retry them. This keeps Salvage
+// from dropping records after a read error that was only transient. Only one task may use it.
 type Rereader struct {
 	disk.Disk
 	failed  []failedRead
@@ -37,7 +37,8 @@ func (d *Rereader) Open(t *task.T, path string, mode disk.Mode) (disk.File, erro
 	return &rereadFile{f, d, path}, nil
 }
 
-// Confirm repeats the reads that have failed since the last call. It returns an error if one succeeds.
+// Confirm repeats the reads that have failed since the last call. It returns an error if one of them now
+// succeeds, which shows that the failure was transient, or if an Open has failed with an I/O error.
 func (d *Rereader) Confirm(t *task.T) error {
 	if d.openErr != nil {
 		return d.openErr

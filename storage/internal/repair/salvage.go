@@ -21,7 +21,7 @@ type Salvaged struct {
 }
 
 // Salvage copies s to a backup file, and then removes the damaged batches that a survey has found in s. The
-// log must be unloaded, and must use reader as its disk.
+// log must be unloaded (offline after a failed recovery), and must use the given Rereader as its disk.
 func (r Repairer) Salvage(t *task.T, s *segment.Segment, recoveryPoint int64, dryRun bool, reader *Rereader) (done []Salvaged, err error) {
 	x, err := r.folder.Extent(s)
 	if err != nil || len(x.Holes) == 0 {
@@ -77,7 +77,8 @@ func restamp(t *task.T, x *segment.Extent, h segment.Hole) (batches []byte, err 
 		if batches = restampFrom(t, x, &sc, h, h.From); batches != nil {
 			return nil
 		}
-		// A batch after a compaction gap is part of the hole if the next one cannot confirm its offset.
+		// The hole may begin with an intact batch that follows a compaction gap: the survey includes such a batch if
+		// the next batch is too damaged to confirm its offset. So try again from that batch's own offset.
 		if first, _, err := readUnstamped(t, &sc, h.Pos, h.End); err == nil && h.From < first.BaseOffset && first.BaseOffset < h.To && first.End() < h.End && !h.Open {
 			batches = restampFrom(t, x, &sc, h, first.BaseOffset)
 		}
@@ -86,8 +87,8 @@ func restamp(t *task.T, x *segment.Extent, h segment.Hole) (batches []byte, err 
 	return batches, err
 }
 
-// restampFrom gives a hole's batches consecutive offsets starting at next. It returns nil unless they end
-// where the hole ends.
+// restampFrom returns a hole's batches renumbered consecutively from the given offset. It returns nil unless
+// the new offsets end where the hole ends.
 func restampFrom(t *task.T, x *segment.Extent, sc *segment.Scanner, h segment.Hole, next int64) (batches []byte) {
 	for pos := h.Pos; pos < h.End; {
 		b, one, err := readUnstamped(t, sc, pos, h.End)

@@ -77,13 +77,15 @@ func (r Repairer) surveySegment(t *task.T, s *segment.Segment) error {
 		return nil
 	})
 	if err == nil && len(holes) > 0 {
-		// After a crash, damage above the recovery point would be cut with all that follows it.
+		// Move the recovery point past the damage. Otherwise recovery after a crash would truncate the log there, and
+		// lose the intact batches that follow.
 		return errors.Join(r.flush(t), r.host.StoreRecoveryPoint(t))
 	}
 	if err != nil || len(x.Holes) > 0 {
 		return err
 	}
-	// The batches are intact. If the read still fails, its index entry is wrong.
+	// The batches are intact. Repeat the read that made the segment suspect: if it still fails, the offset index
+	// is wrong.
 	first := func(*segment.Scanner, *segment.Batch) (bool, error) { return false, nil }
 	if err := errors.Join(x.Walk(t, failedAt, new([]byte), first), x.Walk(t, failedAt+1, new([]byte), first)); !segment.IsDamage(err) || errors.Is(err, disk.ErrIO) {
 		return nil

@@ -110,11 +110,11 @@ func (s *survivorSearch) offsetAt(t *task.T, pos int64) (int64, bool) {
 	return segment.BaseOffsetOf(head), true
 }
 
-// intactRun reads consecutive batches with right CRCs. It returns those that fit the hole, and the
-// position after the last one.
+// intactRun reads consecutive batches from pos for as long as their CRCs are valid. It returns those that fit
+// the hole, and the position at which it stopped reading.
 func (s *survivorSearch) intactRun(t *task.T, pos, end int64) (run []survivor, after int64) {
-	// stated and counted are two estimates of the offset after the previous batch. stated comes from that batch's
-	// header, and counted from adding up the batches of the run.
+	// These are two estimates of the offset after the previous batch: "stated" comes from that batch's header, and
+	// "counted" from adding up the batches of the run.
 	stated, counted := int64(-1), int64(-1)
 	if pos == s.hole.Pos {
 		stated, counted = s.hole.From, s.hole.From
@@ -172,8 +172,9 @@ func (s *survivorSearch) isValue(t *task.T, pos, n int64) bool {
 	return err == nil && bytes.Equal(before, length)
 }
 
-// ascending returns the subsequence of found that has ascending offsets and the largest total weight. The
-// batches left out have a damaged offset, or come from a write that the disk put in the wrong place.
+// ascending returns the subsequence of the given batches that has ascending offsets and the largest total
+// weight. The batches left out have a damaged offset, or come from a write that the disk put in the wrong
+// place.
 func ascending(found []survivor) (chosen []survivor) {
 	type chain struct{ last, weight int }
 	var best []chain // ascending by end offset and by weight

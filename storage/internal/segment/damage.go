@@ -21,11 +21,12 @@ type Range struct{ From, To int64 }
 type Hole struct {
 	Range
 	Pos, End int64
-	Epoch    int32 // of the batch before it, or 0
+	Epoch    int32 // the leader epoch of the batch before the hole, or 0
 	// Open means that the hole's true size is unknown, because it extends to the recovery point of a log that
 	// could not be loaded.
 	Open bool
-	// Missing means that the segment has no bytes, and perhaps no file. End is then its former size, or 0.
+	// Missing means that the segment's .log is empty or absent. End is then the size that the file once had, or 0
+	// if that is unknown.
 	Missing bool
 	Dense   bool // the log is known never to have been compacted
 	Cause   error
@@ -83,7 +84,7 @@ func (s *Segment) Surveyed(holes []Hole) (failedAt int64) {
 	return failedAt
 }
 
-// SetHoles sets the known holes. The segment must not be shared yet.
+// SetHoles sets the known holes. It takes no lock, so no other task may have access to the segment yet.
 func (s *Segment) SetHoles(holes []Hole) { s.holes = holes }
 
 // Filled forgets the hole at the given position after its repair. The segment stays suspected until another
@@ -102,7 +103,8 @@ func (s *Segment) ForgetHoles() {
 	s.integrity = integrity{suspected: true}
 }
 
-// HoleOf returns the known hole that holds the offset, and its segment or nil.
+// HoleOf returns the known hole that contains offset, together with its segment. The segment is nil if there
+// is no such hole.
 func HoleOf(segs []*Segment, offset int64) (*Segment, Hole) {
 	for _, s := range segs {
 		for _, h := range s.Holes() {

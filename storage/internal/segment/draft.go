@@ -22,8 +22,8 @@ type Draft struct {
 	buf      []byte          // the end of the segment, not yet written
 }
 
-// NewDraft returns a draft that will replace the old segments in dir. admit is called before n more bytes are
-// written, and may reject them.
+// NewDraft returns a draft that will replace the old segments in dir. Before each write to the .log, the draft
+// calls admit(t, bytes written so far, bytes to write). If that returns an error, the write fails.
 func NewDraft(rt task.Runtime, dir string, old []*Segment, indexBytes, intervalBytes int32, admit func(t *task.T, held, n int64) error) *Draft {
 	s := New(rt, old[0].files, dir, old[0].Base, indexBytes)
 	s.BeginIndexing()

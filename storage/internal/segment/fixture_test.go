@@ -16,7 +16,8 @@ import (
 	"seedlog/storage/internal/segment"
 )
 
-// The settings with which testdata/interop/java/Golden.java made Kafka write codecs-0, txn-0 and unclean-0.
+// The index settings with which Kafka wrote the partition folders "codecs-0", "txn-0" and "unclean-0" in
+// testdata/kafka-written. They come from testdata/interop/java/Golden.java.
 const indexBytes, intervalBytes = 1024, 256
 
 const kafkaWritten = "../../../testdata/kafka-written/"
@@ -52,7 +53,8 @@ func (f fixture) write(suffix string, b []byte) {
 	}
 }
 
-// kafkaFile returns Kafka's file with the segment's base offset.
+// kafkaFile reads a file that Kafka wrote for the given partition: the one with f.seg's base offset and the
+// given suffix.
 func (f fixture) kafkaFile(partition, suffix string) []byte {
 	return must(os.ReadFile(layout.SegmentName(kafkaWritten+partition, f.seg.Base, suffix)))
 }

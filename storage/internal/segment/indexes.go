@@ -114,8 +114,8 @@ func (s *Segment) Rebuild(t *task.T, intervalBytes int32) (*Segment, error) {
 }
 
 // CompleteIndexes loads the offset and time indexes of a sealed segment, and compares them with the rebuilt
-// ones in shadow (see Shadow). If they are incomplete, it replaces them with the rebuilt ones and returns
-// true. It calls the function before just ahead of writing the files.
+// ones in shadow (see Shadow). If the loaded indexes are incomplete, it calls before(), overwrites their files
+// with the rebuilt indexes, and returns true.
 func (s *Segment) CompleteIndexes(t *task.T, shadow *Segment, before func() error) (replaced bool, err error) {
 	shadow.noteTime(true)
 	offsets, times, err := s.readTables(t)
@@ -148,21 +148,22 @@ func (s *Segment) saveTables(t *task.T) error {
 	return s.times.save(t, s.files, &s.mu)
 }
 
-// EmptyIndexes truncates the offset and time index, if it can, after their sync has failed. The next startup would
-// otherwise find them complete in the page cache, and not write them again.
+// EmptyIndexes truncates the offset and time index files to zero bytes, ignoring errors. Call it after their
+// sync has failed. The next startup would otherwise find them complete in the page cache, and not write them
+// again.
 func (s *Segment) EmptyIndexes(t *task.T) {
 	for _, x := range []*indexFile{&s.offsets, &s.times} {
 		_ = x.createAndChange(t, s.files, func(f disk.File) error { return f.Truncate(t, 0) })
 	}
 }
 
-// BeginIndexing ignores the index files. The caller must then call Note for every batch. The segment must not be shared
-// yet.
+// BeginIndexing starts to build the indexes from scratch, ignoring their files. The caller must then call Note
+// for every batch. The segment must not be shared yet.
 func (s *Segment) BeginIndexing() {
 	s.offsets.loaded, s.times.loaded, s.maxKnown, s.sinceIndex = true, true, true, 0
 }
 
-// FinishIndexing writes the offset and the time index of the batches that were noted.
+// FinishIndexing writes the offset and time indexes that the calls to Note have built.
 func (s *Segment) FinishIndexing(t *task.T) error {
 	s.mu.Lock()
 	s.noteTime(true) // the final entry, which a clean shutdown and Kafka's recovery also add
@@ -208,8 +209,8 @@ func (s *Segment) Resume(t *task.T) error {
 	})
 }
 
-// IndexEntries returns the offset and the time index as lookups see them, from memory and from the files. It is for
-// checks. The caller holds the log's Gate.
+// IndexEntries returns the offset and the time index as lookups see them, from memory and from the files. It
+// exists for consistency checks. The caller holds the log's Gate.
 func (s *Segment) IndexEntries(t *task.T) (offsets, times []byte, err error) {
 	if offsets, err = s.offsets.entries(t, s.files); err == nil {
 		times, err = s.times.entries(t, s.files)

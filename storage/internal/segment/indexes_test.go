@@ -21,7 +21,8 @@ func eachKafkaSegment(t *testing.T, test func(f fixture, partition string)) {
 	}
 }
 
-// kafkaAborts is the transaction index of segment 5 of txn-0, as kafka-dump-log prints it.
+// kafkaAborts is the transaction index of the segment with base offset 5 in testdata/kafka-written/txn-0, as
+// kafka-dump-log prints it.
 var kafkaAborts = []index.Txn{
 	{ProducerID: 6, FirstOffset: 6, LastOffset: 11, LastStableOffset: 12},
 	{ProducerID: 6, FirstOffset: 18, LastOffset: 23, LastStableOffset: 24},

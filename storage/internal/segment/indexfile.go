@@ -19,7 +19,7 @@ type indexFile struct {
 	entry   int   // bytes of an entry
 	active  bool  // the file is preallocated, and may lack the latest entries
 	loaded  bool  // the table covers all entries in the file
-	maxSize int64 // of the file while active: a whole number of entries
+	maxSize int64 // the file's preallocated size while active; a multiple of the entry size
 }
 
 func (x *indexFile) init(h *files.Handle, entry int, maxBytes int32) {
@@ -54,8 +54,8 @@ func (x *indexFile) activate(t *task.T, c *files.Cache) error {
 	})
 }
 
-// createAndChange calls change with the file, creating it if necessary. Later opens do not create it, so a
-// late reader cannot recreate a deleted index.
+// createAndChange opens the index file, creating it if necessary, and passes it to the callback. Later opens
+// do not create the file, so a late reader cannot recreate a deleted index.
 func (x *indexFile) createAndChange(t *task.T, c *files.Cache, change func(f disk.File) error) error {
 	if err := c.SetMode(t, x.h, disk.Create); err != nil {
 		return err
@@ -67,8 +67,9 @@ func (x *indexFile) createAndChange(t *task.T, c *files.Cache, change func(f dis
 	return err
 }
 
-// write writes the unwritten entries, or only full pages of them unless all is set. It borrows a descriptor
-// from the cache, because thousands of logs each write an index page only occasionally.
+// write writes pending entries to the file: every one if the argument "all" is true, and otherwise only full
+// pages. It borrows a descriptor from the cache instead of keeping one open, because thousands of logs each
+// write an index page only occasionally.
 func (x *indexFile) write(t *task.T, c *files.Cache, mu *task.Mutex, all bool) error {
 	b, off := x.Unwritten(all)
 	if len(b) == 0 {
@@ -169,7 +170,8 @@ func fillTable(t *task.T, f disk.File, x *index.Table, entry int, size int64, ch
 	return nil
 }
 
-// entries returns all pages.
+// entries returns the encoded entries of the whole index. It reads the pages that are not in memory from the
+// file.
 func (x *indexFile) entries(t *task.T, c *files.Cache) (all []byte, err error) {
 	for p := 0; p*x.PerPage() < x.Len() && err == nil; p++ {
 		page, ok := x.Page(p)

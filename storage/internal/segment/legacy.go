@@ -16,7 +16,8 @@ import (
 // widenMaxBytes bounds the uncompressed size of a message that Widen reads.
 const widenMaxBytes = 64 << 20
 
-// CutStored is CutBatch for any magic. Only producers are limited to magic 2.
+// CutStored is like CutBatch, but also accepts messages of magic 0 and 1. Stored and replicated data may have
+// those formats, although producers must send magic 2.
 func CutStored(rest []byte) (Batch, []byte, error) {
 	if len(rest) <= legacyCheckedAt || rest[legacyCheckedAt] >= record.MagicV2 {
 		return CutBatch(rest)
@@ -44,8 +45,8 @@ func (b *Batch) CheckCRC(whole []byte) error {
 }
 
 // Widen sets the base offset, last offset delta and count of b, a compressed message of magic 0 or 1, from the
-// records inside it. whole holds the bytes of b. Widen returns ErrBadBatch if the records contradict the
-// header. It leaves b unchanged if b is any other kind of batch, or cannot be decompressed.
+// records inside it. The argument holds all bytes of b. Widen returns ErrBadBatch if the records contradict
+// the header. It leaves b unchanged if b is any other kind of batch, or cannot be decompressed.
 func (b *Batch) Widen(whole []byte) error {
 	if b.Magic >= record.MagicV2 {
 		return nil
@@ -63,7 +64,8 @@ func (b *Batch) Widen(whole []byte) error {
 	return nil
 }
 
-// innerRecords returns the records in a compressed message with the offsets that they are stored with, or nil.
+// innerRecords returns the records in a compressed message, or nil if the message is uncompressed or invalid.
+// Their offsets are as stored, without adjustment for the outer message's offset.
 func innerRecords(whole []byte) []record.Record {
 	m, err := record.ParseMessage(whole)
 	if err != nil || m.Codec == record.None {
@@ -107,7 +109,8 @@ func (v *verifier) verifyLegacy(t *task.T, sc *Scanner, b Batch) error {
 	if err := sc.Widen(t, &b); err != nil {
 		return err
 	}
-	// If a replica began copying at an offset inside a compressed message, it stored the whole message.
+	// The first message may begin below the segment's base offset: a replica that began fetching at an offset
+	// inside a compressed message stored the whole message.
 	if b.BaseOffset < v.Next && b.Pos > 0 {
 		return fmt.Errorf("%w at position %d: offset %d where %d is next", ErrBadBatch, b.Pos, b.BaseOffset, v.Next)
 	}

@@ -38,8 +38,9 @@ func (s *Segment) Floor(t *task.T, offset int64, buf *[]byte) (int64, error) {
 	return int64(index.OffsetAt(page, i).Position), nil
 }
 
-// Above returns an upper bound for the offsets stored before position: the last offset of the first indexed
-// batch at or after it. If there is no such batch, it returns the argument none.
+// Above returns an upper bound for the offsets stored before the given byte position: the last offset of the
+// first indexed batch at or after that position. If there is no such batch, it returns the value passed as
+// "none".
 func (s *Segment) Above(t *task.T, position int64, none int64, buf *[]byte) (int64, error) {
 	s.mu.Lock()
 	p := s.offsets.FloorPage(func(key int64) bool { return key&(1<<32-1) < position })
@@ -70,7 +71,8 @@ func (s *Segment) Above(t *task.T, position int64, none int64, buf *[]byte) (int
 	return none, nil
 }
 
-// FloorTime is the offset of the last time entry at or before ts, or the base.
+// FloorTime returns the offset in the last time index entry with a timestamp <= ts, or s.Base if there is no
+// such entry.
 func (s *Segment) FloorTime(t *task.T, ts int64) (int64, error) {
 	s.mu.Lock()
 	p := s.times.FloorPage(func(key int64) bool { return key <= ts })

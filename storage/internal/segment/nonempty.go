@@ -19,7 +19,7 @@ func (k *NonEmptySpans) Covers(from, to int64) bool {
 	return k.appended.covers(s) || k.scanned[0].covers(s) || k.scanned[1].covers(s) || k.scanned[2].covers(s)
 }
 
-// NoteAppend records a new batch. After a truncation, it may reuse the position of a removed batch.
+// NoteAppend records that b was appended. After a truncation, b may be at the position of a removed batch.
 func (k *NonEmptySpans) NoteAppend(b *Batch) {
 	switch {
 	case b.IsEmpty():

@@ -9,7 +9,8 @@ import (
 )
 
 const (
-	// ReadAheadBytes bounds how far a cold read, or the kernel for it, reads ahead.
+	// ReadAheadBytes bounds the read-ahead, by Seedlog or by the kernel, for a read that misses the page cache (a
+	// cold read).
 	ReadAheadBytes = 8 << 20
 	// coldFor is how long a part of a segment counts as cold after a cache miss.
 	coldFor = 10 * time.Second
@@ -27,7 +28,7 @@ const (
 // readHistory tracks a segment's recent cold reads and a sample of the offsets read. The segment's mu guards
 // it.
 type readHistory struct {
-	coldBelow int64 // a position
+	coldBelow int64 // reads below this byte position count as cold until coldUntil
 	coldUntil clock.Instant
 	samples   [3]struct {
 		offset int64
@@ -86,8 +87,8 @@ func (s *Segment) Distrusts(offset int64, now clock.Instant) bool {
 	return repeated || s.suspected || len(s.holes) > 0
 }
 
-// NearTail reports whether position pos of s is within ReadAheadBytes of the end of the log segs, so that
-// caught-up readers may soon need it.
+// NearTail reports whether position pos of s is within ReadAheadBytes of the log end, so that caught-up
+// readers may soon need the data there. segs lists the log's segments.
 func NearTail(segs []*Segment, s *Segment, pos int64) bool {
 	behind := s.Size() - pos
 	for i := len(segs) - 1; segs[i] != s && behind <= ReadAheadBytes; i-- {
@@ -103,7 +104,8 @@ func (s *Segment) Advise(t *task.T, a disk.Advice, pos, n int64) {
 	}
 }
 
-// DropBehind drops the pages before pos, for a reader that advances by n bytes.
+// DropBehind evicts from the page cache the part of the .log that a reader has just passed. The reader is at
+// pos, and reads about n bytes at a time.
 func (s *Segment) DropBehind(t *task.T, pos, n int64) {
 	from := max(pos-2*n-folioBytes, 0) / folioBytes * folioBytes
 	s.Advise(t, disk.DontNeed, from, pos/folioBytes*folioBytes-from)

@@ -121,7 +121,7 @@ const (
 	checkedAt         = 21 // first byte that the CRC covers in magic 2
 )
 
-// Check compares the CRC of b, reading all of it, in pieces if it is large.
+// Check verifies the CRC of b. It reads a large batch in pieces.
 func (s *Scanner) Check(t *task.T, b *Batch) error {
 	at, sum := int64(checkedAt), b.CRC
 	table := castagnoli
@@ -190,7 +190,8 @@ func (s *Scanner) Verified(t *task.T, b *Batch) ([]byte, error) {
 // for it: its length field may be damaged.
 const verifyFirstBytes = 8 << 20
 
-// CutBatch splits the first batch off.
+// CutBatch parses the first batch in its argument, which must have magic 2. It returns the batch's header and
+// the batch's bytes.
 func CutBatch(rest []byte) (Batch, []byte, error) {
 	h, err := record.ParseHeader(rest)
 	if err != nil {

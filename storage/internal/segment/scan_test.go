@@ -32,7 +32,7 @@ func TestScannerAgreesWithKafkaDumpLog(t *testing.T) {
 	})
 }
 
-// Each of Kafka's vectors holds the offsets 100 to 102.
+// Each test vector was encoded by Kafka, and holds records at the offsets 100 to 102.
 func TestEveryMagicAndCodecOfKafkaIsScanned(t *testing.T) {
 	var vectors []struct {
 		Magic int8

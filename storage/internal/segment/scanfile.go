@@ -60,7 +60,8 @@ type Tail struct {
 	WholeBatch  bool // the tail starts with a batch that is complete but corrupt
 }
 
-// FindTail finds the last intact batch. After a bad one it tries every position.
+// FindTail returns where the segment's last intact batch ends. After a bad batch, it searches for the next
+// intact one byte by byte.
 func (s *Segment) FindTail(t *task.T) (tail Tail, err error) {
 	tail.Offset = s.Base
 	err = s.files.With(t, &s.log, func(f disk.File) error {

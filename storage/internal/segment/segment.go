@@ -19,7 +19,7 @@ type Segment struct {
 	files *files.Cache
 
 	log  files.Handle
-	size task.Int64    // of the whole batches that readers may see
+	size task.Int64    // total bytes of the complete batches that readers may see
 	file *files.Active // nil unless active; guarded by the log's Gate
 
 	mu          task.Mutex // guards the fields below
@@ -29,7 +29,7 @@ type Segment struct {
 	times       indexFile
 	txns        txnFile
 	maxTs       int64 // largest timestamp, -1 if there is none; known once loaded
-	maxTsOffset int64 // last offset of the first batch that has it
+	maxTsOffset int64 // last offset of the first batch that has the timestamp maxTs
 	maxKnown    bool
 	firstTs     int64   // see FirstTimestamp; 0 until it is read
 	summary     Summary // the one that is stored, if any
@@ -80,7 +80,7 @@ func (s *Segment) AppendedBy(b *Batch, nowMs int64) int64 {
 	return min(max(s.foundMs, b.MaxTimestamp), nowMs)
 }
 
-// Size is the bytes of the whole batches that readers may see.
+// Size returns the total size in bytes of the complete batches that readers may see.
 func (s *Segment) Size() int64 { return s.size.Load() }
 
 // SetSize sets the number of bytes that readers may see. The caller holds the log's Gate.
@@ -132,7 +132,8 @@ func (s *Segment) SyncIndexes(t *task.T) error {
 	return s.files.Sync(t, &s.timesFile)
 }
 
-// Activate opens the segment's files for appending. With create, it creates or empties the .log.
+// Activate opens the segment's files for appending. If create is true, it creates the .log, or empties an
+// existing one.
 func (s *Segment) Activate(t *task.T, create bool) error {
 	s.untouched = false
 	if create {
@@ -187,8 +188,8 @@ func (s *Segment) Note(b *Batch, intervalBytes int32) {
 	s.mu.Unlock()
 }
 
-// noteTime adds a time entry if the largest timestamp grew. A full index takes one more entry when the segment is
-// sealed. The caller holds the log's Gate and s.mu.
+// noteTime adds a time index entry if the largest timestamp has grown since the last entry. The index's last
+// slot is used only if sealing is true. The caller holds the log's Gate and s.mu.
 func (s *Segment) noteTime(sealing bool) {
 	if s.maxTs <= s.lastIndexTs || !sealing && s.times.Len() >= s.times.maxEntries()-1 {
 		return
@@ -207,7 +208,7 @@ func (s *Segment) Full() bool {
 	return s.FullAt(&f)
 }
 
-// FullAt reports whether the indexes would be full at fill f.
+// FullAt reports whether either index would be full with the entry counts in f.
 func (s *Segment) FullAt(f *Fill) bool {
 	return f.offsets >= s.offsets.maxEntries() || f.times >= s.times.maxEntries()-1
 }
@@ -247,8 +248,8 @@ func (s *Segment) Fits(offset int64) bool {
 	return offset >= s.Base && offset-s.Base <= math.MaxInt32
 }
 
-// WriteIndexes writes the unwritten entries of both indexes, or only full pages of them unless all is set. The caller
-// holds the log's Gate.
+// WriteIndexes writes the pending entries of both indexes: every one if the argument "all" is true, and
+// otherwise only full pages. The caller holds the log's Gate.
 func (s *Segment) WriteIndexes(t *task.T, all bool) error {
 	if err := s.offsets.write(t, s.files, &s.mu, all); err != nil {
 		return err
@@ -276,7 +277,7 @@ func (s *Segment) Unpin(t *task.T) {
 	}
 }
 
-// Handles lists the files that exist under the segment's name.
+// Handles returns the handles of the segment's .log and its three indexes.
 func (s *Segment) Handles() []*files.Handle {
 	return []*files.Handle{&s.log, &s.offsetsFile, &s.timesFile, &s.txns.h}
 }

@@ -43,7 +43,8 @@ func AppendSummary(b []byte, m Summary) []byte {
 	return be.AppendUint32(b, crc32.Checksum(b[at:], castagnoli))
 }
 
-// ParseSummaries returns the last intact record of each base offset.
+// ParseSummaries decodes a summaries file. For each base offset, it returns the last summary that has a valid
+// CRC.
 func ParseSummaries(b []byte) map[int64]Summary {
 	be, out := binary.BigEndian, map[int64]Summary{}
 	for ; len(b) >= SummarySize; b = b[SummarySize:] {
@@ -97,8 +98,8 @@ func (s *Segment) WithdrawSummary() (had bool) {
 	return had
 }
 
-// TrustSummary reports whether index files of these sizes agree with a summary. If so, it has loaded the aborted
-// transactions. The segment must not be shared yet.
+// TrustSummary reports whether index files of the given sizes agree with m. If they do, it also loads the
+// aborted transactions. The segment must not be shared yet.
 func (s *Segment) TrustSummary(t *task.T, m Summary, offsets, times, txns int64) (bool, error) {
 	if m.indexSizes != (indexSizes{offsets, times, txns}) {
 		return false, nil

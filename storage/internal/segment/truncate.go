@@ -6,8 +6,8 @@ import (
 	"seedlog/storage/record"
 )
 
-// Truncate cuts the segment to size, which is a batch's beginning, and makes it the active one. The caller holds the
-// log's Gate.
+// Truncate shortens the segment to size bytes, which must be a batch boundary, and makes it the active
+// segment. The caller holds the log's Gate.
 func (s *Segment) Truncate(t *task.T, size int64, intervalBytes int32) error {
 	if s.file == nil {
 		f, err := s.files.Activate(t, &s.log)

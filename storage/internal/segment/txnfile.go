@@ -39,7 +39,7 @@ func (x *txnFile) add(t *task.T, c *files.Cache, mu *task.Mutex, e index.Txn) er
 func (x *txnFile) reset(t *task.T, c *files.Cache, mu *task.Mutex, n int) error {
 	mu.Lock()
 	had := len(x.list)
-	x.list = slices.Clip(x.list[:min(n, had)]) // readers may still use the removed entries
+	x.list = slices.Clip(x.list[:min(n, had)]) // clipped, so that an append cannot overwrite removed entries that readers still use
 	x.loaded = true
 	mu.Unlock()
 	return c.With(t, &x.h, func(f disk.File) error { return f.Truncate(t, int64(n*index.TxnEntrySize)) })

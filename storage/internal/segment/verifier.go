@@ -25,7 +25,7 @@ type Extent struct {
 	Holes   []Hole
 }
 
-// ExtentOf describes segs[i] without the state of its log.
+// ExtentOf returns the Extent of segs[i], without a recovery point, leader epochs or known holes.
 func ExtentOf(segs []*Segment, i int) Extent {
 	x := Extent{Segment: segs[i], Size: segs[i].Size(), End: math.MaxInt64, Point: math.MaxInt64}
 	if i+1 < len(segs) {
@@ -51,7 +51,7 @@ type verifier struct {
 	unlisted int32
 }
 
-// Verifier returns a verifier for consecutive batches of x, the first of which is expected at offset next.
+// Verifier returns a verifier for consecutive batches of x. It expects the first batch at the given offset.
 func (x *Extent) Verifier(next int64) verifier { return verifier{x, next, epoch.None} }
 
 // Verify checks a batch that sc has just found.
@@ -66,7 +66,8 @@ func (v *verifier) Verify(t *task.T, sc *Scanner, b *Batch) error {
 }
 
 func (v *verifier) checkOffsets(b *Batch) error {
-	// Only compaction leaves gaps, and not across the recovery point of the active segment.
+	// Only compaction leaves offset gaps, and it never touches the active segment. So a gap across the recovery
+	// point in that segment is damage.
 	leaps := v.End == math.MaxInt64 && b.Magic == record.MagicV2 && b.BaseOffset > v.Next && v.Next < v.Point && b.LastOffset() > v.Point
 	if b.BaseOffset < v.Next || leaps {
 		return fmt.Errorf("%w at position %d: offset %d where %d is next", ErrBadBatch, b.Pos, b.BaseOffset, v.Next)

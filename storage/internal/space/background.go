@@ -16,9 +16,9 @@ func (g *Guard) AdmitCopy(t *task.T, n int64) error {
 	return g.admitBackground(t, n, func(r room) bool { return r.ample(n) })
 }
 
-// AdmitTemporary checks whether a job may write n more bytes, in addition to the number held that it has
-// written already. If not, it returns ErrFull. It is for jobs such as compaction, whose output allows other
-// files to be deleted. With n = 0 it checks whether the job may keep what it has written.
+// AdmitTemporary returns ErrFull if a job may not write n more bytes. The argument "held" is the number of
+// bytes that the job has written already. It is for jobs such as compaction, whose output allows other files
+// to be deleted. With n = 0 it checks whether the job may keep what it has written.
 func (g *Guard) AdmitTemporary(t *task.T, held, n int64) error {
 	return g.admitBackground(t, n, func(r room) bool { return r.fitsTemporary(held, n, g.Full()) })
 }

@@ -10,13 +10,13 @@ import (
 	"seedlog/disk"
 )
 
-// The ballast is a set of filler files that keep disk space from other processes. It is released when the disk
-// is full, because even deleting data and restarting need some free space.
+// The ballast is a set of filler files that occupy disk space so that other processes cannot take it. It is
+// released when the disk is full, because even deleting data and restarting need some free space.
 const (
-	// BallastFile holds blocks. The empty files .ballast-00 and so on hold inodes.
+	// BallastFile reserves disk blocks. The empty files .ballast-00, .ballast-01 and so on reserve inodes.
 	BallastFile   = ".ballast"
 	BallastInodes = 32
-	// probeFile exists while the directory finds out whether it can write.
+	// probeFile is a temporary file that is written to test whether the disk has room.
 	probeFile = BallastFile + "-probe"
 	// ReleaseAttempts limits the attempts of a call that frees space.
 	ReleaseAttempts = 4
@@ -39,7 +39,8 @@ func (g *Guard) ballastSize(t *task.T) (int64, error) {
 	return in.Size, err
 }
 
-// changeBallast opens a ballast file, whose own writes are not retried on a full disk.
+// changeBallast opens a ballast file and passes it to the callback. Unlike writes to other files, writes to
+// this one are not retried when the disk is full.
 func (g *Guard) changeBallast(t *task.T, path string, change func(f disk.File) error) error {
 	return g.retryOpen(t, func() error {
 		f, err := g.rawDisk.Open(t, path, disk.Create)
@@ -51,8 +52,8 @@ func (g *Guard) changeBallast(t *task.T, path string, change func(f disk.File) e
 	})
 }
 
-// retryRelease repeats a truncation or removal that fails for lack of space. A copy-on-write file
-// system needs space for those too, and Guard.retry cannot help, since it depends on them.
+// retryRelease repeats a truncation or removal that fails for lack of space, as it can on a copy-on-write file
+// system. Guard.retry cannot be used, because it makes room with these very calls.
 func retryRelease(call func() error) (err error) {
 	for range ReleaseAttempts {
 		if err = call(); !errors.Is(err, disk.ErrNoSpace) {
@@ -88,8 +89,8 @@ func (g *Guard) withProbe(t *task.T, n int64, fn func() error) error {
 	return fn()
 }
 
-// BeginUse creates the inode ballast before the first write to a log. A directory that the node
-// refuses to start on is left without these files.
+// BeginUse creates the empty files that reserve inodes. It is called before the first write to a log and no
+// earlier, so that a node that refuses to start does not leave these files behind.
 func (g *Guard) BeginUse(t *task.T) {
 	if g.inUse.Load() != 0 || g.cfg.BallastBytes <= 0 {
 		return
@@ -120,7 +121,8 @@ func (g *Guard) restoreBallast(t *task.T) error {
 	return errors.Join(err, g.restoreInodeBallast(t))
 }
 
-// restoreInodeBallast creates the empty files in ascending order. They are released from the top.
+// restoreInodeBallast creates the empty ballast files in ascending order of their numbers. releaseInodes
+// removes them in descending order.
 func (g *Guard) restoreInodeBallast(t *task.T) error {
 	if g.inUse.Load() == 0 {
 		return nil
@@ -197,8 +199,9 @@ func (g *Guard) ReleaseBallast(t *task.T) error {
 // ballastStep is the number of logs by which the ballast grows at a time.
 const ballastStep = 32
 
-// growBallast extends the ballast to about LogOverheadBytes for each log, provided that r stays ample (see
-// room.ample) after that and a write of n bytes. It returns the number of bytes added. The caller holds gate.
+// growBallast extends the ballast to about LogOverheadBytes for each log, and returns the number of bytes
+// added. It does so only if r.ample still holds after both the extension and a pending write of n bytes. The
+// caller holds g.gate.
 func (g *Guard) growBallast(t *task.T, r room, n int64) int64 {
 	steps := g.owner.LogCount() / ballastStep
 	if steps == 0 || g.cfg.BallastBytes <= 0 || g.Full() || !r.ample(n) {

@@ -17,7 +17,7 @@ type retryDisk struct {
 
 const (
 	descriptorPauseMax = 100 * time.Millisecond
-	// descriptorStopWait bounds the wait of a task that is asked to stop.
+	// descriptorStopWait limits how long a stopping task waits for a free file descriptor.
 	descriptorStopWait = 30 * time.Second
 	// descriptorWarnInterval is the least time between two DescriptorsExhausted events.
 	descriptorWarnInterval = 10 * time.Second
@@ -132,13 +132,13 @@ func (r retryDisk) Rename(t *task.T, from, to string) error {
 	return r.guard.retry(t, 0, func() error { return r.Disk.Rename(t, from, to) })
 }
 
-// Remove needs space on a copy-on-write file system.
+// Remove is retried too, because removing a file needs space on a copy-on-write file system.
 func (r retryDisk) Remove(t *task.T, path string) error {
 	return r.guard.retry(t, 0, func() error { return r.Disk.Remove(t, path) })
 }
 
-// SyncDir is repeated only if the directory could not be opened. Repeating a failed sync proves
-// nothing.
+// SyncDir is retried only if the directory could not be opened. After a failed sync, a second one may succeed
+// although the changes are lost.
 func (r retryDisk) SyncDir(t *task.T, path string) error {
 	return r.guard.retryOpen(t, func() error { return r.Disk.SyncDir(t, path) })
 }

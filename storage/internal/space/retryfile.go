@@ -35,7 +35,7 @@ func (f *retryFile) WriteAt(t *task.T, p []byte, off int64) (n int, err error) {
 		if f.content = p; off > 0 {
 			f.content = nil
 		} else if p == nil {
-			f.content = []byte{} // an empty file can be synced again, too
+			f.content = []byte{} // non-nil, so that an empty checkpoint is also rewritten after a failed sync
 		}
 	}
 	err = f.guard.retry(t, int64(len(p)), func() error { n, err = f.WriteOnce(t, p, off); return err })

@@ -33,15 +33,15 @@ func (r room) ample(n int64) bool {
 	return r.bytes.spare()-n >= r.bytes.reserve && r.files.spare() >= r.files.reserve
 }
 
-// fitsPriority reports whether half of the reserve is left after n bytes.
+// fitsPriority reports whether at least half of the reserved bytes and inodes stay free after writing n bytes.
 func (r room) fitsPriority(n int64) bool {
 	return r.bytes.free-n >= r.bytes.reserve/2 && r.files.free >= r.files.reserve/2
 }
 
-// fitsTemporary reports whether a background job may write n more bytes, in addition to the number held that
-// it has written already. Normally min(held+n, reserve) bytes must remain for producers, on top of the
-// reserve. But if producers would be refused even without the job's files, the job may use a quarter of the
-// reserve, since compaction may be the only way to make room.
+// fitsTemporary reports whether a background job may write n more bytes. The argument "held" is the number of
+// bytes that it has written already. Normally min(held+n, reserve) bytes must remain for producers, on top of
+// the reserve. But if producers would be refused even without the job's files, the job may use a quarter of
+// the reserve, since compaction may be the only way to make room.
 func (r room) fitsTemporary(held, n int64, full bool) bool {
 	b, filesFloor := r.bytes, r.files.reserve
 	if full {
@@ -56,7 +56,7 @@ func (r room) fitsTemporary(held, n int64, full bool) bool {
 	return b.spare()-n >= min(held+n, b.reserve)
 }
 
-// shortage describes the scarcer resource.
+// shortage returns a disk.ErrNoSpace that says whether bytes or inodes are lacking.
 func (r room) shortage() error {
 	if r.files.spare() < r.files.reserve && r.bytes.spare() >= 0 {
 		return fmt.Errorf("%w: %d inodes are free and %d are reserved", disk.ErrNoSpace, r.files.free, r.files.reserve)
@@ -106,7 +106,7 @@ func (g *Guard) fileSizeLimit() int64 {
 	return math.MaxInt64
 }
 
-// LimitSegment lowers segment.bytes to the limit of a file's size.
+// LimitSegment returns segmentBytes, capped at the maximum file size if there is one.
 func (g *Guard) LimitSegment(segmentBytes int32) int32 {
 	if limit := g.fileMax.Load(); limit > 0 && limit < int64(segmentBytes) {
 		return int32(limit)

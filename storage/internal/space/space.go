@@ -27,11 +27,14 @@ import (
 const (
 	// spaceCheckInterval is how long a measurement of the free space is used.
 	spaceCheckInterval = 500 * time.Millisecond
-	// BlockBytes is what a write may occupy beyond its length.
+	// BlockBytes is the extra disk space that a write may take beyond its length, because space is allocated in
+	// blocks.
 	BlockBytes = 4 << 10
-	// LogOverheadBytes covers the small files of one log, which a creation or a clean shutdown writes.
+	// LogOverheadBytes is the space for the small files that are written for one log when it is created or shut
+	// down cleanly.
 	LogOverheadBytes = 4 * BlockBytes
-	// probeBytes is how much must fit before a directory is written to again.
+	// probeBytes is the size of the test file that must fit before a directory that ran out of space accepts
+	// writes again.
 	probeBytes = 1 << 20
 )
 
@@ -41,7 +44,8 @@ var ErrFull = errors.New("log directory is full")
 // Owner is the log directory that a Guard protects.
 type Owner interface {
 	LogCount() int64
-	// UnlinkDeleted frees deleted data without waiting, and reports whether there was any.
+	// UnlinkDeleted unlinks deleted files without waiting for file.delete.delay.ms, and reports whether there were
+	// any.
 	UnlinkDeleted(t *task.T) bool
 	CloseIdleFiles(t *task.T)
 	// Fail takes the directory offline.
@@ -70,7 +74,7 @@ type Guard struct {
 	expires task.Int64 // the clock.Instant of the next measurement
 	// The budgets that may be used up before the next measurement.
 	_                  task.Padding // every append changes budget, and only reads the other fields
-	budget, background task.Int64   // bytes, by appends and by background work
+	budget, background task.Int64   // in bytes: the first for appends, the second for background work
 	files              task.Int64
 	_                  task.Padding
 
@@ -206,8 +210,8 @@ func (g *Guard) markFull(t *task.T, n int64, cause error) {
 	g.owner.BecameFull(t, cause)
 }
 
-// holdSpace locks g.gate unless t already holds it. t may hold it if it is changing the ballast: that can
-// close idle files to get a descriptor, and a close can report a lack of space.
+// holdSpace locks g.gate unless task t already holds it. That happens when t is changing the ballast: to get a
+// descriptor it may close idle files, and a close that fails for lack of space calls back into the Guard.
 func (g *Guard) holdSpace(t *task.T) (leave func()) {
 	if g.gate.Held(t) {
 		return func() {}
@@ -232,7 +236,7 @@ func (g *Guard) OutOfSpace(t *task.T, n int64, err error) bool {
 	return true
 }
 
-// Recheck measures the free space, so that a full directory can resume.
+// Recheck measures the free space, so that a full directory accepts writes again once there is room.
 func (g *Guard) Recheck(t *task.T) { _, _ = g.measure(t, 0) } // housekeeping retries after an error
 
 // Due returns when housekeeping must next measure the free space.
@@ -243,13 +247,13 @@ func (g *Guard) Due() clock.Instant {
 	return clock.Instant(g.expires.Load())
 }
 
-// AdmitLog returns ErrFull unless a log may be created. Consumer groups cannot read
-// without the internal topics, so those are refused only when there are no inodes for them.
+// AdmitLog returns ErrFull if there is no room for a new log. A log of an internal topic is refused only when
+// inodes are lacking, because consumer groups cannot work without those topics.
 func (g *Guard) AdmitLog(t *task.T, internal, metadata bool) error {
 	g.BeginUse(t)
 	g.chargeFiles(filesPerLog)
 	if logs := g.owner.LogCount(); logs > 0 && logs%ballastStep == 0 {
-		g.expires.Store(0) // the measurement grows the ballast
+		g.expires.Store(0) // force a new measurement, which also grows the ballast
 	}
 	if !internal {
 		return g.Admit(t, LogOverheadBytes, true)
@@ -275,8 +279,8 @@ func (g *Guard) ClaimFolder(t *task.T, path string) error {
 	return nil
 }
 
-// WriteOptional runs a write that the directory can do without, so it takes nothing from the ballast. It
-// reports whether there was no room for it.
+// WriteOptional runs a write that the directory can do without, and therefore releases no ballast for it. If
+// the write fails for lack of space, it returns true and no error.
 func (g *Guard) WriteOptional(t *task.T, write func(disk.Disk) error) (noRoom bool, err error) {
 	if err = g.retryOpen(t, func() error { return write(g.rawDisk) }); !errors.Is(err, disk.ErrNoSpace) {
 		return false, err

@@ -6,7 +6,8 @@ import (
 	"strings"
 )
 
-// Event returns a JSON object of size bytes that compresses about as application events do.
+// Event returns a JSON object of the given size in bytes. It compresses about as well as real application
+// events.
 func Event(r *rand.Rand, size int) []byte {
 	words := strings.Fields("view click order refund search login cart error mobile desktop europe asia basket price stock")
 	b := fmt.Appendf(nil, `{"id":"%016x","user":%d,"time":%d,"amount":%d.%02d,"tags":"`,

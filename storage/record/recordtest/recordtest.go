@@ -19,8 +19,8 @@ import (
 // NowMs is the center of the random timestamps.
 const NowMs int64 = 1_700_000_000_000
 
-// Records returns n random records: keys and values null, empty or not, some with headers.
-// Offsets are 0.
+// Records returns n random records with offset 0. Each key and value may be null, empty or non-empty. Some
+// records have headers.
 func Records(r *rand.Rand, n int) []record.Record {
 	list := make([]record.Record, n)
 	for i := range list {
@@ -59,7 +59,7 @@ func Options(r *rand.Rand) record.Options {
 	return o
 }
 
-// Batch builds records into a batch and returns them with the offsets that they have in it.
+// Batch encodes the records as one batch. It returns the batch, and the records with their offsets filled in.
 func Batch(o record.Options, records []record.Record) ([]byte, []record.Record) {
 	b, err := record.AppendBatch(nil, o, nil, records...)
 	if err != nil {
@@ -82,7 +82,8 @@ func Produced(r *rand.Rand, max int) ([]byte, []record.Record) {
 	return Batch(Options(r), records)
 }
 
-// Log builds a partition's bytes: n batches at consecutive offsets from base, with the epoch.
+// Log returns the contents of a .log file: n random batches in the given leader epoch, at consecutive offsets
+// starting at base.
 func Log(r *rand.Rand, base int64, epoch int32, n int) []byte {
 	var b []byte
 	for range n {
@@ -99,9 +100,9 @@ func AppendMessage(dst []byte, magic int8, rec record.Record) []byte {
 	return appendMessage(dst, magic, rec.Offset, 0, rec.Timestamp, rec.Key, rec.Value)
 }
 
-// AppendWrapper appends a message of magic 0 or 1 that wraps records, compressed with gzip,
-// snappy or lz4: in magic 1 with relative offsets, in magic 0 with absolute ones and, for lz4,
-// the wrong header checksum of the clients of that time. appendTime selects LogAppendTime.
+// AppendWrapper appends a message of magic 0 or 1 that holds the records, compressed with gzip, snappy or lz4.
+// The inner offsets are relative in magic 1 and absolute in magic 0. With magic 0, an lz4 frame gets the wrong
+// header checksum that old clients wrote (KAFKA-3160). appendTime selects LogAppendTime.
 func AppendWrapper(dst []byte, magic int8, codec record.Codec, appendTime bool, timestamp int64, records []record.Record) []byte {
 	var set []byte
 	for i, rec := range records {

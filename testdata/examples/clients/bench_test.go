@@ -51,7 +51,7 @@ func TestTenMinutesOfChaos(t *testing.T) {
 	}, seedlogtest.Chaos(1), seedlogtest.Setting("num.partitions", "3"))
 }
 
-// synctest cannot run in a benchmark, so this runs the test in a process of its own.
+// synctest cannot run in a benchmark, so this runs TestTenMinutesOfChaos in a child process.
 func BenchmarkTenMinutesOfChaos(b *testing.B) {
 	var cpu time.Duration
 	for b.Loop() {

@@ -44,7 +44,8 @@ func TestFranzGo(t *testing.T) {
 	}))
 }
 
-// copyRecords copies "in" to "out" in transactions until ctx ends. After an error it starts again.
+// copyRecords copies the topic "in" to the topic "out" in transactions until ctx ends. After an error it
+// starts again.
 func copyRecords(ctx context.Context, t *testing.T, opts []kgo.Opt) {
 	for ctx.Err() == nil {
 		session, err := kgo.NewGroupTransactSession(opts...)

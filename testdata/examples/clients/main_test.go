@@ -1,6 +1,7 @@
 //go:build synctests
 
-// Package clients_test runs Go's Kafka clients through Dial, in real and in virtual time.
+// Package clients_test runs Go's Kafka clients against an in-memory cluster, through seedlogtest.Cluster.Dial,
+// in real and in virtual time.
 package clients_test
 
 import (
@@ -17,7 +18,8 @@ import (
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
-// client writes the values to the topic "orders", calls between, and then reads them in a group.
+// A client writes the values to the topic "orders", calls between(), and then reads the values back in a
+// consumer group.
 type client func(t *testing.T, cluster *seedlogtest.Cluster, values []string, between func()) (read []string)
 
 // inBothTimes runs a test in virtual and in real time.
@@ -44,7 +46,8 @@ func worksThroughDial(run client) func(*testing.T) {
 	}
 }
 
-// reportsRetry checks the report after a producer without idempotence has lost one response.
+// reportsRetry drops one response to a producer without idempotence, and checks that Cluster.Report lists the
+// duplicate that the retry has stored.
 func reportsRetry(t *testing.T, clientID string, produce func(*testing.T, *seedlogtest.Cluster, ...string)) {
 	cluster := seedlogtest.Start(t, seedlogtest.InMemory())
 	cluster.DropResponses(seedlogtest.Requests{API: "Produce", Count: 1})

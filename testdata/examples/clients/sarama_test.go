@@ -18,7 +18,7 @@ import (
 	"seedlog/cmd/seedlogtest"
 )
 
-// Sarama's metrics start a goroutine that never ends.
+// Disable Sarama's metrics. They start a goroutine that never ends, which synctest does not allow.
 func init() { metrics.UseNilMetrics = true }
 
 type saramaDialer struct{ cluster *seedlogtest.Cluster }

@@ -1,6 +1,7 @@
 //go:build synctests
 
-// Package consumer_test has an application that commits before it processes.
+// Package consumer_test shows how a test finds the bug in an application that commits offsets before it has
+// processed the records.
 package consumer_test
 
 import (

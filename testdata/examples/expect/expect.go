@@ -16,8 +16,8 @@ import (
 	"seedlog/cmd/seedlogtest"
 )
 
-// buggySeeds is the number of seeds on which a buggy application runs. It need fail on only half of them,
-// because a seed does not fix the point at which a fault hits it.
+// buggySeeds is the number of seeds on which a buggy application runs. It is required to fail on only half of
+// them, because a seed does not determine what the application is doing when a fault hits.
 const buggySeeds = 6
 
 // App runs the buggy or the fixed version of an application, and returns an error if its result is wrong.
@@ -73,7 +73,7 @@ func fromEnvironment(t *testing.T, name string, usual int) int {
 	return n
 }
 
-// InCluster runs a test on three nodes in virtual time. synctest fails it if a goroutine outlives it.
+// InCluster runs a test on three nodes in virtual time. The test fails if it leaves a goroutine running.
 func InCluster(t *testing.T, test func(*testing.T, *seedlogtest.Cluster), opts ...seedlogtest.Option) {
 	synctest.Test(t, func(t *testing.T) {
 		test(t, seedlogtest.Start(t, append(opts, seedlogtest.Nodes(3), seedlogtest.InMemory())...))

@@ -1,4 +1,5 @@
-// Command freeport prints the first of six free loopback ports, which a cluster of three nodes needs.
+// Command freeport finds six consecutive free loopback ports, as a cluster of three nodes needs, and prints
+// the first.
 package main
 
 import (

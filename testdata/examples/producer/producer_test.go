@@ -1,6 +1,6 @@
 //go:build synctests
 
-// Package producer_test has an application that retries without idempotence.
+// Package producer_test shows how a test finds the bug in a producer that retries without idempotence.
 package producer_test
 
 import (

@@ -106,7 +106,8 @@ func table(records []keyed) map[string]keyed {
 	return out
 }
 
-// keyedWrite is one batch of a history. Producer 0 has no id, 1 is idempotent, 2 and 3 are transactional.
+// keyedWrite describes one batch for the model to append. Producer 0 has no ID, 1 is idempotent, and 2 and 3
+// are transactional.
 type keyedWrite struct {
 	Producer int64
 	Keys     []int // negative for a tombstone
@@ -115,8 +116,9 @@ type keyedWrite struct {
 	NewEpoch bool
 }
 
-// keyedRound describes one run of the simulated process. CrashAt and RecoveryCrash each give the number of the
-// file operation, counted from 1, before which the process crashes.
+// keyedRound describes one round of writes, compaction and restart. CrashAt (for the compaction) and
+// RecoveryCrash (for the restart) each give the number of the file operation, counted from 1, before which the
+// process crashes.
 type keyedRound struct {
 	Writes                 []keyedWrite
 	CrashAt, RecoveryCrash int
@@ -175,7 +177,7 @@ func (k *keyedModel) finish(t *task.T, l *storage.Log, id int64, commit bool) {
 	}
 }
 
-// compare checks that the log gives consumers and producers the model's state.
+// compare checks that the log's state, as consumers and producers see it, matches the model.
 func (k *keyedModel) compare(t *task.T, l *storage.Log) {
 	check(l.Err())
 	expect("log end", l.SetHighWatermark(1<<62), k.end)
@@ -216,7 +218,7 @@ func (k *keyedModel) boot(crashAt int, power bool, main func(t *task.T, l *stora
 	}
 }
 
-// run plays the rounds, and reports whether a compaction crashed.
+// run executes the rounds, and reports whether the process crashed during a compaction in any of them.
 func (k *keyedModel) run(rounds []keyedRound) (crashed bool) {
 	for _, r := range rounds {
 		finished := false
@@ -242,8 +244,8 @@ func (k *keyedModel) run(rounds []keyedRound) (crashed bool) {
 	return crashed
 }
 
-// converge checks that compaction ends with the live records alone, and that a new follower gets
-// the same state from what is left.
+// converge checks that repeated compaction leaves only the newest value of each undeleted key, and that a new
+// follower that copies the compacted log gets the same state.
 func (k *keyedModel) converge(t *task.T, l *storage.Log) {
 	k.finish(t, l, 2, true)
 	k.finish(t, l, 3, false)

@@ -54,7 +54,7 @@ func (m *spec) verifySegment(base int64, rest []batch) []batch {
 	}
 	expect("bytes after the last batch", len(content)-pos, 0)
 
-	// Zeros are the unused room of an index.
+	// Stop at the first all-zero entry, where an index's preallocated space begins.
 	offsetIndex, _ := m.mc.d.ReadFile(layout.SegmentName(logFolder, base, layout.OffsetsSuffix))
 	for b := offsetIndex; len(b) >= 8 && binary.BigEndian.Uint64(b) != 0; b = b[8:] {
 		expect("I13: indexed position", int(binary.BigEndian.Uint32(b[4:])), positions[base+int64(binary.BigEndian.Uint32(b))])

@@ -101,7 +101,7 @@ func (m *spec) verifyOffsets(l *storage.Log, after string) {
 	}
 }
 
-// load opens the log as a broker opens a partition's.
+// load creates the log at the first boot. At later boots it uses Dir.Load, as a starting broker does.
 func (m *spec) load(t *task.T, env storage.Env) *storage.Log {
 	d := openDir(t, env, logDir)
 	if m.mc.boots == 1 {

@@ -99,8 +99,8 @@ func (m *machine) loseAll() {
 }
 
 // compactAsKafka removes the batches that Seedlog's cleaner keeps but Kafka's does not: empty batches, and
-// markers of transactions without data. It rewrites the sealed segments that end at or before the offset
-// below, and always keeps the last batch of that range.
+// markers of transactions without data. It rewrites the sealed segments that end at or before the given
+// offset, and always keeps the last batch of that range.
 func (m *machine) compactAsKafka(below int64) {
 	segments := m.segmentBytes()
 	names := slices.Sorted(maps.Keys(segments))
@@ -128,7 +128,8 @@ type lossRound struct {
 	Writes               []keyedWrite
 	Compact, Delete      bool
 	Clean, Copied, Kafka bool
-	// RecoveryCrash is the file operation before which the first start after the loss is killed.
+	// RecoveryCrash makes the first startup after the loss of files crash, just before the file operation with
+	// this number.
 	RecoveryCrash int
 }
 

@@ -57,7 +57,8 @@ func (m *machine) boot(main func(t *task.T, env storage.Env)) {
 	rt.Kill()
 }
 
-// crashing returns a disk that counts *left down before each change, and kills the process at zero.
+// crashing wraps d in a disk that decrements *left before each change, and kills the process when *left
+// reaches zero.
 func (m *machine) crashing(d disk.Disk, left *int) disk.Disk {
 	return hookedDisk{d, func(t *task.T) {
 		if *left--; *left == 0 {
@@ -129,7 +130,7 @@ func openDir(t *task.T, env storage.Env, path string) *storage.Dir {
 	return must(storage.OpenDir(t, env, path, storage.DirConfig{RecoveryThreads: 2}))
 }
 
-// hookedDisk is a disk that runs its hook, the field before, ahead of each operation that changes the disk.
+// hookedDisk is a disk that calls a hook ahead of each operation that changes the disk.
 type hookedDisk struct {
 	disk.Disk
 	before func(t *task.T)

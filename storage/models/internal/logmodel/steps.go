@@ -12,7 +12,7 @@ import (
 	"seedlog/storage/record"
 )
 
-// process is the log during one simulated process.
+// process holds the open log and its expected state for the lifetime of one simulated process.
 type process struct {
 	*spec
 	t *task.T
@@ -65,7 +65,8 @@ func (p process) stop() (powerLoss bool) {
 	return powerLoss
 }
 
-// adoptRecovery checks what a power loss has left, and continues from there.
+// adoptRecovery checks the offsets that the log has recovered after a power loss, and shortens the model to
+// match them.
 func (p process) adoptRecovery() {
 	o := p.l.Offsets()
 	ensure(p.synced <= o.LogEnd && o.LogEnd <= p.end && o.HighWatermark <= p.hw, "recovered %+v; %d was synced of %v", o, p.synced, p.spec)
@@ -74,7 +75,8 @@ func (p process) adoptRecovery() {
 	p.forgetIfEmpty()
 }
 
-// forgetIfEmpty drops the deleted batches, and their producers, if the log has started again without them.
+// forgetIfEmpty clears the model's batches and producers if all batches are deleted and the log holds neither
+// data nor producer state.
 func (p process) forgetIfEmpty() {
 	if len(p.live()) == 0 && p.l.Size() == 0 && p.l.ProducerCount() == 0 {
 		p.batches = nil
@@ -130,7 +132,7 @@ func (p process) retry() {
 	ensure(ok, "I17: retry of [%d, %d]: %+v, %v", b.BaseOffset, b.LastOffset(), info, err)
 }
 
-// appendInvalid offers a batch that the log must not take.
+// appendInvalid tries to append an invalid batch, which the log must not store.
 func (p process) appendInvalid() {
 	b := p.newBatch(nil)
 	record.Stamp(b, p.end, p.epoch)
@@ -210,7 +212,8 @@ func (p process) deleteRecords() {
 	expect("log start after the deletion", must(got, err), p.start)
 }
 
-// follow appends what a leader sent: several batches, with gaps and a torn one at the end.
+// follow appends as a follower does. The fetched data has several batches, possibly with offset gaps and with
+// a partial batch at the end.
 func (m *spec) follow(t *task.T, l *storage.Log) {
 	var all []byte
 	at := m.end

@@ -10,7 +10,7 @@ import (
 	"seedlog/storage/record"
 )
 
-// verify compares everything that can be read.
+// verify compares everything that can be read from the log with the model.
 func (m *spec) verify(t *task.T, l *storage.Log) {
 	m.verifyOffsets(l, "verify")
 	var want []byte
@@ -69,7 +69,8 @@ func (m *spec) verifyRead(t *task.T, l *storage.Log) {
 	if bound != storage.ToLastStable {
 		return
 	}
-	// A transaction must be reported from its first record that is left, or from a deleted one before that.
+	// The read must report each aborted transaction that it overlaps. The reported first offset may be that of the
+	// transaction's first remaining record, or of an earlier, deleted one.
 	_, readable := m.stable(m.live())
 	for _, a := range readable {
 		has := slices.ContainsFunc(f.Aborted, func(x storage.AbortedTxn) bool { return x.ProducerID == a.ProducerID && m.begins(x, a) })
@@ -84,9 +85,9 @@ func (m *spec) verifyRead(t *task.T, l *storage.Log) {
 	}
 }
 
-// begins reports whether got has an acceptable first offset for the aborted transaction want. That is
-// want.FirstOffset, or an offset below the log start with no marker of the same producer between it and want's
-// marker.
+// begins reports whether got.FirstOffset is acceptable for the expected aborted transaction. It must either
+// equal want.FirstOffset, or be below the log start with no marker of the same producer in [got.FirstOffset,
+// want.LastOffset).
 func (m *spec) begins(got storage.AbortedTxn, want index.Txn) bool {
 	if got.FirstOffset >= m.start {
 		return got.FirstOffset == want.FirstOffset
@@ -163,7 +164,8 @@ func (m *spec) verifyTime(t *task.T, l *storage.Log) {
 	}
 }
 
-// verifyEpochs asks for the epoch of each batch, and where the epoch before it ended (KIP-101).
+// verifyEpochs checks the leader epoch that the log reports for each batch, and the end offset that it reports
+// for the preceding epoch (KIP-101).
 func (m *spec) verifyEpochs(l *storage.Log) {
 	live := m.live()
 	for i, b := range live {

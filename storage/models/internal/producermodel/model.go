@@ -20,7 +20,7 @@ var (
 	sequences = []int32{0, 0, 0, 1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11, 12, 13, 1<<31 - 2, 1<<31 - 1}
 )
 
-// machine drives a producer state and its specification.
+// machine applies the same operations to a producer.State and to spec, the naive implementation.
 type machine struct {
 	spec
 	t        *model.T
@@ -39,7 +39,8 @@ func run(t *model.T) {
 	}, m.compare)
 }
 
-// restart continues from a snapshot. Everything is committed by then.
+// restart replaces the state with one restored from its own snapshot. It moves the model's high watermark to
+// the log end, because a snapshot treats all markers as replicated.
 func (m *machine) restart() {
 	s, err := producer.Restore(m.end, m.s.FullSnapshot(), m.now)
 	if err != nil {
@@ -67,7 +68,7 @@ func (m *machine) append() {
 	a.LastSeq, a.LastOffset = addSequence(a.FirstSeq, n-1), a.FirstOffset+int64(n)-1
 	m.now++
 	m.s.SetClock(m.now)
-	a.MaxTimestamp = m.t.Rand.Int64N(2 * m.now) // expiry follows the broker's clock
+	a.MaxTimestamp = m.t.Rand.Int64N(2 * m.now) // random, because expiry must depend only on the broker's clock
 	wantDup, wantErr := m.check(&a)
 	dup, isDup, err := m.s.Check(&a)
 	if !errors.Is(err, wantErr) || (err == nil) != (wantErr == nil) {

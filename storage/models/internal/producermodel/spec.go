@@ -6,7 +6,7 @@ import (
 	"seedlog/storage/producer"
 )
 
-// event is one batch or marker in the model's log, with nothing left out.
+// event is one entry of the model's log: either a batch or a transaction marker.
 type event struct {
 	append *producer.Append
 	marker *producer.Marker
@@ -27,7 +27,7 @@ func (m *spec) of(pid int64) (list []event) {
 	return list
 }
 
-// epoch is the current epoch and the batches in it.
+// epoch returns the current epoch of producer pid, and the batches that it has appended in that epoch.
 func (m *spec) epoch(pid int64) (epoch int16, batches []*producer.Append) {
 	epoch = -1
 	for _, e := range m.of(pid) {
@@ -114,7 +114,8 @@ func (m *spec) checkTxn(a *producer.Append) error {
 	return nil
 }
 
-// unstable is the first offset of a transaction that is open or whose marker is not below hw.
+// unstable returns the lowest first offset among the transactions that are open or whose marker is at or above
+// m.hw. It returns -1 if there are none.
 func (m *spec) unstable(pids []int64) int64 {
 	least := int64(-1)
 	note := func(o int64) {

@@ -74,7 +74,8 @@ func (t *target) lastStable() int64 {
 	return o.Offset
 }
 
-// history uses every codec, tombstones, empty and null keys, and committed and aborted transactions.
+// history writes a fixed sequence of keyed records. It includes every codec, tombstones, empty and null keys,
+// and committed and aborted transactions.
 func (t *target) history(deleteRetentionMs int) {
 	t.create(1, "internal.segment.bytes=20000", "segment.ms=600000", fmt.Sprint("delete.retention.ms=", deleteRetentionMs))
 	transactional := t.connect(kgo.TransactionalID(t.topic))
@@ -95,7 +96,7 @@ func (t *target) history(deleteRetentionMs int) {
 		gen.Fatal(p.ProduceSync(t.ctx, records...).FirstErr())
 		if p == transactional {
 			gen.Fatal(p.EndTransaction(t.ctx, rng.IntN(2) == 0))
-			for t.lastStable() <= records[len(records)-1].Offset { // the marker must get the next offset
+			for t.lastStable() <= records[len(records)-1].Offset { // wait for the marker, so that it gets the same offset in every run
 				time.Sleep(5 * time.Millisecond)
 			}
 		}
@@ -133,8 +134,9 @@ func (t *target) fill(records, keys, keyBytes int) {
 // rollKey is the key of the records that roll a log. Their timestamps differ from run to run.
 const rollKey = "roll"
 
-// compact rolls the log and enables compaction. It rolls by appending a record dated minutes ahead, which must
-// be more than segment.ms after the previous record.
+// compact rolls the log and enables compaction. It forces the roll by appending a record whose timestamp is
+// the given number of minutes in the future. That timestamp must be more than segment.ms after the previous
+// record's.
 func (t *target) compact(minutes int) {
 	r := &kgo.Record{Key: []byte(rollKey), Value: []byte{}, Timestamp: time.Now().Add(time.Duration(minutes) * time.Minute)}
 	gen.Fatal(t.client.ProduceSync(t.ctx, r).FirstErr())

@@ -6,9 +6,8 @@ import (
 	"strings"
 )
 
-// An allowance accepts and explains a known difference from Kafka. Its fields cases and difference are
-// patterns that must match a whole string. In them, * matches any text, and A|B matches the word A or the word
-// B.
+// An allowance accepts and explains a known difference from Kafka. Its first two fields are patterns that must
+// match a whole string. In them, * matches any text, and A|B matches the word A or the word B.
 type allowance struct {
 	cases      string // the case's name
 	difference string // a line as it is printed: "PATH: seedlog=VALUE kafka=VALUE"

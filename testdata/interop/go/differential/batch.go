@@ -57,7 +57,7 @@ func compress[W io.WriteCloser](h *header, codec int16, open func(io.Writer) W) 
 func gzipped(h *header) { compress(h, 1, gzip.NewWriter) }
 
 // zstdWindow compresses the records as a streamed frame that declares a window of 2^log bytes. Java's producer
-// uses log 25 at level 20, and 27 at level 22.
+// declares 2^25 at level 20, and 2^27 at level 22.
 func zstdWindow(log byte) func(*header) {
 	return func(h *header) {
 		z, _ := zstd.NewWriter(nil, zstd.WithSingleSegment(false))

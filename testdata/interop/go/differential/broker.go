@@ -18,15 +18,15 @@ type broker struct {
 	admin, login login
 	conns        map[login]*wire.Conn
 	vars         map[string]any // by "$name"
-	changes      int            // number of metadata changes that settle has made
+	changes      int            // number of metadata changes that broker.settle has made
 }
 
 func newBroker(addr string, admin login) *broker {
 	return &broker{addr: addr, admin: admin, conns: map[login]*wire.Conn{}, vars: map[string]any{}}
 }
 
-// do sends a request; see fill for the body. It returns nil if the broker closes the
-// connection, and the SASL response if authentication fails.
+// do sends a request and returns the response. broker.fill describes the syntax of body. The result is nil if
+// the broker closes the connection, and the SASL response if authentication fails.
 func (b *broker) do(key kmsg.Key, version int16, body string) kmsg.Response {
 	req := key.Request()
 	b.fill(req, body)
@@ -51,7 +51,8 @@ func (b *broker) disconnect() {
 	delete(b.conns, b.login)
 }
 
-// remember stores the ids that the broker generates as variables for later requests.
+// remember takes the IDs that the broker has generated from resp, and stores them in b.vars for later
+// requests.
 func (b *broker) remember(resp kmsg.Response) {
 	switch r := resp.(type) {
 	case *kmsg.CreateTopicsResponse:
@@ -89,18 +90,20 @@ func (b *broker) retry(key kmsg.Key, version int16, body string) {
 	b.await(key.Name()+" "+body, func() bool { return succeeded(b.do(key, version, body)) })
 }
 
-// prepare creates the topic that settle uses, and waits for the group coordinator and for producer ids.
+// prepare creates the topic that broker.settle uses, and waits until the broker can coordinate groups and
+// assign producer IDs.
 func (b *broker) prepare() {
 	b.retry(kmsg.CreateTopics, 7, `Topics:[{Topic:~settle NumPartitions:1 ReplicationFactor:1}]`)
 	b.retry(kmsg.FindCoordinator, 3, `CoordinatorKey:g`)
 	b.retry(kmsg.InitProducerID, 4, ``)
 	b.settle()
-	for i := range 50 { // consecutive one-character names hash to all 50 partitions
+	for i := range 50 { // consecutive one-character group IDs cover all 50 partitions of __consumer_offsets
 		b.retry(kmsg.OffsetFetch, 7, fmt.Sprintf(`Group:%c Topics:[]`, 200+i))
 	}
 }
 
-// settle waits until the broker has applied all metadata changes. Kafka responds before that.
+// settle waits until the broker has applied all earlier metadata changes. It is needed because Kafka
+// acknowledges a change before its broker has applied it.
 func (b *broker) settle() {
 	defer func(l login) { b.login = l }(b.login)
 	b.login = b.admin

@@ -3,8 +3,9 @@ package main
 // A suite is a sequence of cases that depends on no other suite.
 type suite struct {
 	Name string
-	// Settings are lines added to the server.properties of both brokers. $address and $controller
-	// stand for the two listener addresses, and $directory for a broker's own. Suites with equal settings share a pair of brokers.
+	// Settings are lines added to the server.properties of both brokers. $address and $controller stand for the
+	// two listener addresses, and $directory for the broker's own directory. Suites with equal settings share a
+	// pair of brokers.
 	Settings string
 	// admin is the login that prepares the brokers. It also sends the suite's requests, unless the suite calls
 	// pair.as.

@@ -22,7 +22,7 @@ const waitMax = 2 * time.Minute
 // A login is a SASL principal. The zero value does not authenticate.
 type login struct {
 	user, password string
-	// controller selects the controller listener, whose port follows the broker's.
+	// controller selects the controller listener, whose port is the broker listener's plus one.
 	controller bool
 	// token means that user and password are those of a delegation token, for SCRAM-SHA-256.
 	token bool

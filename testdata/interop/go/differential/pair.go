@@ -45,26 +45,29 @@ func (p *pair) as(l login) { p.each(func(b *broker) { b.login = l }) }
 // set defines a $variable for the following requests.
 func (p *pair) set(name string, value any) { p.each(func(b *broker) { b.vars[name] = value }) }
 
-// send runs a case of one request; see broker.fill for the body. Fields named in skip are not compared.
+// send sends one request to both brokers and compares the responses, except for the fields listed in the last
+// argument. broker.fill describes the syntax of body.
 func (p *pair) send(name string, key kmsg.Key, version int16, body string, skip ...string) {
 	p.compare(fmt.Sprintf("%s v%d: %s", key.Name(), version, name), func(b *broker) fields {
 		return flatten(b.do(key, version, body), skip...)
 	})
 }
 
-// change is like send, but then waits until both brokers have applied any metadata change.
+// change is like pair.send, but then waits until both brokers have applied any metadata change.
 func (p *pair) change(name string, key kmsg.Key, version int16, body string, skip ...string) {
 	p.send(name, key, version, body, skip...)
 	p.each((*broker).settle)
 }
 
-// create creates the topic ~name, whose id becomes $id-name.
+// create creates the topic "~NAME" on both brokers, where ~ is this run's prefix. Later requests can refer to
+// its topic ID as "$id-NAME".
 func (p *pair) create(name string, partitions int, configs string) {
 	body := fmt.Sprintf(`Topics:[{Topic:~%s NumPartitions:%d ReplicationFactor:1 Configs:[%s]}]`, name, partitions, configs)
 	p.change(name, kmsg.CreateTopics, 7, body, "Configs")
 }
 
-// compare runs a case of any number of requests. run must return the same fields for both brokers.
+// compare runs one test case: it calls the callback once for each broker, and compares the returned fields.
+// The callback may send any number of requests.
 func (p *pair) compare(name string, run func(*broker) fields) {
 	if l := p.kafka.login; l != p.kafka.admin {
 		name += " as " + l.user

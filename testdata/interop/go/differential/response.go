@@ -13,19 +13,22 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// fields are the compared values of a response by path, such as Topics[~t].Partitions[0].ErrorCode.
+// fields maps each compared field of a response to its value. The keys are paths such as
+// Topics[~t].Partitions[0].ErrorCode.
 type fields map[string]string
 
 const uuidLength = 36
 
 var (
-	// ignored fields are prose or identify the broker.
+	// ignored names the fields that are never compared: encoding details, throttle times, free text, and values
+	// that identify the broker.
 	ignored = strings.Fields("Version UnknownTags ThrottleMillis ErrorMessage AcknowledgeErrorMessage Documentation Host Port ClusterID Dir")
 	// presenceOnly fields are compared only for whether they are set.
 	presenceOnly = strings.Fields("SessionID ProducerID LogAppendTime TotalBytes UsableBytes")
-	// labels identify the elements of a list, whose order is not compared.
+	// labels names the fields that identify an element of a list. Elements are matched by the first of these
+	// fields that they have, and by position only if they have none.
 	labels = strings.Fields("Topic Partition Group GroupID Name Key ResourceName TransactionalID User Mechanism")
-	// uuidSuffix ends a generated member id.
+	// uuidSuffix matches the UUID at the end of a generated member ID.
 	uuidSuffix = regexp.MustCompile(`[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}$`)
 )
 

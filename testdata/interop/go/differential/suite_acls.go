@@ -11,7 +11,8 @@ var aclsAllowed = []allowance{
 	{"CreateACLs v3: twice *", "*: seedlog=INVALID_REQUEST kafka=UNKNOWN_SERVER_ERROR", "Both refuse ANY and MATCH in a new ACL. Seedlog says why."},
 }
 
-// acls compares the validation of ACLs, and the decisions and filters under random sets of them.
+// acls compares how the brokers validate ACLs. With random sets of ACLs installed, it also compares their
+// authorization decisions and the results of ACL filters.
 func acls(p *pair) {
 	const valid = `ResourceType:2 ResourceName:~v Principal:'User:v' Host:* Operation:3 PermissionType:3 `
 	for _, x := range []string{

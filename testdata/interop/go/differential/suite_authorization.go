@@ -128,7 +128,7 @@ var brokerCalls = []apiCall{
 	{kmsg.ReadShareGroupStateSummary, 0, `GroupID:~s` + unknownID, ""},
 }
 
-// sharedCalls are served on both kinds of listener.
+// sharedCalls are the requests that both the broker listener and the controller listener serve.
 var sharedCalls = []apiCall{
 	{kmsg.ApiVersions, 0, ``, "ApiKeys"},
 	{kmsg.SASLAuthenticate, 2, ``, ""},
@@ -201,8 +201,8 @@ func (p *pair) setACLs(acls string) {
 	})
 }
 
-// authorization calls every API of both listeners as an allowed, a denied and an unknown principal,
-// and then as one that has a single operation.
+// authorization calls every API of the broker and controller listeners as an allowed, a denied and an unknown
+// principal, and then as a principal that is allowed only one ACL operation at a time.
 func authorization(p *pair) {
 	const allow, deny, all = kmsg.ACLPermissionTypeAllow, kmsg.ACLPermissionTypeDeny, kmsg.ACLOperationAll
 	types := []kmsg.ACLResourceType{kmsg.ACLResourceTypeCluster, kmsg.ACLResourceTypeTopic, kmsg.ACLResourceTypeGroup, kmsg.ACLResourceTypeTransactionalId}
@@ -246,7 +246,8 @@ const (
 	fetchIdle = `GroupID:~idle MemberID:m MaxWaitMillis:100 MaxBytes:1 MaxRecords:1 Topics:[{TopicID:$id-empty Partitions:[{}]}]`
 )
 
-// prepareShareGroups creates ~queue with a member that has partitions, and ~idle and ~reset without members.
+// prepareShareGroups creates three share groups: "~queue", with a member that has been assigned partitions,
+// and "~idle" and "~reset", without members.
 func prepareShareGroups(p *pair) {
 	p.create("empty", 1, "")
 	p.each(func(b *broker) {
@@ -277,8 +278,8 @@ func callEverything(p *pair, name, rights string) {
 	callListener(p, "controller, "+rights, slices.Concat(controllerCalls, sharedCalls))
 }
 
-// callListener sends calls to both brokers and compares the responses. It exits the program if Seedlog's
-// ApiVersions response lists an API that calls does not cover.
+// callListener sends the given requests to both brokers and compares the responses. It exits the program if
+// Seedlog's ApiVersions response lists an API for which no request is given.
 func callListener(p *pair, name string, calls []apiCall) {
 	for _, api := range p.seedlog.do(kmsg.ApiVersions, 0, ``).(*kmsg.ApiVersionsResponse).ApiKeys {
 		if !slices.ContainsFunc(calls, func(c apiCall) bool { return c.key.Int16() == api.ApiKey }) {

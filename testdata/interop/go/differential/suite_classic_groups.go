@@ -57,7 +57,7 @@ func classicGroups(p *pair) {
 	p.send("static, former self", kmsg.Heartbeat, 4, member+static+"MemberID:$former")
 	p.send("by instance", kmsg.LeaveGroup, 5, `Group:~static Members:[{InstanceID:i}]`)
 
-	// Data written by Kafka is usable only if each group maps to the same partition.
+	// Seedlog can take over Kafka's data only if both map each group to the same partition of __consumer_offsets.
 	ends := `ReplicaID:-1 Topics:[{Topic:__consumer_offsets Partitions:[` + repeat(50, `{Partition:%d Timestamp:-1}`) + `]}]`
 	p.compare("OffsetCommit v8: which partition of __consumer_offsets grows", func(b *broker) fields {
 		f := fields{}

@@ -50,7 +50,8 @@ func (b *broker) alter(kind int, resource string, op int, name, value string) fi
 	return flatten(b.do(kmsg.IncrementalAlterConfigs, 1, fmt.Sprintf(`Resources:[{ResourceType:%d ResourceName:'%s' Configs:[{Name:%s Op:%d Value:'%s'}]}]`, kind, resource, name, op, value)))
 }
 
-// tryEach alters each name=value, reads it back, and removes it again.
+// tryEach takes a space-separated list of name=value settings. It applies each one to the resource, reads it
+// back, and removes it again.
 func (p *pair) tryEach(kind int, resource string, op int, list string) {
 	for _, setting := range strings.Fields(list) {
 		name, value, _ := strings.Cut(setting, "=")

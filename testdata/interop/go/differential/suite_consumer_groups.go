@@ -153,7 +153,8 @@ func staticConsumers(p *pair) {
 	p.beat("static member leaves", b+"MemberEpoch:-1")
 }
 
-// regexSubscription waits for the assignment, because Kafka resolves expressions in the background.
+// regexSubscription compares a group whose member subscribes with a regular expression. It first waits for the
+// assignment, because Kafka resolves the expression in the background.
 func regexSubscription(p *pair) {
 	const join = `Group:~r MemberID:a RebalanceTimeoutMillis:60000 Topics:[] SubscribedTopicRegex:'~[pq]|~sett'`
 	p.each(func(b *broker) {

@@ -65,7 +65,7 @@ func throttledRequests(p *pair) {
 	} {
 		p.compare(fmt.Sprintf("%s v%d: %s", c.key.Name(), c.version, c.body), func(b *broker) fields {
 			resp := b.do(c.key, c.version, c.body)
-			b.disconnect() // the connection may be muted
+			b.disconnect() // the broker may have stopped reading this connection to throttle it
 			b.settle()
 			f := flatten(resp, "Configs")
 			ms, _ := resp.(kmsg.ThrottleResponse).Throttle()

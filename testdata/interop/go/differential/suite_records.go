@@ -34,7 +34,7 @@ func (p *pair) produce(name string, version int16, topic string, partition int, 
 func produces(p *pair) {
 	p.create("p", 40, "")
 	next := 0
-	alone := func(name string, version int16, b []byte) { // a partition each, so that one difference causes no others
+	alone := func(name string, version int16, b []byte) { // each case gets its own partition, so that one difference causes no others
 		next++
 		p.produce(name, version, "p", next, b)
 	}

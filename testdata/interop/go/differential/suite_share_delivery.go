@@ -20,7 +20,8 @@ const (
 	ackRenew
 )
 
-// A shareSession sends the requests of one member for partition 0 of a topic, and counts its epochs.
+// A shareSession sends the requests of one share group member for partition 0 of a topic, and tracks the share
+// session epoch.
 type shareSession struct {
 	p                    *pair
 	group, topic, member string
@@ -54,7 +55,8 @@ func (s *shareSession) body(acks string) string {
 		s.group, s.member, s.epoch-1, s.topic, acks)
 }
 
-// fetch waits long enough for a leader to read the group's state.
+// fetch sends a ShareFetch request. Its MaxWaitMillis leaves the partition leader enough time to load the
+// group's state.
 func (s *shareSession) fetch(name, acks, more string) {
 	s.p.send(s.group+": "+name, kmsg.ShareFetch, 2, s.body(acks)+`MaxWaitMillis:1500 MinBytes:1 MaxBytes:1000000 MaxRecords:100 BatchSize:100 `+more)
 }

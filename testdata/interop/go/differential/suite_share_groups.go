@@ -58,7 +58,7 @@ func countPartitions(f fields) fields {
 	return f
 }
 
-// awaitShareState waits until the group has state for a number of partitions.
+// awaitShareState waits until the share group has a start offset for exactly the given number of partitions.
 func (b *broker) awaitShareState(group string, partitions int) {
 	b.await("share state of "+group, func() bool {
 		return len(only(flatten(b.do(kmsg.DescribeShareGroupOffsets, 1, `Groups:[{GroupID:`+group+`}]`)), "StartOffset")) == partitions

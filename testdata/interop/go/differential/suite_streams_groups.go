@@ -26,7 +26,7 @@ const (
 	// brokers.
 	noRoutes = ` EndpointInformationEpoch:-1 `
 	noTasks  = ` ActiveTasks:[] StandbyTasks:[] WarmupTasks:[] `
-	// counting is a stateful subtopology whose changelog exists.
+	// counting is a stateful subtopology whose changelog topic, "~store", already exists.
 	counting = `{SubtopologyID:0 SourceTopics:[~in] StateChangelogTopics:[{Topic:~store}]}`
 )
 
@@ -45,7 +45,8 @@ func running(active, standby string) string {
 	return " ActiveTasks:" + tasks(active) + " StandbyTasks:" + tasks(standby) + " WarmupTasks:[] "
 }
 
-// withoutDelay makes groups assign at once.
+// withoutDelay turns off the assignment interval and the initial rebalance delay of the given streams groups,
+// so that tasks are assigned at once.
 func (p *pair) withoutDelay(groups ...string) {
 	p.each(func(b *broker) {
 		for _, g := range groups {
@@ -75,7 +76,7 @@ func (p *pair) sendThread(name string, version int16, body string) {
 	p.send(name, kmsg.StreamsGroupHeartbeat, version, noRoutes+body, "StatusDetail", "EndpointInformationEpoch")
 }
 
-// thread sends a heartbeat and then describes its group.
+// thread sends the heartbeat of a stream thread (a member of a streams group), and then describes its group.
 func (p *pair) thread(name, body string) {
 	p.sendThread(name, 1, body)
 	p.compare("StreamsGroupDescribe v1: after "+name, func(b *broker) fields {

@@ -28,7 +28,7 @@ var tieringAllowed = []allowance{
 
 const (
 	tiered = `{Name:remote.storage.enable Value:true}`
-	// A segment takes two batches of three such records.
+	// With values of this size, two batches of three records fill a segment.
 	tieredValueBytes = 150_000
 )
 
@@ -67,8 +67,8 @@ func tiering(p *pair) {
 	p.offsets("tiered", nowMs, nowMs+3000_000, nowMs+3005_010, nowMs+3005_021)
 	p.remoteFetches()
 
-	// Retention comes first: until Kafka has removed the segments below a new log start offset, it counts
-	// them toward retention.bytes and deletes too much.
+	// Test retention before DeleteRecords. Until Kafka has removed the segments below a new log start offset, it
+	// counts them toward retention.bytes and deletes too much.
 	p.setTopic("local.retention.bytes=-2 retention.bytes=4600000")
 	p.awaitOffset(-2, 6)
 	p.offsets("after retention")
@@ -113,7 +113,8 @@ func listOffset(time int64) string {
 	return fmt.Sprintf(`ReplicaID:-1 TimeoutMillis:30000 Topics:[{Topic:~x Partitions:[{Timestamp:%d}]}]`, time)
 }
 
-// offsets compares ListOffsets for the special timestamps -1 to -6, and for the given times.
+// offsets compares ListOffsets for the special timestamps -1 to -6, and for the given times. If no times are
+// given, it skips -3 (the largest timestamp).
 func (p *pair) offsets(state string, times ...int64) {
 	for time := int64(-1); time >= -6; time-- {
 		if time != -3 || len(times) > 0 {

@@ -75,7 +75,8 @@ func otherTokens(p *pair) {
 	createToken(p, "admin", 3, "an owner that is no user", `OwnerPrincipalType:Group OwnerPrincipalName:g`)
 }
 
-// createToken sets $hmac and $token, and compares the token's periods instead of its times.
+// createToken creates a delegation token and stores it in the variables $hmac and $token. It compares the
+// intervals between the token's timestamps, because the timestamps themselves differ between the brokers.
 func createToken(p *pair, as string, version int16, name, body string) {
 	p.as(user(as))
 	p.compare(fmt.Sprintf("CreateDelegationToken v%d: %s", version, name), func(b *broker) fields {

@@ -23,7 +23,8 @@ var transactionsAllowed = []allowance{
 		"Version 1 bumped no epoch, so this is no retry. Kafka can give the fenced producer its successor's epoch."},
 }
 
-// A txnStep is a request of the transactional id $txn with $producer and the epoch $e.
+// A txnStep is one request in a transaction. Its body can use the variables $txn (the transactional ID),
+// $producer (the producer ID) and $e (the producer epoch).
 type txnStep struct {
 	name    string
 	key     kmsg.Key
@@ -69,7 +70,7 @@ func (b *broker) step(s txnStep, delta int16) (resp kmsg.Response) {
 	return resp
 }
 
-// awaitTxn waits for a state of $txn and remembers its epoch.
+// awaitTxn polls the transaction $txn until done(state) returns true, and stores its producer epoch in $epoch.
 func (b *broker) awaitTxn(done func(state string) bool) {
 	b.await("a transaction state", func() bool {
 		d := b.describeTxn().TransactionStates[0]
@@ -125,7 +126,8 @@ func transactions(p *pair) {
 	txnStates(p)
 }
 
-// txnStates sends each request in each state, with the current epoch and its neighbours.
+// txnStates sends each transactional request in each transaction state, with the current producer epoch and
+// with the epochs just below and above it.
 func txnStates(p *pair) {
 	states := []struct {
 		name  string

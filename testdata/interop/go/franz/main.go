@@ -1,5 +1,5 @@
-// Command franz is the interop client on franz-go. It also creates topics and checks committed offsets for the
-// harness.
+// Command franz is the interoperability test client that uses franz-go. It also creates topics and checks
+// committed offsets for the test harness.
 package main
 
 import (
@@ -172,7 +172,7 @@ func create(ctx context.Context, a gen.Args) error {
 	})
 }
 
-// committed succeeds when the group has committed N records of the topic over all partitions.
+// committed checks that the group's committed offsets, summed over the topic's partitions, come to a.N.
 func committed(ctx context.Context, a gen.Args) error {
 	return administer(ctx, a, func(adm *kadm.Client) error {
 		offsets, err := adm.FetchOffsets(ctx, a.Group)

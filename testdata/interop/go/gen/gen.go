@@ -18,9 +18,11 @@ type Header struct {
 }
 
 const (
-	// Sparse is the profile of logs with gaps. All its records have keys, and consumers use read_committed.
+	// Sparse names the profile (a variant of the generated records) that is used to test logs with offset gaps.
+	// All its records have keys, and consumers use read_committed.
 	Sparse = "sparse"
-	// Stale is repeated in the value of a record that is superseded, aborted or deleted.
+	// Stale marks a record that is to be superseded, aborted or deleted. Such a record's value is this text,
+	// repeated.
 	Stale = "STALE"
 )
 
@@ -185,8 +187,8 @@ func (c *Checker) compare(i int, got Record) error {
 
 func same(a, b []byte) bool { return (a == nil) == (b == nil) && bytes.Equal(a, b) }
 
-// Args are a client's command-line arguments: VERB BROKER TOPIC N SEED, then CODECS for write, or PROFILE and
-// GROUP for read.
+// Args are a client's command-line arguments: VERB BROKER TOPIC N SEED, then CODECS if the verb is "write", or
+// PROFILE and GROUP if it is "read".
 type Args struct {
 	Verb, Broker, Topic string
 	N                   int

@@ -17,7 +17,8 @@ func (o *options) producer(opts ...kgo.Opt) *kgo.Client {
 	return o.client(append(opts, kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.ProducerLinger(0), kgo.ProducerBatchCompression(kgo.NoCompression()))...)
 }
 
-// tail measures the time from a producer to a consumer. Records go to the partitions in turn.
+// tail measures the end-to-end latency from a producer to a consumer. It spreads the records over the
+// partitions round-robin.
 func tail(o *options) result {
 	producer := o.producer()
 	var ends kadm.ListedOffsets

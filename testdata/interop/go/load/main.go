@@ -44,7 +44,8 @@ type options struct {
 	partition, victim       int
 }
 
-// result is one round. An operation is a request, or a record for share, tail, sustain and append.
+// result holds the measurements of one round. Operations counts records for the workloads "share", "tail",
+// "sustain" and "append", and requests for the others.
 type result struct {
 	Operations       int64   `json:"operations"`
 	Bytes            int64   `json:"bytes"`
@@ -138,9 +139,9 @@ func cpuSeconds(pid int) float64 {
 	return time.Duration(t.Nano()).Seconds()
 }
 
-// pace calls send rate times a second until end. It passes the time from which to measure latency. That is
-// when the call was due, so that delays caused by earlier calls count. If pace itself overslept that time, it
-// is when pace woke up.
+// pace calls send() at the given rate per second until the end time. It passes the time from which to measure
+// latency. Normally that is when the call was due, so that delays caused by earlier calls count. If pace
+// itself slept past that time, it passes the time at which it woke up.
 func pace(rate float64, end time.Time, send func(start time.Time)) {
 	interval := time.Duration(float64(time.Second) / rate)
 	var woke time.Time

@@ -18,7 +18,8 @@ import (
 
 type worker = func(end time.Time) tally
 
-// eachConnection prepares one worker per connection and measures them. prepare is repeated while it fails.
+// eachConnection calls prepare() to build one worker per connection, retrying after errors. It then runs and
+// measures the workers.
 func (o *options) eachConnection(prepare func(cl *kgo.Client, i int) (worker, error)) result {
 	cl := o.client()
 	workers := make([]worker, o.connections)

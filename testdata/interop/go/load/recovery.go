@@ -23,7 +23,8 @@ func (o *options) once(operation func()) result {
 	})
 }
 
-// resume ends when every partition has acknowledged a record. The broker may still be starting.
+// resume measures the time until every partition has acknowledged a record. It can be run while the broker is
+// still starting.
 func resume(o *options) result {
 	producer := o.producer(kgo.DisableIdempotentWrite(), kgo.RetryBackoffFn(func(int) time.Duration { return 10 * time.Millisecond }))
 	return o.once(func() {
@@ -37,7 +38,8 @@ func resume(o *options) result {
 	})
 }
 
-// reassign moves every partition to -replicas, and ends when they are its ISR.
+// reassign moves every partition to the brokers in the -replicas flag, and measures the time until they form
+// each partition's ISR.
 func reassign(o *options) result {
 	var replicas []int32
 	for id := range strings.SplitSeq(o.replicas, ",") {

@@ -24,7 +24,8 @@ type shareRound struct {
 	lastAt   atomic.Int64 // when the last acceptance was confirmed
 }
 
-// share counts the records whose acceptance is confirmed. The round ends early at the end of the log.
+// share runs the "share" workload, and counts the records that the broker has confirmed as accepted. The round
+// ends early if the group reaches the log end.
 func share(o *options) result {
 	round := o.newShareRound()
 	var firstAt atomic.Int64
@@ -59,7 +60,8 @@ func (o *options) newShareRound() *shareRound {
 	return round
 }
 
-// consume accepts each response's records in its next fetch, with the limits of Kafka's Java client.
+// consume runs one group member. Each ShareFetch request acknowledges the records of the previous response as
+// accepted. The fetch limits are the defaults of Kafka's Java client.
 func (s *shareRound) consume(c *wire.Conn, member string, end time.Time) (t tally) {
 	defer c.Close()
 	req := &kmsg.ShareFetchRequest{

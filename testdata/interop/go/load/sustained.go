@@ -10,8 +10,8 @@ import (
 	"seedlog-interop/gen"
 )
 
-// sustain produces -rate records a second with franz-go, to the partitions in turn. Latency ends with the
-// acknowledgement.
+// sustain produces records with franz-go at the rate per second given by the -rate flag, round-robin over the
+// partitions. It measures the latency until each record is acknowledged.
 func sustain(o *options) result {
 	producer := o.producer(kgo.MaxBufferedRecords(1 << 20))
 	defer producer.Close()
@@ -33,8 +33,8 @@ func sustain(o *options) result {
 	})
 }
 
-// appendFiles is the baseline of sustain. It appends the same bytes to one file for each partition, in -dir,
-// and leaves their writeback to the kernel.
+// appendFiles runs the "append" workload, a baseline for "sustain" that needs no broker. It appends the same
+// bytes to one file per partition in the -dir directory, and leaves their writeback to the kernel.
 func appendFiles(o *options) result {
 	files := make([]*os.File, o.partitions)
 	for i := range files {

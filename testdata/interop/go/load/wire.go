@@ -22,7 +22,8 @@ func dial(host string, port int32) *wire.Conn {
 	return wire.NewConn(must(net.Dial("tcp", net.JoinHostPort(host, strconv.Itoa(int(port))))), "load")
 }
 
-// retry repeats attempt until it succeeds, for example until a new partition has a leader.
+// retry calls attempt() until it succeeds, for up to a minute. It is used, for example, to wait until a new
+// partition has a leader.
 func retry(attempt func() error) {
 	for end := time.Now().Add(time.Minute); ; time.Sleep(20 * time.Millisecond) {
 		err := attempt()
@@ -67,7 +68,7 @@ func (o *options) batch(rng *rand.Rand) []byte {
 	return out
 }
 
-// event is a JSON object of the given size that compresses about as application events do.
+// event returns a JSON object of the given size that compresses about as well as real application events.
 func event(rng *rand.Rand, size int) []byte {
 	words := strings.Fields("view click order refund search login cart error mobile desktop europe asia basket price stock")
 	word := func() string { return words[rng.IntN(len(words))] }

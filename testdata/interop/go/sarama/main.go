@@ -1,4 +1,4 @@
-// Command sarama is the interop client on IBM/sarama.
+// Command sarama is the interoperability test client that uses IBM/sarama.
 package main
 
 import (
@@ -37,7 +37,7 @@ func codecOf(name string) sarama.CompressionCodec {
 		"lz4": sarama.CompressionLZ4, "zstd": sarama.CompressionZSTD}[name]
 }
 
-// encoder keeps the difference between null and empty, which sarama's own encoders do too.
+// encoder wraps b for sarama. A nil b is sent as null, and an empty b as empty.
 func encoder(b []byte) sarama.Encoder {
 	if b == nil {
 		return nil

@@ -1,4 +1,4 @@
-// Command segmentio is the interop client on segmentio/kafka-go.
+// Command segmentio is the interoperability test client that uses segmentio/kafka-go.
 package main
 
 import (

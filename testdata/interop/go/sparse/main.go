@@ -50,7 +50,7 @@ func main() {
 	default:
 		gen.Fatal(fmt.Errorf("unknown mode %q", w.Verb))
 	}
-	// The last marker may be written after its transaction has ended for the client.
+	// Wait for the last transaction marker, which the broker may write after it has answered EndTxn.
 	admin := kadm.NewClient(cl)
 	for ; w.offset(admin.ListCommittedOffsets) != w.offset(admin.ListEndOffsets); time.Sleep(10 * time.Millisecond) {
 	}
@@ -71,7 +71,8 @@ func (w *writer) connect(opts ...kgo.Opt) *kgo.Client {
 	return cl
 }
 
-// superseded leaves empty batches of every kind: at segment ends, and as the last ones of producers.
+// superseded writes stale records and then live ones with the same keys. Compacting them leaves both kinds of
+// empty batch: those at the end of a segment, and those kept as a producer's last batch.
 func (w *writer) superseded(cl *kgo.Client) {
 	plain := w.connect(kgo.DisableIdempotentWrite())
 	for i := 0; i < w.N; i += perRound {
