@@ -23,6 +23,7 @@ var Scenarios = []harness.Scenario{
 	{Name: "unclean-on", Doc: "an unclean election loses only the records that it may lose", Run: uncleanOn},
 	{Name: "last-known-leader", Doc: "KIP-966: the last known leader leads again after an unclean restart", Run: lastKnownLeader},
 	{Name: "replaced-last-replica", Doc: "KIP-966: the longest log is elected when the last in-sync replica returns with a new disk", Run: replacedLastReplica},
+	{Name: "old-folder-of-last-replica", Doc: "a folder from before a truncation does not replace committed records", Run: oldFolderOfLastReplica},
 	{Name: "old-copy-of-last-replica", Doc: "the election waits for all replicas when the last one in sync returns with an old copy of its disk", Run: oldCopyOfLastReplica},
 	{Name: "replaced-metadata-disk", Doc: "a broker keeps its replicas when the disk with its metadata log is replaced", Run: replacedMetadataDisk},
 	{Name: "deleted-last-replica", Doc: "the longest log is elected when the last in-sync replica returns without its folder", Run: deletedLastReplica},

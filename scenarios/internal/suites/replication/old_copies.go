@@ -37,3 +37,32 @@ func oldCopyOfLastReplica(r *harness.Run) {
 		s.AwaitEqualLogs(topic, 15)
 	})
 }
+
+// In oldFolderOfLastReplica, a replica truncates an unreplicated tail and later stops cleanly as the last ISR member.
+// Its folder is then replaced by a copy with that tail, which is longer than the committed log.
+func oldFolderOfLastReplica(r *harness.Run) {
+	const folder = "/data/orders-0"
+	script.Cluster(r, script.SixNodes(1), func(s *script.Script) {
+		topic, n := s.ReplicatedTopic("orders", []int32{4, 5, 6}), s.Node(4)
+		s.Produce(4, topic, -1, 2, nil)
+		s.Disconnect(4, 5, 6)
+		s.Produce(4, topic, 1, 4, nil)
+		s.Stop(4)
+		old := n.Disk.Backup(folder)
+		s.AwaitLeader(topic, 5, 6)
+		s.Reconnect()
+		s.Produce(s.Partition(topic).Leader, topic, -1, 3, nil)
+		s.Start(4)
+		s.AwaitISR(topic, 3)
+		s.AwaitEqualLogs(topic, 5)
+		for _, id := range []int32{6, 5, 4} {
+			s.Stop(id)
+		}
+		r.Monitor.FolderRemoved(n.Node, folder)
+		n.Disk.RemoveFolder(folder)
+		n.Disk.Restore(old)
+		s.Start(4, 5, 6)
+		s.AwaitISR(topic, 3)
+		s.AwaitEqualLogs(topic, 5)
+	})
+}
