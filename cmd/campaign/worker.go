@@ -159,7 +159,8 @@ func (req request) execute() (_ *outcome, err error) {
 	return w, nil
 }
 
-// patchRanAtStart is set if a patched function took part in initializing a package.
+// patchRanAtStart is set if a function changed by the active mutant ran during package initialization. The
+// mutant may then affect any run, so no run is reported as PatchIdle.
 var patchRanAtStart = mutantswitch.Ran()
 
 // executeCounting calls scenarios.Execute. If counting is set, it also returns the code branches that the

@@ -24,7 +24,8 @@ type Config struct {
 	LossEvery int
 	// One in ResetEvery pieces resets its connection instead of arriving.
 	ResetEvery int
-	// One in RebindEvery pieces of a file range is reread from the page cache at delivery.
+	// One in RebindEvery pieces sent from a file is reread from the page cache at delivery. As with a real
+	// sendfile, the peer may then receive bytes that were written to the file after the send.
 	RebindEvery int
 }
 

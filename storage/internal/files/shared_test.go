@@ -56,7 +56,7 @@ func BenchmarkSerialSealedSegment(b *testing.B) {
 		live.Main(rt, func(t *task.T) {
 			for h := oneByteFile(b); pb.Next(); {
 				c.MaySend(t, h)
-				for range 4 { // the index, and the .log three times
+				for range 4 { // a fetch accesses the index once and the .log three times; h stands in for both
 					if err := c.With(t, h, func(disk.File) error { return nil }); err != nil {
 						b.Error(err)
 					}

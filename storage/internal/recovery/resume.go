@@ -35,8 +35,8 @@ func (p *loading) readSegmentPoint(t *task.T) error {
 	if !ok {
 		return p.Folder.WithdrawSegmentPoint(t, math.MaxInt64)
 	}
-	// Use point.End-1, because the next segment may begin at point.End: see syncer.recoveryPoint in package
-	// storage.
+	// Stay one below point.End. If the segment rolled there, a recovery point of point.End would make recovery
+	// trust the segment's indexes, which may not have been synced.
 	if p.inner = &point; !p.Clean && point.End-1 > p.Point {
 		p.Point, p.raised = point.End-1, true
 	}

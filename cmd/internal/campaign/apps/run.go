@@ -71,7 +71,8 @@ func Run(library Library, seed uint64, began time.Time, duration time.Duration, 
 
 func (r *run) now() time.Duration { return time.Since(r.began) }
 
-// record adds an operation to the history. The caller may change it while its application runs.
+// record adds op to the history and returns the stored copy, so that the caller can fill in the result later.
+// That needs no lock, because the history is read only after the applications have stopped.
 func (r *run) record(op contract.Op) *contract.Op {
 	r.mu.Lock()
 	defer r.mu.Unlock()
