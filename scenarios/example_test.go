@@ -19,7 +19,7 @@ import (
 
 // The examples of docs/simulation.md.
 
-// deletions is a workload that tries to delete a topic that does not exist, which must never succeed.
+// deletions deletes a topic that does not exist, which must never succeed.
 type deletions struct{ accepted int }
 
 func (*deletions) Configure(r *harness.Run) { r.Set("auto.create.topics.enable", "false") }
