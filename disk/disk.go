@@ -177,7 +177,7 @@ type File interface {
 	// HasRanges reports whether the file has an unreleased [Range]. Check it before closing a file that may be
 	// reopened: Truncate and Sync on the new File cannot invalidate the ranges of the old one.
 	HasRanges() bool
-	// Close closes the file once its last Range is released. Unsynced data is not lost by it.
+	// Close closes the file once its last Range is released. Closing neither syncs nor discards unsynced data.
 	Close(t *task.T) error
 	// Path is the path that the file was opened with.
 	Path() string

@@ -22,8 +22,8 @@ type registrar struct {
 	quorum      *quorum.Host
 	router      *control.Router
 	incarnation meta.UUID
-	// displaced is how long registrar.reclaims waits before this process registers again, after another process
-	// has registered with this node.id. It grows each time.
+	// displaced is the current backoff before this process registers again, after another process has registered
+	// with the same node.id. Each call of registrar.reclaims increases it.
 	displaced time.Duration
 }
 
@@ -38,8 +38,8 @@ var errDisplaced = errors.New("another process has registered with this node.id:
 // registerMax is the timeout of one registration attempt.
 const registerMax = 5 * time.Second
 
-// run registers the controller whenever the metadata lacks a registration with r.incarnation. It also starts
-// quorum.Host.AutoJoin, if that is enabled.
+// run registers the controller whenever the metadata lacks a registration with r.incarnation, the random ID of
+// this process. It also starts quorum.Host.AutoJoin, if that is enabled.
 func (r *registrar) run(t *task.T) {
 	if len(r.env.cfg.ControllerListeners) == 0 {
 		return // a single node without a controller listener has no endpoint to register

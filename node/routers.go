@@ -39,8 +39,8 @@ func (r *routers) leaderMoved() {
 	r.forwarding.LeaderMoved()
 }
 
-// stopGroup stops g, which may be nil, and waits for its tasks. It closes the routers that they use,
-// because stopping a group does not wake a task that waits for the controller's response.
+// stopGroup stops g, which may be nil, and waits for its tasks. It also closes the given routers, which those
+// tasks use, because stopping a group does not wake a task that waits for the controller's response.
 func stopGroup(t *task.T, g *task.Group, used ...*control.Router) {
 	if g == nil {
 		return

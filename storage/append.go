@@ -98,8 +98,8 @@ func (w *writer) appendLeader(t *task.T, leaderEpoch int32, batches []byte, orig
 	return info, w.writeLeader(t, leaderEpoch, batches, &info, firstMaxTs, &cfg)
 }
 
-// writeLeader writes any staged batches and then the given ones. It first rolls the segment or starts the
-// epoch if necessary.
+// writeLeader writes any batches that Log.Stage has buffered in memory, and then the given ones. Before the
+// given batches, it rolls the segment or starts the leader epoch if necessary.
 func (w *writer) writeLeader(t *task.T, leaderEpoch int32, batches []byte, info *AppendInfo, firstMaxTs int64, cfg *Config) error {
 	if err := w.writeStaged(t); err != nil {
 		return err
@@ -127,7 +127,7 @@ func (w *writer) duplicate(first *producer.Batch, info AppendInfo) AppendInfo {
 	info.LogStartOffset = w.start
 	info.MustSync = w.cfg.FlushMessages == 1 && first.LastOffset >= w.synced
 	if w.staged != nil && first.LastOffset >= w.leo.offset {
-		info.MustSync = true // the original was staged before flush.messages changed
+		info.MustSync = true // the original is still buffered in memory, so it needs a sync even if flush.messages is no longer 1
 	}
 	return info
 }
@@ -158,8 +158,8 @@ func (l *Log) AppendFollower(t *task.T, batches []byte) (AppendInfo, error) {
 }
 
 // AppendFetched is AppendFollower for batches fetched in leaderEpoch. It stops before the first batch of a
-// later epoch. Such a batch means that leadership changed during the leader's read, so the follower has not
-// yet checked for divergence from the new leader (KAFKA-18723).
+// later epoch. Such a batch means that leadership changed during the leader's read, and the follower must
+// first check whether its log diverges from the new leader's (KAFKA-18723).
 func (l *Log) AppendFetched(t *task.T, leaderEpoch int32, batches []byte) (AppendInfo, error) {
 	w := l.enter(t)
 	info, err := w.appendFetched(t, leaderEpoch, batches)
@@ -249,7 +249,7 @@ func (w *writer) takeRun(rest []byte, cfg *Config) (run []byte, first, last int6
 	s := w.active()
 	room, fill := int64(cfg.SegmentBytes)-s.Size(), s.Fill()
 	if h, _ := segment.ParseBatch(rest); int64(h.Size()) > room || s.Full() {
-		room, fill = int64(cfg.SegmentBytes), segment.NewFill() // a new segment
+		room, fill = int64(cfg.SegmentBytes), segment.NewFill() // the first batch does not fit, so the run will start a new segment
 	}
 	n := 0
 	for n < len(rest) {
@@ -314,7 +314,7 @@ func (w *writer) write(t *task.T, batches []byte, cfg *Config) (err error) {
 		}
 		b.Pos = pos
 		s.Note(&b, cfg.IndexIntervalBytes)
-		if w.staged == nil { // staged batches are already in the producer state
+		if w.staged == nil { // Log.Stage has already applied buffered batches to the producer state
 			if err := w.applyProducer(t, s, &b.Header, one); err != nil {
 				return err
 			}

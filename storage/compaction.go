@@ -28,8 +28,8 @@ func (l *Log) CheckCompaction(t *task.T) (need CompactionNeed, err error) {
 	return CompactionNeed(measured), err
 }
 
-// CleanerOffset is the offset below which the log is compacted. The next pass removes expired tombstones and
-// markers only below it.
+// CleanerOffset is the offset below which the log is compacted. The next compaction removes expired tombstones
+// and markers only below this offset.
 func (l *Log) CleanerOffset() int64 { return logView{l}.Snapshot().CleanerOffset }
 
 // Compactor compacts logs, one at a time, and reuses its memory between them.
@@ -86,10 +86,10 @@ func (c *Compactor) Compact(t *task.T, l *Log, keepExpired bool) (Compacted, err
 	return Compacted(done), err
 }
 
-// withManifest returns a snapshot of the log, taken while no truncation is in progress. It also stores a
-// [folder.Manifest] if a compacted log has none, even if the coming pass changes nothing. Without a manifest,
-// recovery would attribute every offset gap below the cleaner offset to Kafka's cleaner, and so overlook lost
-// records.
+// withManifest returns a snapshot of the log, taken while no truncation is in progress. If a compacted log has
+// no [folder.Manifest] (the list of its segments), withManifest stores one, even if the coming compaction
+// changes nothing. Recovery assumes that a log without a manifest was compacted by Kafka. It then accepts
+// every offset gap below the cleaner offset, and would overlook a lost segment.
 func withManifest(t *task.T, l *Log) (logview.Snapshot, error) {
 	l.enter(t)
 	defer l.gate.Leave(t)

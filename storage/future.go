@@ -69,10 +69,10 @@ func (l *Log) Stands(s Standing) bool {
 	return l.truncations == s.generation
 }
 
-// RestartCopy empties l's future log f and restarts it at the given offset. It copies l's producer state at
-// that offset, because a producer's state outlives its batches. The last argument is an earlier result of
-// l.Standing; if l has been truncated or rewritten since, RestartCopy does nothing. For a tiered log, f
-// restarts at the local start offset instead, and gets the log start offset of l.
+// RestartCopy empties l's future log f and restarts f at the given offset. It gives f the producer state of l
+// at that offset, because f cannot rebuild the state of producers whose batches were deleted. The last
+// argument is an earlier result of l.Standing; if l has been truncated or rewritten since, RestartCopy does
+// nothing. For a tiered log, f restarts at the local start offset instead, and gets the log start offset of l.
 func (l *Log) RestartCopy(t *task.T, f *Log, at int64, before Standing) error {
 	if before.LogStart < before.LocalStart {
 		return restartTieredCopy(t, l, f, before)

@@ -18,7 +18,8 @@ func (d *Dir) Run(t *task.T) {
 		d.mu.Lock()
 		d.wakeAt = next
 		d.mu.Unlock()
-		// Work scheduled before wakeAt was set shows up in nextDue. Later work wakes the task.
+		// No work is missed: nextDue sees what was scheduled before d.wakeAt was set, and Dir.schedule wakes this task
+		// for what is scheduled afterwards.
 		if next = min(next, d.nextDue()); next <= t.Now() && !t.Stopping() {
 			continue
 		}

@@ -10,14 +10,15 @@ import (
 	"seedlog/storage/internal/recovery"
 )
 
-// lastEpochsFile stores lastEpochs in the format of the offset checkpoints. A clean shutdown writes it, and
-// the next startup removes it. Kafka and earlier releases do not remove it, so it may be stale. To detect
-// that, its entry for the metadata log holds the broker epoch at the shutdown instead of a leader epoch.
+// lastEpochsFile stores lastEpochs in the format of the offset checkpoints. A clean shutdown writes the file,
+// and the next startup removes it. If Kafka or an earlier release has run in between, the file is still there
+// but stale. So the file identifies its shutdown: the entry for the metadata log holds the broker epoch at
+// that shutdown instead of a leader epoch.
 const lastEpochsFile = "last-epoch-checkpoint"
 
-// lastEpochs maps each log's name to the leader epoch of its last record at a clean shutdown. It detects a
-// folder that was replaced with a backup from before a truncation. The end offset cannot show that, because
-// such a backup need not be shorter than the log.
+// lastEpochs maps each log's name to the leader epoch of its last record at a clean shutdown. Startup uses it
+// to detect that a partition's folder was replaced with an older backup. Comparing end offsets is not enough:
+// if the log was truncated after the backup was taken, the backup may be as long as the log, or longer.
 type lastEpochs map[string]int32
 
 // writeLastEpochs writes lastEpochsFile, unless no log has had a leader change or the disk is full.

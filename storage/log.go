@@ -22,17 +22,17 @@ type Log struct {
 	topic     string
 	id        [16]byte
 	partition int32
-	future    bool // see Future
+	future    bool // the log is the destination of a move between log directories; see Future
 
-	dir    task.Published[Dir] // changed by Exchange, under gate; Init is skipped, so that Load never yields in simulation
+	dir    task.Published[Dir] // Exchange changes dir, under gate. dir.Init is never called, so that dir.Load does not yield in simulation.
 	folder folder.Folder
 	// segs is sorted by offset, and the last segment is active. It is copied on write, under gate and mu.
 	segs          task.Published[[]*segment.Segment]
 	everSuspected task.Int64 // 1 once there was a sign of damage
 	pointInferred bool       // recovery inferred the recovery point; set before the log is shared, or under gate
 
-	// replacing is held while a logview.Replacement is being written. A task that needs both locks takes it before
-	// Log.gate.
+	// replacing is held while compaction or repair writes a segment that will replace others (a
+	// logview.Replacement). A task that also needs Log.gate takes replacing first.
 	replacing task.Gate
 
 	// gate orders everything that changes files, and guards writer. It is held across disk calls.
@@ -82,9 +82,9 @@ func (l *Log) Name() string { return layout.LogName(l.topic, l.partition) }
 func (l *Log) Path() string { return l.folder.Path() }
 
 // dirErr returns the error that took the log's directory offline, or nil. For the metadata log it returns nil
-// if the cause is a full disk, because the deletions that would free space must be recorded in that log. It
-// then writes into the space that Dir.ReleaseBallast frees, and goes offline only if one of its own writes
-// fails.
+// if the cause is a full disk, because the deletions that would free space must be recorded in that log. The
+// metadata log then writes into reserved space (see Dir.ReleaseBallast), and goes offline only if one of its
+// own writes fails.
 func (l *Log) dirErr() error {
 	err := l.Dir().Err()
 	if err != nil && l.topic == MetadataTopic && errors.Is(err, disk.ErrNoSpace) {
@@ -278,8 +278,9 @@ func (l *Log) beginEpoch(t *task.T, e int32, mayDefer bool) (start int64, err er
 	return start, w.assignEpoch(t, e, start)
 }
 
-// deferEpoch caches the epoch without storing it, and returns true, if the log has no recent appends. For a
-// busy log the caller stores the epoch at once, so that the next append does not wait for the file.
+// deferEpoch adds epoch e to the in-memory epoch cache without writing the checkpoint file, and returns true.
+// If the log has recent appends, deferEpoch does nothing and returns false. The caller then writes the file at
+// once, so that the next append need not wait for that write.
 func (w *writer) deferEpoch(e int32, offset int64) bool {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -315,7 +316,7 @@ func (w *writer) assignEpoch(t *task.T, e int32, offset int64) error {
 	return w.storeEpochs(t, next)
 }
 
-// storeEpochs writes the cache's file and then publishes the cache.
+// storeEpochs writes the given epoch cache to the leader epoch checkpoint, and then makes it the log's cache.
 func (w *writer) storeEpochs(t *task.T, next epoch.Cache) error {
 	if err := w.folder.Epochs.Write(t, &next); err != nil {
 		return w.failed(t, err)

@@ -5,8 +5,9 @@ import (
 	"seedlog/storage/record"
 )
 
-// NoteRefused records that the leader rejected a client's batch with a retriable error. If the producer is
-// unknown to the log, this keeps its later batches from being appended first.
+// NoteRefused records that the leader rejected a client's batch with a retriable error. The log accepts any
+// first sequence number from an unknown producer, so without this note such a producer's next batch could be
+// appended ahead of the rejected one.
 func (l *Log) NoteRefused(leaderEpoch int32, batch []byte) {
 	h, err := record.ParseHeader(batch)
 	if err != nil || !h.HasProducerID() {
@@ -18,7 +19,8 @@ func (l *Log) NoteRefused(leaderEpoch int32, batch []byte) {
 	l.producers.NoteRefused(&a, leaderEpoch)
 }
 
-// DeferGap is [producer.State.DeferGap] for a batch whose append has failed with producer.ErrOutOfOrder.
+// DeferGap takes a batch whose append has failed with producer.ErrOutOfOrder. It reports whether the leader
+// should answer with a retriable error instead of OUT_OF_ORDER_SEQUENCE_NUMBER; see [producer.State.DeferGap].
 func (l *Log) DeferGap(leaderEpoch int32, epochStart int64, batch []byte) bool {
 	h, err := record.ParseHeader(batch)
 	a := producer.FromHeader(&h, producer.None, producer.Client)

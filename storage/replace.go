@@ -12,8 +12,8 @@ import (
 	"seedlog/storage/internal/segment"
 )
 
-// ErrInterrupted reports that segments were not replaced because the log was truncated, moved,
-// closed or reconfigured meanwhile, or because they were deleted. The caller may try again.
+// ErrInterrupted reports that segments were not replaced, because meanwhile those segments were deleted, or
+// the log was truncated, moved, closed or reconfigured. The caller may try again.
 var ErrInterrupted = logview.ErrInterrupted
 
 // replacement is a new segment that takes the place of consecutive sealed ones. Appends and reads continue while it is
@@ -26,7 +26,8 @@ var ErrInterrupted = logview.ErrInterrupted
 //	rename .log.swap to .log                      completes the swap
 //	rename the indexes                            completes the swap
 //
-// The new segment must end at the same offset as the old ones, since recovery finds them by it.
+// The new segment must end at the same offset as the old ones, because recovery uses the new segment's offset
+// range to tell which segments to delete.
 type replacement struct {
 	l        *Log
 	dir      string
@@ -133,8 +134,8 @@ func (r *replacement) swap(t *task.T, allowed func() bool) (err error) {
 	if err := r.check(); err != nil {
 		return err
 	}
-	// Recovery from a folder.SegmentPoint must replay every later transaction marker, and the swap may remove
-	// some.
+	// Remove the stored recovery point inside these segments (a folder.SegmentPoint), if there is one. Recovery
+	// from that point must replay every later transaction marker, and the swap may remove some markers.
 	if err := w.withdrawPoint(t, r.old[len(r.old)-1].Base); err != nil {
 		return err
 	}
@@ -159,11 +160,13 @@ func (r *replacement) swap(t *task.T, allowed func() bool) (err error) {
 	return nil
 }
 
-// announcedMax limits the cost of keeping the folder.Manifest current. A log with up to this many segments
-// rewrites the manifest for each swap. A log with more has no manifest until the compaction pass ends.
+// announcedMax limits the cost of updating the folder.Manifest, the file that lists a compacted log's
+// segments. A log with up to this many segments rewrites the manifest for each swap. A log with more has no
+// manifest until its compaction ends.
 const announcedMax = 16
 
-// announce stores a manifest that fits the log both before and after the swap. The caller holds the log's Gate.
+// announce stores a folder.Manifest that accepts both the old segments and their replacement, because a crash
+// may leave either. The caller holds the log's Gate.
 func (r *replacement) announce(t *task.T) error {
 	v := logView{r.l}.Snapshot()
 	end := v.Segments[segment.Floor(v.Segments, r.old[0].Base)+len(r.old)].Base

@@ -50,10 +50,11 @@ const anyPoint = math.MaxInt64
 
 // refusePendingPoints waits for a segment point that is being written, and cancels those not yet stored.
 func (w *writer) refusePendingPoints(t *task.T) {
-	_ = w.folder.WithdrawSegmentPoint(t, -1) // it removes nothing, so it cannot fail
+	_ = w.folder.WithdrawSegmentPoint(t, -1) // with upTo = -1 the call removes no file, so it cannot fail
 }
 
-// withdrawPoint calls Folder.WithdrawSegmentPoint, and takes the log offline if that fails.
+// withdrawPoint removes the stored segment point if it lies in a segment whose base offset is at most upTo,
+// and cancels the points that are not stored yet. A failure takes the log offline.
 func (w *writer) withdrawPoint(t *task.T, upTo int64) error {
 	if err := w.folder.WithdrawSegmentPoint(t, upTo); err != nil {
 		return w.failed(t, err)

@@ -9,7 +9,7 @@ import (
 // tier tracks which offsets of a log exist only in the remote log (the object store), and under which
 // Config.TierGeneration their local segments were evicted. It removes no segments itself.
 //
-//   - An eviction is durable before it is visible in evicted.
+//   - An eviction is stored on disk before the field tier.evicted shows it.
 //   - Disabling tiering or changing TierGeneration abandons the remote log. The log start then rises to the
 //     first local offset.
 type tier struct {
@@ -77,10 +77,13 @@ func (r *tier) takeForgotten() (start int64, ok bool) {
 	return r.offsets.start, ok
 }
 
-// storeEviction durably records that the segments below an offset are evicted, because a power loss may bring back any
-// of their files. The caller holds the log's Gate.
+// storeEviction durably records that the segments below the given offset are evicted. Deleting their files is
+// not enough, because a power loss may bring any of the files back. The caller holds the log's Gate.
+//
+// After a change of generation, the old record is what tells recovery that the remote log was abandoned and
+// the log start has risen. So the log start is checkpointed before that record is replaced.
 func (r *tier) storeEviction(t *task.T, generation, below int64) error {
-	if r.evicted.Happened && r.evicted.Generation != generation { // only the eviction record that is about to be replaced implies the raised log start
+	if r.evicted.Happened && r.evicted.Generation != generation {
 		if err := r.owner.checkpointStart(t); err != nil {
 			return r.owner.failed(t, err)
 		}
@@ -104,7 +107,8 @@ func (r *tier) withdrawEviction(t *task.T) error {
 	return r.storeEviction(t, r.evicted.Generation, 0)
 }
 
-// checkGeneration calls forgetRemote if SetConfig abandoned the remote log while the local start was being raised.
+// checkGeneration calls forgetRemote if the last eviction no longer matches the log's settings. That happens
+// if SetConfig disables tiering or changes TierGeneration while segments are being evicted.
 func (r *tier) checkGeneration() {
 	r.mu.Lock()
 	defer r.mu.Unlock()

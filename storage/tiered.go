@@ -28,11 +28,13 @@ func (l *Log) LocalStartOffset() int64 {
 // includes a log that was already tiered when it was created or found without segments.
 func (l *Log) HasEvicted() bool { return l.tier.hasEvicted() }
 
-// EvictedBelow is an offset that the remote log of the current generation is known to have reached, or 0.
+// EvictedBelow returns an offset that the remote log of the current Config.TierGeneration is known to have
+// reached, or 0.
 func (l *Log) EvictedBelow() int64 { return l.tier.evictedBelow() }
 
-// FinishDisabling must be called after a SetConfig that abandons the remote log. It reports the new log start,
-// and updates the leader epochs and the producer state to match.
+// FinishDisabling must be called after a SetConfig that disables tiering or changes TierGeneration. Such a
+// change abandons the remote log and raises the log start. FinishDisabling reports the new log start, and
+// updates the leader epochs and the producer state to match.
 func (l *Log) FinishDisabling(t *task.T) error {
 	if !l.tier.hasForgotten() {
 		return nil
@@ -227,7 +229,7 @@ func (w *writer) restartAt(t *task.T, generation, uploaded int64, epochs epoch.C
 	if err := w.lowerMark(t, committed); err != nil {
 		return err
 	}
-	w.liftRecoveryPoint() // the restart is complete, and a deletion may follow
+	w.liftRecoveryPoint() // let syncs resume now, because applyForgotten may delete records
 	return w.applyForgotten(t)
 }
 

@@ -11,7 +11,7 @@ const (
 	Client Origin = iota
 	// Coordinator batches (group and transaction state, markers) skip the sequence check.
 	Coordinator
-	// RaftLeader batches carry their epoch already.
+	// RaftLeader batches come from the leader of the metadata quorum, which has already set their leader epoch.
 	RaftLeader
 )
 

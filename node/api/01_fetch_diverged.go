@@ -8,9 +8,10 @@ import (
 )
 
 // diverged compares the epoch of the client's last record with the log, and records any divergence in result
-// (KIP-595). The return value does not say whether the logs diverged: it is false if the log does not know
-// where that epoch ended. If this replica is a follower, a consumer that is merely ahead of it has not
-// diverged, because the leader may have those records.
+// (KIP-595). The return value only says whether the log knows where that epoch ended.
+//
+// A consumer that fetches from a follower, and is merely ahead of that follower, has not diverged: the leader
+// may have those records.
 func (op *fetchOp) diverged(target *fetchsession.Target, result *wire.FetchResult) (known bool) {
 	requested := target.Request
 	if requested.LastFetchedEpoch < 0 {

@@ -85,7 +85,7 @@ func (s *Service) commitInTxn(t *task.T, req *kmsg.TxnOffsetCommitRequest) (msg 
 	if code == 0 {
 		msg, code = s.Groups.DoInTxn(t, w, func(k group.Ticket) group.Command { return group.TxnCommit{Ticket: k, Req: req} })
 	}
-	if code == coord.CodeLoadInProgress && req.Version < 2 { // old clients do not retry it (KAFKA-7296)
+	if code == coord.CodeLoadInProgress && req.Version < 2 { // old clients do not retry COORDINATOR_LOAD_IN_PROGRESS (KAFKA-7296)
 		code = coord.CodeNotAvailable
 	}
 	return msg, code

@@ -17,10 +17,10 @@ const (
 	configsGrowth = 1024
 )
 
-// configsResponse is a DescribeConfigs response that encodes each resource as it is added.
-// Settings take several times as much memory in structs as on the wire.
+// configsResponse is a DescribeConfigs response that encodes each resource as it is added. That saves memory,
+// because settings are several times larger in structs than on the wire.
 type configsResponse struct {
-	kmsg.DescribeConfigsResponse // without Resources
+	kmsg.DescribeConfigsResponse // its Resources field stays empty
 	resources                    [][]byte
 	bytes                        int
 	scratch                      []byte

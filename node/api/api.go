@@ -59,7 +59,7 @@ func New(d Deps, role Role) *Service {
 	s.nodes.init(d.RT, d.DecodeBytesMax, -1)
 	s.slow.init(d.RT, d.DecodeBytesMax, queuedBudgets*d.DecodeBytesMax)
 	s.wideFetches.init(d.RT, d.DecodeBytesMax, queuedBudgets*d.DecodeBytesMax)
-	s.wideProduces.init(d.RT, d.DecodeBytesMax, 0) // no queue: a waiting Produce could hold frame memory that followers need
+	s.wideProduces.init(d.RT, d.DecodeBytesMax, 0) // This budget has no queue, because a queued Produce would hold frame memory that followers' fetches may need.
 	s.sessions.Init(d.RT, d.Rand, d.Config().FetchSessionSlots)
 	s.attempts.mu.Init(d.RT, "api.attemptLedger")
 	s.denials.mu.Init(d.RT, "api.denials")
@@ -99,10 +99,10 @@ func (s *Service) Supports(key, version int16) (ok, flexible bool) {
 	return version >= e.min && version <= e.max, version >= e.flexible
 }
 
-// queuedBudgets limits how many requests can queue for the memory budgets Service.slow and
-// Service.wideFetches. The total memory that queued requests ask for is at most queuedBudgets times the
-// budget's size. A request on Service.slow asks for at least growthText bytes per byte of its frame, so the
-// frames in that queue take at most 64 MiB.
+// queuedBudgets limits the queues of requests that wait for memory from Service.slow or Service.wideFetches.
+// Together, the requests in one queue may ask for at most queuedBudgets times Deps.DecodeBytesMax. This also
+// bounds the frames that wait for Service.slow, to 64 MiB, because each of those requests asks for at least
+// growthText times the size of its frame.
 const queuedBudgets = 6
 
 // forwardedHeaderBytes is the allowance for the header that a broker adds when it forwards a request.

@@ -38,8 +38,8 @@ func (s *Service) attempt(r *conn.Request) (control.Attempt, bool) {
 }
 
 // handleOnce runs a forwarded request when it first arrives, and answers its retries with the cached response.
-// It does not block between the ledger lookup and the start of the handler, so a request is either started at
-// once or never run.
+// Nothing blocks between registering the request in s.attempts and starting its handler, so a request is
+// either started at once or never run.
 func (s *Service) handleOnce(t *task.T, e *entry, r *conn.Request, req kmsg.Request, reply *conn.Reply, a control.Attempt) {
 	o := &cachedResponse{key: r.Key, version: r.Version}
 	o.done.Init(t.Runtime(), "api.cachedResponse")

@@ -63,8 +63,8 @@ func (c *codecs) putEncoder(e *record.Compressor) {
 }
 
 // admit validates a batch and converts it for storage: it corrects the maximum timestamp and applies the
-// topic's codec. Memory for decompression comes from the request budget. Otherwise every client could hold a
-// decompression window at once.
+// topic's codec. Memory for decompression counts against the memory limit for requests (Service.budget).
+// Without that limit, memory use would grow by one decompression window for each concurrent client.
 func (s *Service) admit(t *task.T, owner string, batch []byte, limits record.Limits, settings *config.Topic) ([]byte, record.Info, error) {
 	if settings.MaxMessageBytes == 0 { // record.Limits treats 0 as unlimited
 		return nil, record.Info{}, fmt.Errorf("%w: %d bytes, max.message.bytes is 0", record.ErrTooLarge, len(batch))
@@ -99,9 +99,9 @@ func (s *Service) validate(t *task.T, owner string, batch []byte, limits record.
 	return info, err
 }
 
-// recompress converts a batch to another codec. `inflated` is the size of its decompressed records. It
-// reserves twice that much memory, for the records and the output, and rejects the batch if the budget is too
-// small.
+// recompress converts a batch to another codec. `inflated` is the size of the batch's decompressed records.
+// The function reserves twice that much memory, for the records and the output. It rejects the batch if that
+// exceeds the memory limit for requests.
 func (s *Service) recompress(t *task.T, owner string, batch []byte, codec record.Codec, inflated int64, settings *config.Topic) ([]byte, error) {
 	needs, window := record.InflateNeeds(batch)
 	held := needs + 2*inflated

@@ -67,8 +67,8 @@ func (s *Service) resolveSharePartition(c *caller, k replica.Key) (led *replica.
 	return led, epoch, errorCode(err)
 }
 
-// shareLeader returns CurrentLeader for a partition's error code. As in Kafka, it is zero for codes that carry
-// no leader.
+// shareLeader returns the CurrentLeader field of the response for a partition with the given error code. As in
+// Kafka, the leader and epoch are 0 if the code is not one that redirects the client to another leader.
 func (s *Service) shareLeader(r *conn.Request, hints *leaderHints, k replica.Key, code int16) (leader, epoch int32) {
 	if !wantsHint(code) {
 		return 0, 0

@@ -7,8 +7,9 @@ import (
 
 const creationFailuresMax = 1000
 
-// creationFailures remembers why the internal topics of streams groups could not be created, keyed by the
-// first missing topic. It is cleared when full, which only makes each group retry the creation early.
+// creationFailures remembers why the internal topics of streams groups could not be created. The key is a
+// group's first missing topic. The map is cleared when it is full, which is harmless: each group then just
+// retries the creation early.
 type creationFailures struct {
 	mu      task.Mutex
 	byTopic map[string]creationFailure

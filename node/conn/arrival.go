@@ -14,7 +14,8 @@ import (
 )
 
 const (
-	// firstBytes is how much of a frame is read before the Budget is charged. Every large frame is longer.
+	// firstBytes is how much of a large frame may be read before its memory counts against the [Budget]. Every
+	// large frame is longer than this.
 	firstBytes = smallMax - 4
 	// growth is the factor by which a frame's buffer grows when it is full.
 	growth = 4
@@ -31,7 +32,8 @@ const (
 	// make room for others; see arrival.lags.
 	paceParts = 8
 	// A frame that receives at least aliveBytes in each stallTime never counts as stalled, whatever its size. That
-	// is half the rate needed to meet a gracePiece's deadline, so a slow client is not mistaken for a silent one.
+	// is half the rate needed to receive gracePiece bytes by their deadline, so a slow client is not mistaken for
+	// a silent one.
 	aliveBytes = 16 << 10
 	// pollTime is how often the task that reads a frame wakes while no bytes arrive. It must be short, because
 	// arrival.clock treats a long gap between readings as a pause of this node and does not count it.
@@ -41,8 +43,8 @@ const (
 // transferTime returns how long it takes to transfer the given number of bytes at graceRate.
 func transferTime(bytes int) time.Duration { return time.Duration(bytes/graceRate) * time.Second }
 
-// arrival is the large frame that a connection is reading. The reading task writes its fields, except
-// those that are under the Budget's mu.
+// arrival is the state of the large frame that a connection is reading. Only the reading task writes these
+// fields, except for those that Budget.mu guards.
 type arrival struct {
 	conn  *Conn
 	owner string
@@ -58,7 +60,7 @@ type arrival struct {
 	clock            stall.Clock
 	alive, keepsPace progress
 	noted            clock.Instant // when the task last checked the progress
-	received         task.Int64    // the clock.Instant at which a.alive last completed a step
+	received         task.Int64    // the clock.Instant at which the frame last gained another a.alive.step bytes
 
 	began         clock.Instant
 	deadline      clock.Instant // when the whole frame must have arrived
@@ -107,9 +109,9 @@ func (p *progress) publish() {
 
 func (p *progress) stalled(now clock.Instant) bool { return clock.Instant(p.stalledAt.Load()) <= now }
 
-// lags reports whether a's frame is slow enough that its connection may be closed in favor of another frame,
-// which waits for memory. The second argument is the size of that other frame. lags returns false if that size
-// is over half of a.size, or slow clients with similar requests would evict each other forever.
+// lags reports whether a's frame is slow enough that its connection may be closed to free memory for a waiting
+// frame. The second argument is the size of the waiting frame, which must be at most half of a.size. Without
+// that condition, slow clients with requests of similar size would evict each other forever.
 func (a *arrival) lags(now clock.Instant, waiting int) bool {
 	return waiting <= a.size/2 && a.keepsPace.stalled(now)
 }
@@ -132,9 +134,9 @@ func (a *arrival) note(now clock.Instant) {
 	}
 }
 
-// mayWrite prepares for the reading task to write held responses (see hold.go). The client can block that
-// write, and the task cannot measure progress meanwhile. So the frame counts as stalled from now+stallTime on,
-// until a.alive.publish is called.
+// mayWrite is called before the reading task writes the responses that it has held back for batching (see
+// hold.go). The client can block that write, and the task cannot measure progress meanwhile. So the frame
+// counts as stalled from now+stallTime on, until a.alive.publish is called.
 func (a *arrival) mayWrite(now clock.Instant) { a.alive.stalledAt.Store(int64(now.Add(stallTime))) }
 
 // nextCharge returns the size and kind of the buffer that replaces the frame's current, full one. Each size is
@@ -213,8 +215,8 @@ func (c *Conn) enlarge(t *task.T, full []byte, budget *Budget) ([]byte, error) {
 	return next, nil
 }
 
-// awaitBuffer writes the held responses and waits for memory. The time spent waiting for memory does not count
-// toward the frame's deadlines.
+// awaitBuffer writes the responses that were held back for batching, and then waits for memory. The time spent
+// waiting for memory does not count toward the frame's deadlines.
 func (c *Conn) awaitBuffer(t *task.T, budget *Budget) ([]byte, error) {
 	a := &c.in.arrival
 	if c.held.responses > 0 {
@@ -276,7 +278,8 @@ func (c *Conn) poll(t *task.T, p []byte) (int, error) {
 	if a.alive.overdue || a.pieceDeadline <= a.noted.Add(pollTime) {
 		return c.nc.Read(t, p, a.pieceDeadline)
 	}
-	// A busy connection reuses one deadline for many reads. Conn.read extends it if it expires between frames.
+	// Keep the current read deadline if it lies within the next pollTime, so that a busy connection uses one
+	// deadline for many reads. If that deadline later expires between frames, Conn.read extends it.
 	if next := a.noted.Add(pollTime); in.until <= a.noted || in.until > next {
 		in.until = next
 	}

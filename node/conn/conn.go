@@ -31,7 +31,7 @@ type Conn struct {
 	principal     string
 	owner         string
 	authenticated bool
-	hasSlot       bool // the connection has a slot (see slots.go), and the server knows its owner
+	hasSlot       bool // the connection counts against the connection limit (see slots.go), and the server knows its owner
 	origin        Origin
 	session       session
 	muted         time.Duration // see Mute

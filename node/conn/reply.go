@@ -17,8 +17,8 @@ const (
 )
 
 // Reply receives the response to one request. Any task may complete it by calling exactly one of Send, None
-// and Close, once. These never wait, because the connection's own tasks do the writing. If the connection has
-// closed, the response is dropped and its file ranges are released.
+// and Close, once. These methods never wait, because the connection's own tasks do the writing. If the
+// connection has closed, the response is dropped and its file ranges are released.
 type Reply struct {
 	req         Request
 	parts       []net.Part
@@ -84,7 +84,7 @@ func (r *Reply) Close(reason string) {
 	r.complete(replyClose)
 }
 
-// SendParts is Send of parts whose bytes are in b, and keeps b for the next Buffer.
+// SendParts sends parts, whose bytes are slices of b, and keeps b for a later call of Buffer to reuse.
 //
 // Deprecated: Use [Reply.Keep] and [Reply.Send].
 func (r *Reply) SendParts(b []byte, parts []net.Part) {
@@ -99,9 +99,9 @@ func (r *Reply) ReleaseBody() {
 	r.req.Conn.releaseFrame(&r.frame)
 }
 
-// DetachBody stops counting the request's frame against the Budget, and leaves Request.Body valid. It is for a
-// request that may wait long; the Service must then limit that memory itself. Only the task that runs Serve
-// may call it, before Serve returns.
+// DetachBody stops counting the request's frame against the memory limit for frames (see [Budget]), and leaves
+// Request.Body valid. Use it for a request that may wait long; the Service must then limit that memory itself.
+// Only the task that runs Serve may call DetachBody, before Serve returns.
 func (r *Reply) DetachBody() {
 	big := r.frame.big
 	r.frame.big, big.bytes = buffer{}, nil

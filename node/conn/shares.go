@@ -17,7 +17,7 @@ const (
 
 // charge is the memory of one buffer.
 type charge struct {
-	owner string // see OwnerOf
+	owner string // the client's principal, or its host if it is anonymous
 	kind  chargeKind
 	bytes int64
 }
@@ -36,17 +36,19 @@ func (u usage) plus(c charge, sign int64) usage {
 	return u
 }
 
-// shares divides a memory limit among owners (see OwnerOf).
+// shares divides a memory limit among owners. An owner is a principal, or the host of an anonymous client.
 //
-// Let held be the bytes that an owner holds, and free the bytes that nobody holds. The owner may take n more if
+// Let held be the bytes that an owner holds, and free the bytes that nobody holds. The owner may take n more
+// if
 //
 //	held + 2*n <= 3 * (free - n)
 //
 // So a sole owner gets at most three quarters of the limit, and no owner can take all that is left. Counting n
 // twice bounds what one connection can take, and leaves room for the owner's smaller frames.
 //
-// A buffer of the kind growing or advanced must satisfy the formula a second time, counting only buffers of
-// its kind against half of the limit. Neither kind can then take the memory that frames need to complete.
+// A buffer whose chargeKind is "growing" or "advanced" must satisfy the formula a second time, counting only
+// buffers of its kind against half of the limit. Neither kind can then take the memory that frames need to
+// complete.
 type shares struct {
 	limit  int64
 	used   usage

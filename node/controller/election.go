@@ -16,7 +16,8 @@ const (
 	electPreferred
 	// electUnclean falls back to a live replica that may lack committed records.
 	electUnclean
-	// electForced is electUnclean at an operator's request. It does not wait for log reports.
+	// electForced is electUnclean at an operator's request. It does not wait for the replicas to report where
+	// their logs end.
 	electForced
 )
 
@@ -57,7 +58,7 @@ func (c *change) leader() (broker int32, unclean bool) {
 		}
 		return meta.NoLeader, false
 	}
-	// There are no logs to compare, so Kafka's rules apply.
+	// There are no reports by which to compare the replicas' logs, so the leader is chosen as in Kafka.
 	if b, ok := c.lastKnownLeader(); ok {
 		return b, true
 	}

@@ -75,8 +75,8 @@ func (s *State) alterReassignment(records []meta.Record, topic string, wanted km
 
 // refusedLoss returns the error for cancelling or replacing a reassignment when that would drop the only
 // replicas with all committed records. As in Kafka, the caller allows such a cancellation if unclean elections
-// are enabled. It never allows such a replacement, because the new target can be reached without losing
-// records.
+// are enabled. The caller never allows such a replacement, because the new target can be reached without
+// losing records.
 func refusedLoss(topic string, partition int32, cancel bool) *apiError {
 	if cancel {
 		return failf(kerr.InvalidReplicaAssignment, "Unable to revert partition assignment for %s:%d because it would require an unclean leader election.", topic, partition)
@@ -98,8 +98,8 @@ func (s *State) checkTarget(p *meta.Partition, replicas []int32, fixedFactor boo
 		if s.image.Broker(b) == nil {
 			return failf(kerr.InvalidReplicaAssignment, "The manual partition assignment includes broker %d, but no such broker is registered.", b)
 		}
-		// Unlike in Kafka, a cordoned broker may keep its replica. Otherwise the partition's other replicas could not
-		// move.
+		// Unlike in Kafka, the target may include a cordoned broker that already has a replica. Otherwise the
+		// partition's other replicas could not be moved without moving that one too.
 		if err := s.checkUncordoned(b); err != nil && !slices.Contains(p.Replicas, b) {
 			return err
 		}

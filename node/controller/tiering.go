@@ -51,9 +51,10 @@ func (s *State) lacksTiering(features meta.Levels) bool {
 	return s.static.Tiering.Enabled && !features.ServesTiering() && len(s.image.TieredTopics()) > 0
 }
 
-// markLastMemberRecovering marks a tiered partition as recovering if its only ISR member may have lost
-// records. With the ELR disabled that broker leads again, and it may lack records that another replica has
-// uploaded.
+// markLastMemberRecovering returns records that set the leader recovery state RECOVERING on each tiered
+// partition whose only ISR member is the given broker, if that broker may have lost records. With the ELR
+// disabled the broker leads again, although it may lack records that another replica has uploaded. The state
+// makes it check the object store first.
 func (s *State) markLastMemberRecovering(broker int32, intact func(*meta.Partition) bool) (records []meta.Record) {
 	if !s.static.Tiering.Enabled {
 		return nil
@@ -71,14 +72,15 @@ func (s *State) markLastMemberRecovering(broker int32, intact func(*meta.Partiti
 	return records
 }
 
-// soleMayLackTiered reports whether kept, the replicas that would remain, is a single replica that may lack
-// records that are already in the object store. That must not happen: a partition's only replica leads without
-// comparing its log with the object store.
+// soleMayLackTiered reports whether a reassignment would leave a single replica that may lack records that are
+// already in the object store. The argument lists the replicas that would remain. The reassignment must not
+// complete then, because a partition's only replica leads without comparing its log with the store.
 func (c *change) soleMayLackTiered(kept []int32) bool {
 	if !c.tiered || len(kept) != 1 || len(c.partition.Replicas) == 1 {
 		return false
 	}
-	// A fenced broker may have crashed. The controller learns that only when it registers again.
+	// A fenced broker is not trusted even if it is in the ISR or ELR. It may have lost records in a crash, which
+	// the controller learns only when the broker registers again.
 	complete := slices.Contains(c.isr, kept[0]) || slices.Contains(c.partition.ELR, kept[0])
 	return c.recovery == 1 || !complete || !c.acceptable(kept[0])
 }

@@ -7,8 +7,9 @@ import (
 	"seedlog/storage/record"
 )
 
-// core is the state machine of one shard. C is the type of its commands and K of its timer keys.
-// No method waits.
+// core is the state machine of one shard, which is a coordinator's state for one partition of its internal
+// topic. C is the type of the core's commands, and K the type of its timer keys. No method waits: the shard's
+// task (the host) does all I/O, as the returned effects direct.
 type core[C any, K comparable] interface {
 	// Replay and ReplayMarker apply one record and one transaction marker from the log. The producer ID is -1 for
 	// a record outside a transaction.
@@ -30,7 +31,8 @@ type core[C any, K comparable] interface {
 	refused(now moment, code int16) effects[C, K]
 }
 
-// moment is the time passed to a core. Mono excludes the time for which the shard was stalled.
+// moment is the current time as it is passed to a core. Mono is monotonic time, less the periods in which the
+// shard's task was stalled, so that a stall does not expire clients' sessions.
 type moment struct {
 	Mono   clock.Instant
 	UnixMs int64

@@ -8,7 +8,8 @@ import (
 
 type groupEffects = effects[group.Command, group.TimerKey]
 
-// groupCore adapts a group.Shard to the host.
+// groupCore adapts a group.Shard, the group coordinator of one __consumer_offsets partition, to the interface
+// through which this package drives all coordinators.
 type groupCore struct {
 	*group.Shard
 	cfg    group.Config

@@ -67,8 +67,8 @@ func (s *Shard) deleteGroup(c Delete) {
 }
 
 // leftToDelete returns the offsets of g that still need a tombstone. A large group is deleted in several
-// batches, so the list is cached in g.deleting. It is rebuilt for the last batch, to include offsets committed
-// meanwhile.
+// batches, so the list is cached in g.deleting. The list is rebuilt before the last batch, to include offsets
+// committed meanwhile.
 func (s *Shard) leftToDelete(g *group) []OffsetKey {
 	for len(g.deleting) > 0 && s.lastWritten(g, g.deleting[0]) < 0 {
 		g.deleting = g.deleting[1:]

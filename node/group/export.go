@@ -5,8 +5,8 @@ import (
 	"slices"
 )
 
-// Export requests all committed offsets of the shard. The reply is a []CommittedOffset in no
-// particular order, so that the shard need not sort it.
+// Export requests the committed offsets of all groups in one __consumer_offsets partition. The reply is an
+// unsorted []CommittedOffset, because sorting would delay the coordinator's other requests.
 type Export struct{ Ticket Ticket }
 
 func (Export) isCommand() {}

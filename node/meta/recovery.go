@@ -7,8 +7,8 @@ import (
 	"strings"
 )
 
-// A recovery of the metadata quorum is recorded in config settings of the nonexistent broker -1; grouphash.go
-// explains why.
+// A recovery of the metadata quorum is recorded in these config settings of broker -1. No broker can have that
+// ID, so clients cannot change the settings. Kafka and earlier releases preserve them without acting on them.
 const (
 	recoveryIDSetting         = "seedlog.recovery.id"
 	recoveryGenerationSetting = "seedlog.recovery.generation"

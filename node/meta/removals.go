@@ -2,8 +2,8 @@ package meta
 
 import "fmt"
 
-// Seedlog's own tagged fields of NoOpRecord and PartitionRecord. Kafka and earlier releases skip them,
-// and leave them out of their snapshots.
+// These are Seedlog's own tagged fields of NoOpRecord and PartitionRecord. Kafka and earlier Seedlog releases
+// skip these fields, and write snapshots without them.
 const (
 	removalsTag     = 10050
 	uncleanEpochTag = 10051

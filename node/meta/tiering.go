@@ -56,9 +56,11 @@ func (i *Image) NodeWithoutTiering() (id int32, found bool) {
 	return -1, false
 }
 
-// tieringObstacles returns an error for each tiered topic if a node that supports the given levels cannot read
-// tiered topics. That is so if the levels lack TieringFeature. It is also so if any registered node lacks the
-// feature: only Kafka can then have tiered the topics, and Kafka's remote segments have a different format.
+// tieringObstacles returns an error for each tiered topic if a node that supports the given feature levels
+// cannot read tiered topics. There are two such cases:
+//   - The levels lack TieringFeature.
+//   - A registered node lacks TieringFeature. Seedlog's controller does not allow tiered topics then, so
+//     Kafka must have tiered them, and Kafka's remote segments have a different format.
 func (i *Image) tieringObstacles(served Levels) (list []error) {
 	why := ", which this version does not serve: copy its records to a topic without tiered storage, and delete it"
 	if _, foreign := i.NodeWithoutTiering(); !foreign {

@@ -29,10 +29,12 @@ type Registration struct {
 	ISR            []int32
 	// Recovering is set after an unclean election, until the leader reports that it has recovered.
 	Recovering bool
-	// Adding is how many of Replicas a reassignment is adding. They are left out when the required ISR size is
-	// computed; see MinInSync. Adding must be 0 unless the ELR is known to be empty. The controllers of Kafka and
-	// of earlier releases compute that size from all replicas, and assume that the high watermark stands still
-	// while the ELR has members.
+	// Adding is how many of Replicas a reassignment is adding. Those replicas are left out when the required ISR
+	// size is computed; see MinInSync.
+	//
+	// Adding must be 0 unless the ELR is known to be empty. The controllers of Kafka and of earlier releases count
+	// all replicas, so they may consider the ISR too small when this leader does not. They then keep replicas in
+	// the ELR, which is safe only while the high watermark stands still.
 	Adding int
 }
 
@@ -87,10 +89,12 @@ func (l *Leader) setFollowers(now clock.Instant) {
 	}
 }
 
-// Update applies newer replicas or a newer ISR within the same leader epoch, and clears the pending proposal.
-// It returns false and keeps the proposal if reg is not newer: each change arrives twice, in the
-// AlterPartition response and in the metadata, and a new proposal may have been made in between. reg.Adding is
-// applied even if the partition epoch is unchanged, because only the metadata carries it.
+// Update applies newer replicas or a newer ISR within the same leader epoch, and clears the pending ISR
+// proposal.
+//
+// If reg is not newer, Update returns false and keeps the proposal. That matters because each change arrives
+// twice, in the AlterPartition response and in the metadata, and a new proposal may have been made in between.
+// Only the metadata carries reg.Adding, so that field is applied even if the partition epoch is unchanged.
 func (l *Leader) Update(reg Registration, now clock.Instant) bool {
 	if reg.LeaderEpoch == l.reg.LeaderEpoch && reg.PartitionEpoch == l.reg.PartitionEpoch && reg.Adding != l.reg.Adding {
 		l.reg.Adding = reg.Adding
@@ -164,9 +168,9 @@ func (l *Leader) AdvanceHighWatermark(ownEnd int64, minInSync int, w Surrounding
 	return l.hw, true
 }
 
-// awaited reports whether the high watermark waits for a follower outside the ISR. It does if the follower
-// keeps up and is eligible. Otherwise, under steady appends, the follower would never reach the high watermark
-// and could never join.
+// awaited reports whether the high watermark must wait for f, a follower outside the ISR. The answer is yes if
+// f keeps up and is eligible for the ISR. A follower must reach the high watermark to join the ISR, and
+// without this wait, steady appends could keep the high watermark ahead of it forever.
 func (l *Leader) awaited(f *follower, ownEnd int64, w Surroundings) bool {
 	keepsUp := f.endOffset >= ownEnd || w.Now.Sub(f.caughtUpAt) <= w.LagMax
 	return f.known && keepsUp && f.eligible(w.Brokers)

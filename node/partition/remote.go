@@ -21,7 +21,8 @@ const StuckAfter = time.Minute
 
 // Remote is a leader's view of its partition's remote tier.
 type Remote struct {
-	// Bytes is the size of the remote segments, or -1 if the leader has not read the manifest.
+	// Bytes is the size of the remote segments, or -1 if the leader has not yet read their list from the object
+	// store.
 	Bytes int64
 	// LagBytes is the size of the segments that wait for their upload.
 	LagBytes int64

@@ -19,7 +19,7 @@ import (
 var (
 	// ErrTimeout means that the deadline passed. The other node may or may not have handled the request.
 	ErrTimeout = errors.New("timed out waiting for the other node")
-	// ErrClosed means that the client was closed, or the caller's group is stopping.
+	// ErrClosed means that the client was closed, or the caller's task.Group is stopping.
 	ErrClosed = errors.New("the connection to the other node is closed")
 	// ErrUnsent means that the request was not sent. It is always wrapped together with the cause.
 	ErrUnsent = errors.New("the request was not sent")
@@ -30,7 +30,8 @@ var (
 const (
 	// defaultMaxBytes bounds a response frame.
 	defaultMaxBytes = 100 << 20
-	// dialMax limits a dial, because Close cannot interrupt one and shutdown waits for it.
+	// dialMax is the timeout of a dial. It is short because Close cannot interrupt a dial, so shutdown must wait
+	// until the dial ends.
 	dialMax = 2 * time.Second
 	// keepBytes is the largest buffer that is reused for the next request.
 	keepBytes = 4 << 20

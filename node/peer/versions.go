@@ -16,17 +16,17 @@ import (
 var ErrVersion = errors.New("no common API version: upgrade the other node")
 
 // fallback downgrades req for Kafka 3.9, the oldest release that another node may run. The boolean result
-// reports whether req's version is too new for that release. If it is, the returned request is a copy in the
-// older version, or nil if downgrading would change its meaning. Add a case here whenever nodes start to send
-// a request in a newer version.
+// reports whether req's version is too new for that release. If so, the returned request is a copy in the
+// older version, or nil if downgrading would change the request's meaning. Add a case here whenever nodes
+// start to send a request in a newer version.
 func fallback(req kmsg.Request) (older kmsg.Request, newer bool) {
 	switch r := req.(type) {
 	case *kmsg.FetchRequest:
-		return copyAt(r, 17) // without the follower's high watermark
+		return copyAt(r, 17) // version 17 lacks only the follower's high watermark
 	case *kmsg.WriteTxnMarkersRequest:
-		return copyAt(r, 1) // without the transaction version
+		return copyAt(r, 1) // version 1 lacks only the transaction version
 	case *kmsg.WriteShareGroupStateRequest:
-		return copyAt(r, 0) // the version of Kafka 4.1, without the count of completed deliveries
+		return copyAt(r, 0) // Kafka 4.1 serves version 0, which lacks the count of completed deliveries
 	case *kmsg.ReadShareGroupStateSummaryRequest:
 		return copyAt(r, 0)
 	case *kmsg.VoteRequest:

@@ -59,11 +59,12 @@ type layout struct {
 	// among[p] lists the only brokers that may hold partition p. If the field is nil, every open broker may.
 	among [][]int32
 	load  []int // by broker
-	// maxCost is the highest cost of a permitted move: 1, or 0 if no move may add a copy.
+	// maxCost is the highest cost of a permitted move (see layout.cost). It is 1, or 0 if no move may increase the
+	// number of replicas that the plan copies.
 	maxCost int
 }
 
-// forbidden is the cost of a move that is not permitted. It exceeds the sum of any two others.
+// forbidden is the cost of a move that is not permitted. It exceeds the total cost of any two permitted moves.
 const forbidden = 100
 
 func replicaLayout(brokers []Broker, partitions []Partition, balance bool) *layout {
@@ -145,7 +146,8 @@ func (l *layout) movable(p int, from int32) bool {
 	return !l.fixed[p] && l.isOpen(from) && slices.Contains(l.now[p], from)
 }
 
-// cost is how many copies a move adds to the plan: -1, 0, 1 or forbidden.
+// cost returns by how much moving partition p between the two brokers changes the number of replicas that the
+// plan copies. The result is -1, 0 or 1, or the constant forbidden if the move is not permitted.
 func (l *layout) cost(p int, from, to int32) int {
 	if !l.isOpen(to) || slices.Contains(l.now[p], to) || !l.keepsSpread(l.now[p], from, to) || !l.movable(p, from) {
 		return forbidden
@@ -158,7 +160,8 @@ func (l *layout) cost(p int, from, to int32) int {
 }
 
 // candidates returns the destinations to try when moving partition p off the given source broker at a cost of
-// at most maxCost. That is the list in the last argument, unless only certain brokers can take p.
+// at most maxCost. Normally it returns its last argument. It returns another list if l.fixed or l.among
+// restricts p, or if only the brokers that had p before the plan can take it at that cost.
 func (l *layout) candidates(p int, from int32, maxCost int, brokers []int32) []int32 {
 	switch {
 	case l.fixed[p]:

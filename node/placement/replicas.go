@@ -44,7 +44,7 @@ func (l *layout) shrink(p, factor int) {
 				cmp.Compare(l.load[a], l.load[b]))
 		})
 		l.drop(p, b)
-		if lagging(b) { // forget the lagging replica, or a later step could restore it as a free move
+		if lagging(b) { // remove b from l.was, or a later step would assume that moving p back to b copies nothing
 			l.was[p] = without(l.was[p], []int32{b})
 		}
 	}

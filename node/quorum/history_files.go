@@ -55,9 +55,10 @@ func (f *historyFiles) request(end int64) {
 	}
 }
 
-// awaitTopics waits, if d creates a topic, until the metadata directory's history file records d as committed
-// or the write has failed. A replica's folder must not be created before the file shows its topic to be
-// committed.
+// awaitTopics returns at once unless d creates a topic. It then waits until the metadata directory's history
+// file records d as committed, or that write has failed. The topic's folders are created only afterwards. So
+// if a startup finds those folders with a metadata log from before the topic, the history file reveals that
+// the log is outdated.
 func (f *historyFiles) awaitTopics(t *task.T, d *meta.Delta) {
 	if !slices.ContainsFunc(d.Topics, func(c meta.TopicDelta) bool { return c.Old == nil }) {
 		return

@@ -58,7 +58,8 @@ func Inspect(t *task.T, d disk.Disk, dir string, cfg Config) (*Inspection, error
 	}
 	hasVoters := scan.HasVoters || len(cfg.StaticVoters) > 0
 	if scan.Image.MetadataVersion() == 0 && !scan.Image.InTransaction() && hasVoters && !cfg.Observer {
-		// The log is new. As the first leader, this node would write its bootstrap records.
+		// The log is new, so inspect the bootstrap records instead. This node would write them to the log if it became
+		// the first leader.
 		if err := scan.AddBootstrap(t, d, dir); err != nil {
 			return nil, err
 		}

@@ -19,8 +19,9 @@ import (
 // ErrMisfit means that this node does not belong to the quorum that it found.
 var ErrMisfit = errors.New("this node cannot join the metadata quorum")
 
-// duplicateTimeouts is how many fetch timeouts a node tolerates a leader with its own ID at another address.
-// After the node restarts on a new address, the other members report the old one until the next election.
+// duplicateTimeouts is the number of fetch timeouts for which a node tolerates reports of a leader that has
+// the node's own ID but another address. Such reports can be harmless: if a leader restarts on a new address,
+// the other members keep reporting its old address until the next election.
 const duplicateTimeouts = 3
 
 // joinGuard stops a node that does not belong in the quorum: the node has another cluster ID, its node ID is
@@ -31,8 +32,8 @@ type joinGuard struct {
 	disk         disk.Disk
 	path         string
 	fetchTimeout time.Duration
-	// joined reports whether the node has published an image. From then on, a conflict over the cluster ID or the
-	// node ID is blamed on the other node.
+	// joined reports whether this node has published a metadata image, which shows that the quorum accepted it.
+	// From then on, a conflict over the cluster ID or the node ID no longer stops this node.
 	joined func() bool
 	work   *task.Signal // wakes the Raft loop
 
@@ -40,7 +41,7 @@ type joinGuard struct {
 	err        error         // never changes once set
 	duplicate  string        // the address of a reported leader that has this node's ID, or ""
 	since      clock.Instant // when that address was first reported
-	superseded bool          // a later generation of the quorum has rejected this node
+	superseded bool          // the quorum was recovered without this node, and has rejected it
 }
 
 // checkClusterID examines err, which the controller at addr returned. If it is INCONSISTENT_CLUSTER_ID and

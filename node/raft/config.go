@@ -5,8 +5,8 @@ import (
 	"time"
 )
 
-// Log is the core's read-only view of the host's log. Its methods must not block or do I/O. The host changes
-// the log only between steps.
+// Log is the read-only view that a [Core] has of the metadata log. Its methods must not block or do I/O. The
+// host, which is the code that drives the Core, changes the log only between calls to the Core.
 type Log interface {
 	// Start returns the log start offset.
 	Start() int64

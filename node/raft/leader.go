@@ -9,7 +9,8 @@ import (
 
 // leaderState is the state that exists only while this node is the leader.
 type leaderState struct {
-	// These are the offset of the epoch's first record, and the durable end of the leader's own log.
+	// epochStart is the offset of the epoch's first record. The field "end" is the synced end of the leader's own
+	// log.
 	epochStart, end int64
 	replicas        []replica
 	// quorumDeadline is when the leader resigns unless a majority has fetched. fetched lists the voters that have
@@ -44,8 +45,8 @@ func (c *Core) becomeLeader(s *step) {
 	c.note(BecameLeader, c.cfg.Self, end, s)
 }
 
-// firstChange returns the voter set to write at the start of the epoch, or nil. One is needed if the log has
-// no voter set yet, or this node's entry is out of date.
+// firstChange returns the voter set to write at the start of the epoch, or nil. A write is needed if the log
+// has no voter set yet, or if this node's entry in the set is out of date.
 func (c *Core) firstChange() *Change {
 	v := c.voter(c.cfg.Self)
 	if c.KRaftVersion() < 1 || v == nil || len(c.cfg.Endpoints) == 0 {

@@ -12,7 +12,7 @@ import (
 // changed.
 func (c *Core) observe(epoch, leader int32, endpoints []Endpoint, s *step) bool {
 	if leader < 0 || leader == c.cfg.Self.ID {
-		leader = None // ignore a report that this node leads: it knows that better than any other node
+		leader = None // a node becomes leader only by winning an election, never because another node says so
 	}
 	switch {
 	case epoch > c.state.Epoch && leader != None:

@@ -11,8 +11,9 @@ import (
 	"seedlog/storage"
 )
 
-// The reconciler creates a log in the background if the first attempt failed for a temporary reason, or if
-// the replica is in the backlog.
+// The reconciler creates a log in the background if the first attempt failed for a temporary reason, or if the
+// replica is in the backlog. The backlog holds the new replicas of a metadata change that added too many to
+// create at once.
 
 // createRetryInterval is how often the creation of a deferred log is tried again.
 const createRetryInterval = time.Second

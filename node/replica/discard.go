@@ -27,8 +27,8 @@ func (o *logOpener) discardUnclaimed(t *task.T) {
 
 // discard disposes of a loaded log that belongs to no replica of this broker. It deletes the log if the
 // metadata shows that the topic was deleted or the replica moved, or if the log's creation never finished (no
-// topic ID and no records). Any other log may hold the last copy of its records, so it is kept as a stray for
-// an operator.
+// topic ID and no records). Any other log may hold the last copy of its records, so its folder gets the suffix
+// "-stray" and is left for an operator.
 func (o *logOpener) discard(t *task.T, l *storage.Log) error {
 	deleted := o.catalog.topicDeleted(l.TopicID())
 	if deleted || l.TopicID() == (meta.UUID{}) && l.LogEndOffset() == 0 && l.Err() == nil {

@@ -17,8 +17,9 @@ import (
 // or if an operator has copied it. A starting broker may find both folders, or only the outdated one if the
 // other directory is offline.
 
-// chooseNewest returns the newest of a replica's loaded logs and sets the others aside. It never deletes a log
-// with records, because only reading both logs in full could prove them redundant.
+// chooseNewest returns the newest of a replica's loaded logs. The other logs' folders get the suffix "-stray"
+// if they hold records. Such logs are never deleted, because only a full comparison with the newest log could
+// prove them redundant.
 func (o *logOpener) chooseNewest(t *task.T, logs []*storage.Log, state *meta.Partition) *storage.Log {
 	if len(logs) == 0 {
 		return nil
@@ -100,8 +101,8 @@ func (o *logOpener) checkSuperseded(state *meta.Partition, log *storage.Log) err
 		storage.ErrOffline, log.Path(), strings.Join(offline, " or "))
 }
 
-// reportRelocated emits a warning if log is a partition's only replica, is not empty, and was found outside
-// its assigned directory, which the broker no longer has.
+// reportRelocated emits a warning if the assigned directory of a partition's only replica is gone, and the
+// given log, found in another directory, has records.
 func (o *logOpener) reportRelocated(state *meta.Partition, log *storage.Log) {
 	assigned, _ := state.Dir(o.env.self)
 	if end := log.LogEndOffset(); len(state.Replicas) == 1 && assigned != meta.DirLost && o.env.assignedDirLost(state) && end > 0 {

@@ -43,9 +43,9 @@ func (p repairable) ExpiredBelow() int64 { return p.removals().ExpiredBelow }
 // meta.Removals.ExpiredBelow. A skipped offset may have held the tombstone or transaction marker for a record
 // that this log still has.
 //
-// Such gaps are harmless if the whole log was fetched from the current leader (x.fromStart). That is because
-// the leader removes a value at least one compaction pass before its tombstone, and starts no expiry while
-// this replica is outside the ISR.
+// Such gaps are harmless if the whole log was fetched from the current leader (x.fromStart). The leader
+// removes a value at least one compaction pass before its tombstone, and starts no expiry while this replica
+// is outside the ISR. So any value that this replica has copied still has its tombstone on the leader.
 func (x *followed) restartIfOutdated(t *task.T, a partition.Answer, batches []byte) (restarted bool, err error) {
 	if len(batches) == 0 || a.Code != 0 || a.Diverges {
 		return false, nil

@@ -76,7 +76,8 @@ func (p *Partition) sync(t *task.T) {
 	}
 }
 
-// syncTo syncs the log up to offset. The watchdog times the call, because writes are waiting for it.
+// syncTo syncs the log up to offset. Writes wait for this sync, so the call is registered with the watchdog
+// that detects a hanging disk.
 func (p *Partition) syncTo(t *task.T, offset int64) error {
 	defer p.env.diskCalls.Begin(t).End()
 	return p.log.SyncTo(t, offset)
@@ -85,7 +86,7 @@ func (p *Partition) syncTo(t *task.T, offset int64) error {
 // synced notifies the waiters that the synced end has advanced.
 func (p *Partition) synced() {
 	if !p.advanceHighWatermark() {
-		p.notifyWaiters() // followers read up to the synced end
+		p.notifyWaiters() // followers may read only synced records, so their waiting fetches can now proceed
 	}
 }
 

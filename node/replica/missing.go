@@ -40,7 +40,7 @@ func (o *logOpener) checkShortened(t *task.T, a assignment, state *meta.Partitio
 	if err := o.checkMissing(a, state); err != nil {
 		return err
 	}
-	_ = log.AcceptLostTail(t) // if this fails, either the directory is offline or the next checkpoint records the shorter log
+	_ = log.AcceptLostTail(t) // The error can be ignored: either the directory is now offline, or the next checkpoint records the shorter log.
 	return nil
 }
 
@@ -68,8 +68,8 @@ func (p *Partition) replacesLost(state *meta.Partition) bool {
 	return o.LogEnd == o.LogStart
 }
 
-// fetchedFromLeader is called after a fetch. If the log replaces a lost one, the first call has its directory
-// reported to the controller; see replacesLost.
+// fetchedFromLeader is called after a fetch. If the log replaces a lost one, the first call reports the log's
+// directory to the controller, which makes the replica electable again; see replacesLost.
 func (p *Partition) fetchedFromLeader() {
 	if p.replaced.Load() == 1 {
 		p.replaced.Store(0)

@@ -74,7 +74,7 @@ func (p *Partition) lead(t *task.T, reg partition.Registration) error {
 	p.env.emit(event.LeaderBegan{Topic: p.topic, Partition: p.key.Partition, LeaderEpoch: reg.LeaderEpoch, Offset: start})
 	p.mu.Lock()
 	p.leader = partition.NewLeader(p.env.self, reg, start, p.log.HighWatermark(), t.Now())
-	p.leader.RequireLogStart(p.log.LogStartOffset()) // an earlier leader may have acknowledged a DeleteRecords
+	p.leader.RequireLogStart(p.log.LogStartOffset()) // An earlier leader may have acknowledged a DeleteRecords, which followers must apply before they join the ISR.
 	p.reg = reg
 	p.raiseHighWatermark() // consumers must not see the stale high watermark from the checkpoint
 	p.mu.Unlock()
@@ -88,9 +88,10 @@ func (p *Partition) lead(t *task.T, reg partition.Registration) error {
 }
 
 // follow makes the replica a follower of reg.Leader, which may be meta.NoLeader. Delayed operations fail at
-// once, and leader appends in progress finish before anything is fetched. A closed replica stays in its old
-// epoch, because its log has not been fenced (storage.Log.Fence) and may still write batches that it buffered
-// as leader.
+// once, and leader appends in progress finish before anything is fetched.
+//
+// A closed replica stays in its old leader epoch. Closing does not fence the log (storage.Log.Fence), so the
+// log may still write batches that were buffered in that epoch.
 func (p *Partition) follow(t *task.T, reg partition.Registration) {
 	p.role.Enter(t)
 	defer p.role.Leave(t)
@@ -107,7 +108,7 @@ func (p *Partition) follow(t *task.T, reg partition.Registration) {
 	if led {
 		p.log.Fence(t, reg.LeaderEpoch)
 	}
-	if began && !p.log.Unloaded() || p.reloading.Load() > 0 { // an unloaded log has no end yet
+	if began && !p.log.Unloaded() || p.reloading.Load() > 0 { // a log that could not be loaded has no known end offset
 		o := p.log.Offsets()
 		p.env.emit(FollowerBegan{Topic: p.topic, Partition: p.key.Partition, Leader: reg.Leader, LeaderEpoch: reg.LeaderEpoch,
 			Offset: o.LogEnd, Epoch: int64(o.LatestEpoch)})

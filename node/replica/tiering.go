@@ -177,7 +177,7 @@ func (p *Partition) mayLackTiered(reg partition.Registration) bool {
 	suspect := reg.Recovering
 	if len(reg.Replicas) == 1 {
 		open := p.log.OngoingTxns()
-		unfinished := len(open) > 0 && open[0].FirstOffset < p.log.LocalStartOffset() // a crash interrupted the last recovery
+		unfinished := len(open) > 0 && open[0].FirstOffset < p.log.LocalStartOffset() // true if a crash interrupted the last recovery
 		suspect = p.log.LatestEpoch() < 0 && p.log.HasEvicted() || p.log.LostTail() && !r.done || unfinished || r.waiting
 		// After a recovery of the metadata quorum, this broker may run on a copy of its disk that is older than the
 		// object store. Such a recovery skips many leader epochs, so a large gap between the log's last epoch and the
@@ -189,7 +189,7 @@ func (p *Partition) mayLackTiered(reg partition.Registration) bool {
 	if !suspect {
 		return false
 	}
-	// The partition's own settings may not have caught up with this metadata yet.
+	// Read the topic's settings from the metadata image, because the partition's cached settings may be older.
 	topic := p.env.config().Topic(p.env.image.Load().Config(meta.TopicResource, p.topic).Map()).Tiering
 	return topic.Enabled && !(r.done && r.leaderEpoch == reg.LeaderEpoch && r.generation == topic.Generation)
 }

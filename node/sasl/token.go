@@ -19,7 +19,8 @@ func TokenHMAC(secret, tokenID string) []byte {
 	return mac.Sum(nil)
 }
 
-// TokenCredential derives the SCRAM credential of a delegation token, which takes milliseconds.
+// TokenCredential derives the SCRAM credential of a delegation token. The derivation is slow: it takes
+// milliseconds.
 func (m Scram) TokenCredential(secret, tokenID string) (*meta.UserScramCredentialRecord, error) {
 	salt := sha256.Sum256([]byte(tokenID))
 	salted, err := m.SaltPassword(base64.StdEncoding.EncodeToString(TokenHMAC(secret, tokenID)), salt[:], MinIterations)

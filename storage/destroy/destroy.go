@@ -14,7 +14,8 @@ import (
 	"slices"
 )
 
-// ErrRefused means that the evidence does not cover the records. The caller must leave them unchanged.
+// ErrRefused means that the [Reason] does not permit removing all of the given offsets. The caller must leave
+// the records unchanged.
 var ErrRefused = errors.New("no recorded decision allows removing the records")
 
 // Reason is why records may be removed. Its fields are the evidence.
@@ -43,7 +44,7 @@ type TornTail struct{ RecoveryPoint int64 }
 func (r TornTail) covers(from, _ int64) bool { return from >= r.RecoveryPoint }
 
 // Election permits removing a follower's tail that the elected leader does not have, unless those records
-// might be committed. The follower moves such records to a -stray folder instead.
+// might be committed. If they might be, the follower must save them in a folder whose name ends in "-stray".
 type Election struct {
 	HighWatermark int64 // the follower's high watermark, which can lag behind the committed offset
 	// Unclean means that a leader from outside the ISR and the ELR was elected after the records were written.

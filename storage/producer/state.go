@@ -59,7 +59,7 @@ type Marker struct {
 type Txn struct {
 	ProducerID  int64
 	FirstOffset int64
-	LastOffset  int64 // of the marker
+	LastOffset  int64 // the offset of the commit or abort marker
 }
 
 // Completed is a transaction that a marker has ended. If it was aborted, it becomes an entry of the
@@ -67,7 +67,7 @@ type Txn struct {
 type Completed struct {
 	ProducerID  int64
 	FirstOffset int64
-	LastOffset  int64 // of the marker
+	LastOffset  int64 // the offset of the commit or abort marker
 	Aborted     bool
 	// LastStableOffset is the last stable offset that the partition will have once the marker is replicated. The
 	// transaction index stores it.
@@ -84,7 +84,7 @@ type State struct {
 	end          int64                   // see End
 	verifying    map[int64]*Verification // by producer id
 	refusals     map[int64]refusal       // by producer id
-	markers      map[int64]Attempt       // the newest admitted attempt, by producer id
+	markers      map[int64]Attempt       // by producer id, the newest coordinator request whose marker was accepted
 	nowMs        int64                   // see SetClock
 	// incompleteMs is the time since which the state has been incomplete (see Incomplete), or 0.
 	incompleteMs int64
@@ -98,7 +98,8 @@ func NewState(offset int64) *State {
 	return &State{entries: map[int64]*Entry{}, end: offset, span: 1}
 }
 
-// End returns the offset below which the state covers the log. A snapshot is named after it.
+// End returns the offset below which the state covers the log. A producer snapshot's file is named after this
+// offset.
 func (s *State) End() int64 { return s.end }
 
 // SetEnd records that the log has been applied up to the given offset. If that skips offsets, the state
@@ -110,9 +111,9 @@ func (s *State) SetEnd(end int64) {
 	s.end = end
 }
 
-// SetClock sets the broker's time for the batches and markers that are applied next. Expire measures their
-// producers' idle time from it. If SetClock is never called, Expire uses record timestamps, which clients
-// choose.
+// SetClock sets the broker's time for the batches and markers that are applied next. Expire counts a producer
+// as idle from the time that was set when its last batch or marker was applied. If SetClock is never called,
+// Expire uses record timestamps, which clients choose.
 func (s *State) SetClock(nowMs int64) { s.nowMs = nowMs }
 
 // Len is the number of producers.
@@ -143,10 +144,12 @@ func (s *State) sorted() []Entry {
 	return list
 }
 
-// Check validates a data batch before it is appended. A batch without a producer ID always passes. For a
-// duplicate of one of the last five batches, it returns the original as dup, and the caller must write
-// nothing. With ErrDuplicate, dup is the producer's last batch, which must be committed before the response is
-// sent.
+// Check validates a data batch before it is appended. A batch without a producer ID always passes.
+//
+// For a duplicate of one of the producer's last five batches, Check returns the original as dup, and the
+// caller must write nothing. An older duplicate gets ErrDuplicate, which clients treat as an acknowledgement.
+// The original's offsets are then unknown, so dup is the producer's last batch, which must be committed before
+// the response is sent.
 func (s *State) Check(a *Append) (dup Batch, isDup bool, err error) {
 	if a.ProducerID <= record.NoProducerID || a.Origin == Replication {
 		return Batch{}, false, nil
@@ -339,7 +342,7 @@ func (s *State) Expiring(nowMs, expirationMs int64) (ids []int64) {
 func (s *State) Expire(nowMs, expirationMs int64) int {
 	s.expireVerifications(nowMs, expirationMs)
 	if nowMs-s.incompleteMs >= expirationMs {
-		s.incompleteMs = 0 // the missing producers have expired too
+		s.incompleteMs = 0 // any producers that the state lacked would have expired by now
 	}
 	before := len(s.entries)
 	for id, e := range s.entries { //order: each is judged by itself

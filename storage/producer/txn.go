@@ -56,7 +56,7 @@ func (s *State) OnLogStart(logStart int64) {
 	s.end = max(s.end, logStart)
 }
 
-// DropTxn forgets an open transaction whose batches compaction has all removed.
+// DropTxn forgets an open transaction after compaction has removed all of its batches.
 func (s *State) DropTxn(x Txn) {
 	s.entries[x.ProducerID].TxnFirstOffset = None
 	s.ongoing = removeTxn(s.ongoing, x.FirstOffset)

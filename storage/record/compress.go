@@ -12,7 +12,8 @@ import (
 // DefaultLevel lets a codec choose its level, as Kafka's defaults do.
 const DefaultLevel = 0
 
-// lz4FastLevel is Kafka's default of compression.lz4.level, and means the fast compressor.
+// lz4FastLevel is Kafka's default of compression.lz4.level. This level selects LZ4's fast compressor instead
+// of the high-compression one.
 const lz4FastLevel = 9
 
 // zstdWindowBytes keeps what we write within the window that every decoder must accept.

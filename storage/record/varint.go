@@ -10,7 +10,7 @@ func varint(b []byte) (v int32, n int) {
 	if len(b) > 0 && b[0] < 0x80 {
 		return int32(b[0]>>1) ^ -int32(b[0]&1), 1
 	}
-	if len(b) > 1 && b[1] < 0x80 { // most lengths and offset deltas
+	if len(b) > 1 && b[1] < 0x80 { // a fast path for two bytes, which are enough for most lengths and offset deltas
 		return unzigzag32(uint32(b[0]&0x7f) | uint32(b[1])<<7), 2
 	}
 	return varintLong(b)

@@ -1,4 +1,5 @@
-// Package hosted connects the coordinators to a replica manager. It starts and stops shards as partition
+// Package hosted connects the coordinators to a replica manager. A coordinator runs one shard for each
+// partition of its internal topic that this broker leads. This package starts and stops the shards as
 // leadership changes, and adapts each partition to coord.Log. It makes no decisions.
 package hosted
 
@@ -16,8 +17,9 @@ import (
 	"seedlog/storage/producer"
 )
 
-// Listener starts and stops shards as the metadata changes. It must receive each change after the replica
-// manager does.
+// Listener starts a coordinator's shard when this broker becomes the leader of the shard's partition, and
+// stops the shard when the broker no longer leads. The replica manager must receive each metadata change
+// before the Listener does.
 type Listener struct {
 	c        *coord.Coordinator
 	txns     *coord.TxnCoordinator   // may be nil

@@ -21,15 +21,15 @@ import (
 // Job describes one compaction pass.
 type Job struct {
 	Log  logview.Log
-	Name string           // of the log, for errors
+	Name string           // the log's name, for error messages
 	View logview.Snapshot // taken before the pass, while no truncation was in progress
 	// KeepExpired keeps tombstones and markers after their delete horizon.
 	KeepExpired bool
 	// Throttle, if set, is called with the number of bytes read and written. It may block.
 	Throttle func(t *task.T, bytes int64)
 
-	// Map is a reusable offset map. MapBytes limits its size and MapLoadPPM its load factor. Seed returns its hash
-	// seed.
+	// Map is a reusable offset map. MapBytes limits the map's size, and MapLoadPPM limits its load factor, in
+	// parts per million. Seed returns a seed for the map's hash function.
 	Map                  *policy.OffsetMap
 	MapBytes, MapLoadPPM int64
 	Seed                 func() uint64
@@ -209,7 +209,7 @@ func (x *compaction) index(t *task.T, from int64) error {
 // truncated.
 func (x *compaction) keepProducers(t *task.T, uncleanable int64) error {
 	x.pass.KeepProducers(x.Producers())
-	for { // appends continue meanwhile, and retention may delete what is being read
+	for { // retry, because retention may delete a segment while it is being read
 		v := x.Log.Snapshot()
 		if err := x.check(t); err != nil {
 			return err
@@ -254,7 +254,7 @@ func (x *compaction) rewrite(t *task.T) error {
 			return logview.ErrInterrupted
 		}
 		if v.Generation, n = now.Generation, 1; described[i].Base < now.Segments[0].Base {
-			continue // retention deleted it
+			continue // retention has deleted this segment
 		}
 		// If the disk has no room for the merged segment, try merging fewer segments.
 		for limit := maxBytes; ; limit /= 2 {

@@ -1,5 +1,5 @@
-// Package files keeps the descriptors of one log directory within their limit, and has helpers for
-// small files. It knows nothing of what the files hold.
+// Package files limits the number of open file descriptors of one log directory, and has helpers for small
+// files. It knows nothing of what the files hold.
 package files
 
 import (
@@ -14,9 +14,11 @@ import (
 var ErrClosed = errors.New("log is closed")
 
 // Cache is an LRU cache of one log directory's open files. Its limit field bounds the number of idle open
-// files; files in use and pinned active segments do not count. A file that is being sent to a connection (as a
-// disk.Range) is never evicted. Its descriptor would stay open anyway, and a truncation can invalidate those
-// ranges only if it uses the same disk.File.
+// files; files in use and pinned active segments do not count.
+//
+// A file that is being sent to a connection (as a disk.Range) is never evicted, for two reasons. The Range
+// would keep the descriptor open anyway. And a truncation must abort the send, which works only if the
+// truncation uses the same disk.File as the Range.
 type Cache struct {
 	disk   disk.Disk
 	limit  int
@@ -24,7 +26,7 @@ type Cache struct {
 	pinned task.Int64 // active segments that stay open
 
 	mu     task.Mutex
-	open   int    // descriptors in all
+	open   int    // the total number of open descriptors
 	idle   Handle // ring of idle open handles, most recently used first
 	idles  int    // length of the ring
 	closed bool
@@ -141,7 +143,7 @@ func (c *Cache) Release(t *task.T, h *Handle) {
 		}
 	}
 	c.mu.Unlock()
-	// Nothing is lost by a failed close of a file without unsynced data of its own.
+	// A failed close is ignored, because durability depends on Sync and never on Close.
 	_ = c.closeAll(t, closing)
 }
 
@@ -331,8 +333,9 @@ func (c *Cache) CloseIdle(t *task.T) {
 	_ = c.closeAll(t, closing) // see Release
 }
 
-// MaySend reports whether the file may stay open for a fetch response. A fetch can name more partitions than
-// there are descriptors, and would deadlock if it waited for descriptors that it holds itself.
+// MaySend reports whether the file may stay open until a fetch response has been sent, without exceeding
+// c.total. MaySend never waits for a free descriptor: a fetch can name more partitions than there are
+// descriptors, and would then wait for those that it holds itself.
 func (c *Cache) MaySend(t *task.T, h *Handle) bool {
 	fits := func() bool {
 		c.mu.Lock()

@@ -63,7 +63,7 @@ func (e *Epochs) Write(t *task.T, c *epoch.Cache) error {
 	}
 	if err == nil {
 		e.stored, e.truncated = c.Clone(), truncated
-	} else if len(e.files.numbers) > 0 { // the log may continue with the previous epochs
+	} else if len(e.files.numbers) > 0 { // remove the copy, which may have the new epochs although the log keeps the previous ones
 		e.copied = false
 		err = errors.Join(err, e.files.removeAll(t))
 	}
@@ -77,7 +77,7 @@ func (e *Epochs) writeCopy(t *task.T, c *epoch.Cache, truncated []epoch.Entry) e
 	if len(e.files.numbers) == 0 && e.files.f.Space().Full() {
 		return nil // on a full disk, a new file for each log would use up the space reserved for deletions and restarts
 	}
-	if len(e.files.numbers) > 1 { // otherwise a power loss could leave only a copy from an old backup
+	if len(e.files.numbers) > 1 { // first remove older copies durably, or a power loss could leave only a copy from an old backup
 		if err := errors.Join(e.files.keepNewest(t, 1), e.files.f.Disk().SyncDir(t, e.files.f.path)); err != nil {
 			return err
 		}
@@ -107,9 +107,9 @@ func (e *Epochs) decode(b []byte) bool {
 	return err == nil
 }
 
-// truncatedBy returns the value that e.truncated must have once the given cache replaces e.stored. It adds the
-// stored epochs above next.Latest(), and removes that latest epoch itself, which a leader may have sent again
-// after a truncation.
+// truncatedBy returns the value that e.truncated must have once the given cache replaces e.stored. The stored
+// epochs above next.Latest() are added to the list. The epoch next.Latest() is removed from the list, because
+// a follower may fetch an epoch again after having truncated it.
 func (e *Epochs) truncatedBy(next *epoch.Cache) []epoch.Entry {
 	list := slices.DeleteFunc(slices.Clone(e.truncated), func(x epoch.Entry) bool { return x.Epoch == next.Latest() })
 	for _, x := range e.stored.Entries() {
@@ -127,7 +127,8 @@ func (e *Epochs) WasTruncated(offset int64, leaderEpoch int32) bool {
 	if !e.copied || listed == epoch.None || leaderEpoch < 0 || leaderEpoch == listed {
 		return false
 	}
-	// A higher epoch alone proves nothing, because Kafka's checkpoint may have lacked it.
+	// An epoch below the listed one proves a truncation. A higher epoch does so only if it is in e.truncated,
+	// because a checkpoint that Kafka wrote may simply have omitted that epoch.
 	return leaderEpoch < listed || slices.ContainsFunc(e.truncated, func(x epoch.Entry) bool { return x.Epoch == leaderEpoch && x.Start <= offset })
 }
 

@@ -49,10 +49,10 @@ func (g *generations) read(t *task.T, infos []disk.Info) (content []byte, ok boo
 // invalid.
 func generationCRC(b []byte) uint32 { return ^crc32.ChecksumIEEE(b) }
 
-// add writes content as a new generation. On a full disk it returns noRoom instead of using reserved space
-// (the ballast).
+// add writes content as a new generation. On a full disk it returns noRoom = true, and does not use the disk
+// space that is reserved for emergencies.
 func (g *generations) add(t *task.T, content []byte, sync bool) (noRoom bool, err error) {
-	number := max(t.UnixMilli(), 0) // using the time makes the number higher than those in earlier folders of this log too
+	number := max(t.UnixMilli(), 0) // a time also exceeds the numbers in backups of any folder that this log had before
 	if n := len(g.numbers); n > 0 {
 		number = max(number, g.numbers[n-1]+1)
 	}
@@ -66,7 +66,7 @@ func (g *generations) add(t *task.T, content []byte, sync bool) (noRoom bool, er
 	})
 }
 
-// keepNewest removes all but n generations.
+// keepNewest removes all but the n newest generations.
 func (g *generations) keepNewest(t *task.T, n int) error {
 	for ; len(g.numbers) > n; g.numbers = g.numbers[1:] {
 		if err := unlessAbsent(g.f.Disk().Remove(t, g.path(g.numbers[0]))); err != nil {
@@ -76,7 +76,8 @@ func (g *generations) keepNewest(t *task.T, n int) error {
 	return nil
 }
 
-// removeAll durably removes the generations, oldest first, so that none outlasts its successor.
+// removeAll durably removes all generations. It starts with the oldest, so that a crash cannot leave an
+// outdated generation as the newest.
 func (g *generations) removeAll(t *task.T) error {
 	for len(g.numbers) > 0 {
 		if err := g.f.Disk().SyncDir(t, g.f.path); err != nil {

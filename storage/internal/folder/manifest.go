@@ -28,10 +28,11 @@ func Versions(segs []*segment.Segment, below int64) (list []Version) {
 	return list
 }
 
-// Manifest lists the valid [Version] values of a compacted log's sealed segments. A segment with an older,
-// unlisted version, such as one restored from a backup, may hold values whose tombstones have expired. Unlike
-// the segment summaries, the manifest is written before a compacted segment is swapped in, so it is still
-// correct after a crash. All methods require the log's Gate.
+// Manifest lists the valid [Version] values of a compacted log's sealed segments. It lets recovery detect an
+// older version of a segment, such as one restored from a backup, which may hold values whose tombstones have
+// expired. A segment.Summary cannot do that, because it is written after the segment, and so may be stale
+// after a crash. The manifest is written before a compacted segment is swapped in. All methods require the
+// log's Gate.
 type Manifest struct {
 	files      generations
 	exists     bool // one of the files is intact
@@ -45,8 +46,9 @@ func (m *Manifest) Exists() bool { return m.exists }
 // Versions returns the listed versions in any order. The caller must not change them.
 func (m *Manifest) Versions() []Version { return m.versions }
 
-// ReachesEnd reports whether the last batch of a version is known to end at its End. That distinguishes a merged
-// segment from an earlier version of the same size.
+// ReachesEnd reports whether the last batch of v is known to end at v.End. That distinguishes a segment that
+// compaction merged from several, which ends at v.End, from an old copy of the first of them that happens to
+// have the same size.
 func (m *Manifest) ReachesEnd(v Version) bool { return m.reachesEnd[v] }
 
 // NoteEnd records whether the last batch of v ends at v.End, so that the next Store can persist that. The

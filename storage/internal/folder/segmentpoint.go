@@ -34,11 +34,11 @@ type segmentPointHead struct {
 	HighWatermark int64
 }
 
-// segmentPointState tracks the folder's stored segment point. Folder.summarizing guards it.
+// segmentPointState tracks the folder's stored segment point. The lock Folder.summarizing guards these fields.
 type segmentPointState struct {
 	hasPoint    bool
 	pointBase   int64      // a lower bound for the base offset of the point's segment
-	withdrawals task.Int64 // changing it also requires the log's Gate
+	withdrawals task.Int64 // counts the calls of WithdrawSegmentPoint; changing it also requires the log's Gate
 }
 
 func checksum(b []byte) []byte {
@@ -66,7 +66,8 @@ func (p *SegmentPoint) ProducerState() (*producer.State, error) { return produce
 
 func (f *Folder) segmentPointPath() string { return f.Path() + "/" + layout.SegmentPointFile }
 
-// ReadSegmentPoint reads the segment point of a log that is being loaded. ok is false if it is damaged.
+// ReadSegmentPoint reads the segment point of a log that is being loaded. ok is false if the point's file is
+// damaged.
 func (f *Folder) ReadSegmentPoint(t *task.T) (p SegmentPoint, ok bool, err error) {
 	b, err := files.Read(t, f.Disk(), f.segmentPointPath())
 	if err != nil {
@@ -83,8 +84,9 @@ func (f *Folder) ReadSegmentPoint(t *task.T) (p SegmentPoint, ok bool, err error
 func (f *Folder) Withdrawals() int64 { return f.withdrawals.Load() }
 
 // StoreSegmentPoint replaces the stored segment point with p. The last argument is the value that Withdrawals
-// returned when p was built. StoreSegmentPoint returns false if that count has since changed, or if the disk
-// is full. It does not need the Gate.
+// returned when p was built. If that count has since changed, p may describe segments that were modified, so
+// nothing is stored and the result is false. The same happens if the disk is full. The caller need not hold
+// the log's Gate.
 func (f *Folder) StoreSegmentPoint(t *task.T, p *SegmentPoint, withdrawals int64) (stored bool, err error) {
 	f.summarizing.Enter(t)
 	defer f.summarizing.Leave(t)
@@ -92,7 +94,7 @@ func (f *Folder) StoreSegmentPoint(t *task.T, p *SegmentPoint, withdrawals int64
 		return false, nil
 	}
 	if !f.hasPoint || p.Base < f.pointBase {
-		f.hasPoint, f.pointBase = true, p.Base // after an error, the file may be the old or the new one
+		f.hasPoint, f.pointBase = true, p.Base // set before the write, because even a failed write may have stored p
 	}
 	path := f.segmentPointPath()
 	noRoom, err := f.Space().WriteOptional(t, func(d disk.Disk) error { return checkpoint.Replace(t, d, path, p.encode()) })
@@ -103,9 +105,9 @@ func (f *Folder) StoreSegmentPoint(t *task.T, p *SegmentPoint, withdrawals int64
 	return true, nil
 }
 
-// WithdrawSegmentPoint invalidates segment points that were prepared but not yet stored. It also durably
-// removes the stored point if its segment has a base offset of at most upTo, because the caller is about to
-// change such segments.
+// WithdrawSegmentPoint must be called before changing segments whose base offsets are at most upTo. It durably
+// removes the stored segment point if that lies in such a segment. It also makes StoreSegmentPoint reject
+// every point that was built before this call.
 func (f *Folder) WithdrawSegmentPoint(t *task.T, upTo int64) error {
 	f.summarizing.Enter(t)
 	defer f.summarizing.Leave(t)

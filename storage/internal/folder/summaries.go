@@ -15,7 +15,8 @@ import (
 // The summaries file is rewritten once it has more than 2*segments + spareSummaries records.
 const spareSummaries = 32
 
-// Summarized is a segment with a summary that may not be stored yet.
+// Summarized pairs a segment with its segment.Summary, the description against which recovery checks the
+// segment's files. The summary may not be stored yet.
 type Summarized struct {
 	seg     *segment.Segment
 	summary segment.Summary
@@ -107,9 +108,9 @@ func (f *Folder) replaceSummaries(t *task.T) error {
 	return f.writeSummaries(t, func(d disk.Disk, path string) error { return checkpoint.Replace(t, d, path, f.liveSummaries()) })
 }
 
-// WithdrawSummaries removes the summaries of the segments that a truncation is about to delete. A power loss
-// may bring back only some of those segments, and recovery must not report the others as missing. The caller
-// holds the log's Gate.
+// WithdrawSummaries removes the summaries of the segments that a truncation is about to delete. Recovery uses
+// summaries to detect missing segments. If a power loss brought back only some of the deleted segments,
+// leftover summaries would make recovery report the rest as lost. The caller holds the log's Gate.
 func (f *Folder) WithdrawSummaries(t *task.T, gone []*segment.Segment) error {
 	if len(gone) < 2 {
 		return nil
@@ -148,8 +149,9 @@ func (f *Folder) PruneSummaries(t *task.T) error {
 	return f.replaceSummaries(t)
 }
 
-// appendSummaries writes b after the file's last complete record. It overwrites that record if b starts with a
-// record for the same segment. It syncs the file and returns its new size.
+// appendSummaries appends the encoded summaries b after the file's last complete record. If that last record
+// and the first record of b describe the same segment, the old record is overwritten. The function syncs the
+// file and returns the new file size.
 func appendSummaries(t *task.T, d disk.Disk, path string, b []byte) (size int64, err error) {
 	f, err := d.Open(t, path, disk.Create)
 	if err != nil {

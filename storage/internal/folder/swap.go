@@ -13,7 +13,9 @@ import (
 )
 
 // FinishSwaps completes or undoes the segment replacements of Seedlog or Kafka that a crash interrupted, and
-// removes deleted files. A .swap file is complete unless a .cleaned file has the same or a lower base offset.
+// removes deleted files. A replacement writes .cleaned files, renames them all to .swap, and then gives them
+// their final names. So a .swap file belongs to a complete replacement unless a .cleaned file with the same or
+// a lower base offset remains.
 //
 // A power loss may keep any subset of the unsynced renames and removals. So if there are swaps, the directory
 // is synced before each step. The caller syncs it after the last step.
@@ -110,7 +112,7 @@ func (f *Folder) SwapCleaned(t *task.T, paths []string) error {
 	if err != nil {
 		return err
 	}
-	for _, in := range layout.LogFiles(list) { // a leftover .cleaned file would undo the swap
+	for _, in := range layout.LogFiles(list) { // FinishSwaps would take a leftover .cleaned file to mean that this swap is incomplete
 		if path, ok := strings.CutSuffix(f.path+"/"+in.Name, layout.CleanedSuffix); ok && !slices.Contains(paths, path) {
 			err = errors.Join(err, dk.Remove(t, path+layout.CleanedSuffix))
 		}

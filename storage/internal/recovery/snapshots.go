@@ -26,7 +26,7 @@ func (p *loading) settleSnapshots(t *task.T) error {
 			bad = append(bad, o)
 		case o >= p.Point:
 			ok, err := p.Folder.RenewSnapshot(t, o, o == p.Point, len(p.Segments) == 0 || o <= p.Segments[0].Base)
-			if ok && o == p.Point && !p.Listed { // an inferred recovery point does not prove that the snapshot is durable
+			if ok && o == p.Point && !p.Listed { // the recovery point was inferred, not read from a checkpoint, so the snapshot may be unsynced
 				err = p.Folder.SyncSnapshot(t, o)
 			}
 			if err != nil {
@@ -40,9 +40,9 @@ func (p *loading) settleSnapshots(t *task.T) error {
 	return p.Folder.RemoveSnapshots(t, func(o int64) bool { return slices.Contains(bad, o) })
 }
 
-// restoreSnapshots rewrites the missing or torn producer snapshots at segment boundaries. Without them, the
-// log would forget producers once their batches are deleted. It stops at a damaged batch, which package repair
-// handles.
+// restoreSnapshots rewrites the missing or torn producer snapshots at segment boundaries. Without those
+// snapshots, the log would forget a producer once the producer's batches are deleted. The rewriting stops at a
+// damaged batch, which is left to package repair.
 func (p *loading) restoreSnapshots(t *task.T) error {
 	have := p.Folder.ListedSnapshots() // LoadProducers has already filled the cache of snapshot offsets
 	var state *producer.State

@@ -19,8 +19,8 @@ func (p *loading) wasTruncated(b *segment.Batch) bool {
 	return p.Folder.HasPeers && p.Folder.Epochs.WasTruncated(b.LastOffset(), b.LeaderEpoch)
 }
 
-// checkTruncated returns ErrCorrupt if b is the last batch of s and an earlier truncation had removed it from
-// the log.
+// checkTruncated returns ErrCorrupt if b is the last batch of s, and the stored leader epochs show that an
+// earlier truncation removed b from the log.
 func (p *loading) checkTruncated(s *segment.Segment, b *segment.Batch) error {
 	if s.Size() == 0 || b.End() < s.Size() || b.NextOffset() <= p.Start || !p.wasTruncated(b) {
 		return nil
@@ -31,9 +31,10 @@ func (p *loading) checkTruncated(s *segment.Segment, b *segment.Batch) error {
 	return p.corrupt(b.BaseOffset, errTruncatedRecords)
 }
 
-// checkTruncationPoints checks the last batch of each durable, sealed segment in which a leader epoch began,
-// and of the following segment. An old copy of such a segment may match the size in its summary, so no other
-// step would read it.
+// checkTruncationPoints looks for segments that were restored from a backup made before a truncation. A log is
+// truncated where a new leader epoch begins. So it checks the last batch of each durable, sealed segment in
+// which an epoch began, and of the following segment. No other step would read an old copy of such a segment
+// if its size matches the recorded one (see segment.Summary).
 func (p *loading) checkTruncationPoints(t *task.T) error {
 	if !p.Folder.HasPeers {
 		return nil
@@ -52,7 +53,7 @@ func (p *loading) checkTruncationPoints(t *task.T) error {
 		if ok && b.NextOffset() <= p.Segments[i+1].Base && b.BaseOffset >= p.Segments[i].Base {
 			err = p.checkTruncated(p.Segments[i], &b)
 		} else if ok && p.wasTruncated(&b) {
-			delete(p.summaries, p.Segments[i].Base) // the batch's offset may be damaged, so force a full scan
+			delete(p.summaries, p.Segments[i].Base) // the batch's offset may be damaged; a segment without a summary gets scanned in full
 		}
 		if err != nil {
 			return err

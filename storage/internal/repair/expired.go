@@ -22,15 +22,16 @@ import (
 type adoption struct {
 	Repairer
 	below int64
-	// The segments that begin in [0, below), divided into those with and those without holes.
+	// The segments that begin in [0, below), divided by whether they have a damaged part (a segment.Hole).
 	damaged, intact []*segment.Segment
 }
 
 // RepairExpired replaces all records in the offsets [0, below) with those of a single peer, if that range is
 // damaged. Call it before Repair if tombstones or markers in the range may have expired on some replica.
 //
-// If the peers have exactly the lost bytes, it returns nil and leaves the holes to Repair. If no single peer
-// has the whole range, it also returns nil, or ErrNoCopy if a segment is outdated (see segment.ErrOutdated).
+// It leaves the damage to Repair, and returns nil, in two cases: the peers have exactly the lost bytes, or no
+// single peer has the whole range. In the second case it returns ErrNoCopy instead if a local segment may be
+// an old copy (see segment.ErrOutdated).
 func (r Repairer) RepairExpired(t *task.T, below int64, peers []Peer) error {
 	a := adoption{Repairer: r, below: below}
 	for _, s := range r.folder.Segments() {
@@ -188,7 +189,7 @@ func (a adoption) apply(t *task.T, patches map[*segment.Segment]*patch) error {
 	unloaded := a.log.Snapshot().Unloaded
 	if unloaded {
 		for _, s := range a.damaged {
-			defer s.ForgetHoles() // the next survey must list the new files
+			defer s.ForgetHoles() // the files are replaced, so the next search for damage must start afresh
 		}
 	}
 	for _, s := range slices.Concat(a.intact, a.damaged) {
@@ -217,8 +218,8 @@ func (a adoption) replace(t *task.T, s *segment.Segment, p *patch, unloaded bool
 	case unloaded:
 		err = a.whileUnchanged(t, s, cuts, func() error { return a.replaceUnloaded(t, s, []*patch{p}) })
 	default:
-		// Compaction pauses only while the log is damaged, so it may have run during the copy. Lower the cleaner
-		// offset again.
+		// Compaction resumes as soon as the log has no damage, so it may have advanced the cleaner offset during the
+		// copy. Lower that offset again, so that the copied records get compacted.
 		if err = a.replaceSegment(t, s, []*patch{p}); err == nil {
 			err = a.host.Uncompact(t, s.Base)
 		}

@@ -12,13 +12,14 @@ import (
 	"seedlog/storage/internal/layout"
 )
 
-// Draft is a segment that is written as .cleaned files, to replace sealed ones. Only one task uses it.
+// Draft is a new segment that will replace sealed segments. Its files have the suffix .cleaned while they are
+// written. Only one task uses a Draft.
 type Draft struct {
 	seg      *Segment
 	interval int32
 	next     int64
 	admit    func(t *task.T, held, n int64) error
-	created  []*files.Handle // held open, since the folder may be renamed
+	created  []*files.Handle // kept open, because a rename of the folder would invalidate their paths
 	buf      []byte          // the end of the segment, not yet written
 }
 
@@ -135,8 +136,8 @@ func (d *Draft) Succeed(last *Segment) *Segment {
 	return d.seg
 }
 
-// Release releases the draft's files. If the segment was not published, Release closes it and returns the
-// paths to remove.
+// Release releases the draft's files. The published argument tells whether the new segment became part of the
+// log. If not, Release closes the segment and returns the paths for the caller to remove.
 func (d *Draft) Release(t *task.T, published bool) (paths []string) {
 	for _, h := range d.created {
 		if d.seg.files.Release(t, h); !published {

@@ -12,8 +12,8 @@ import (
 	"seedlog/storage/record"
 )
 
-// Segment is a run of batches in one .log file and its derived files. All but the last of a
-// log are sealed: nothing is appended to them.
+// Segment is a run of batches in one .log file, together with its index files. Every segment of a log except
+// the last is sealed: nothing is appended to it.
 type Segment struct {
 	Base  int64
 	files *files.Cache
@@ -32,8 +32,8 @@ type Segment struct {
 	maxTsOffset int64 // last offset of the first batch that has the timestamp maxTs
 	maxKnown    bool
 	firstTs     int64   // see FirstTimestamp; 0 until it is read
-	summary     Summary // the one that is stored, if any
-	withdrawn   bool    // see WithdrawSummary
+	summary     Summary // this segment's record in the log's summaries file, if it has one
+	withdrawn   bool    // WithdrawSummary was called, so the segment gets no new summary
 	integrity
 	readHistory
 
@@ -47,7 +47,7 @@ type Segment struct {
 	createdMs   int64
 	sinceIndex  int64 // bytes appended since the last index entry's batch began
 	lastIndexTs int64 // timestamp of the last time entry
-	untouched   bool  // see Untouched
+	untouched   bool  // the files are unchanged since ActivateUntouched
 }
 
 // New returns the segment with the given base offset in dir. It does no I/O.
@@ -189,7 +189,8 @@ func (s *Segment) Note(b *Batch, intervalBytes int32) {
 }
 
 // noteTime adds a time index entry if the largest timestamp has grown since the last entry. The index's last
-// slot is used only if sealing is true. The caller holds the log's Gate and s.mu.
+// slot is reserved for the final entry, which is added with sealing set to true. The caller holds the log's
+// Gate and s.mu.
 func (s *Segment) noteTime(sealing bool) {
 	if s.maxTs <= s.lastIndexTs || !sealing && s.times.Len() >= s.times.maxEntries()-1 {
 		return

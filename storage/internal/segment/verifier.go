@@ -20,7 +20,7 @@ type Extent struct {
 	Segment *Segment
 	Size    int64
 	End     int64 // all offsets are below it
-	Point   int64 // from this offset on, a bad batch may be a crash's torn tail
+	Point   int64 // the recovery point; from this offset on, a bad batch may be a write that a crash tore
 	Epochs  epoch.Cache
 	Holes   []Hole
 }
@@ -34,7 +34,8 @@ func ExtentOf(segs []*Segment, i int) Extent {
 	return x
 }
 
-// errKnownDamage is the error of a read that reaches a hole.
+// errKnownDamage is the error of a read that reaches a [Hole], a part of the segment that is known to be
+// damaged.
 var errKnownDamage = fmt.Errorf("%w: the offsets await repair", ErrCorrupt)
 
 // IsDamage reports whether an error of a read points to damaged or unreadable bytes.
@@ -46,8 +47,9 @@ func IsDamage(err error) bool {
 type verifier struct {
 	*Extent
 	Next int64 // the offset after the previous batch
-	// unlisted is a leader epoch on which consecutive batches agree although the epoch cache has another for them.
-	// In that case the cache is assumed to be wrong. It is -1 if there is no such epoch.
+	// unlisted is a leader epoch that consecutive batches carry although the epoch cache gives them a different
+	// epoch. Damage is unlikely to change two batches alike, so the cache is then assumed to be wrong. The value
+	// is -1 if there is no such epoch.
 	unlisted int32
 }
 
@@ -90,7 +92,8 @@ func (v *verifier) VerifyHeader(t *task.T, sc *Scanner, b *Batch) error {
 	otherEpoch := listed >= 0 && b.LeaderEpoch != listed && b.LeaderEpoch != epoch.None && b.LeaderEpoch != v.unlisted
 	gap := b.BaseOffset > v.Next && v.Next < v.Point
 	if (gap || otherEpoch) && b.End()+record.LogOverhead+4 <= sc.limit && !v.holeAt(b.End()) {
-		// Compare with the next batch. If b overlaps it, the gap comes from a damaged offset and not from compaction.
+		// Compare b with the next batch. If their offsets overlap, then a gap before b comes from damage to b's base
+		// offset, and not from compaction.
 		head, err := sc.Peek(t, b.End(), record.LogOverhead+4)
 		if err != nil {
 			return err
@@ -151,7 +154,7 @@ func (x *Extent) Walk(t *task.T, offset int64, buf *[]byte, visit Visitor) error
 				if b.LeaderEpoch != x.Epochs.EpochFor(b.LastOffset()) {
 					v.unlisted = b.LeaderEpoch
 				}
-				if b.Bytes > ReplayChunk { // not worth verifying, since it is skipped
+				if b.Bytes > ReplayChunk { // the batch is only being skipped, so a large one is not worth reading to verify it
 					continue
 				}
 				err = sc.Check(t, &b)

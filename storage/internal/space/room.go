@@ -38,10 +38,13 @@ func (r room) fitsPriority(n int64) bool {
 	return r.bytes.free-n >= r.bytes.reserve/2 && r.files.free >= r.files.reserve/2
 }
 
-// fitsTemporary reports whether a background job may write n more bytes. The argument "held" is the number of
-// bytes that it has written already. Normally min(held+n, reserve) bytes must remain for producers, on top of
-// the reserve. But if producers would be refused even without the job's files, the job may use a quarter of
-// the reserve, since compaction may be the only way to make room.
+// fitsTemporary reports whether a background job, such as compaction, may write n more bytes of temporary
+// files. The argument "held" is the number of bytes that the job has written already, and "full" tells whether
+// the directory is refusing producers.
+//
+// Normally min(held+n, reserve) bytes must remain for producers, on top of the reserve. But if producers would
+// be refused even without the job's files, the job may use a quarter of the reserve, since compaction may be
+// the only way to make room.
 func (r room) fitsTemporary(held, n int64, full bool) bool {
 	b, filesFloor := r.bytes, r.files.reserve
 	if full {
@@ -96,7 +99,7 @@ func (g *Guard) inodes(t *task.T) (disk.Usage, error) {
 	return disk.Usage{}, nil
 }
 
-// fileSizeLimit is the size that no file may pass.
+// fileSizeLimit returns the maximum size of a file, in bytes.
 func (g *Guard) fileSizeLimit() int64 {
 	if l, ok := g.rawDisk.(disk.FileSizeLimiter); ok {
 		if limit := l.FileSizeLimit(); limit > 0 {

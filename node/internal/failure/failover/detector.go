@@ -26,8 +26,8 @@ const (
 	// While connections fail or end early, the pause before the next dial doubles from redialMin up to redialMax.
 	redialMin = 5 * time.Millisecond
 	redialMax = 5 * time.Second
-	// reportEvery is how often a refused connection is retried and reported again, in case this controller has
-	// become active.
+	// reportEvery is how often a refused connection is retried and reported again. A standby controller ignores
+	// reports, so they are repeated in case this controller has become active.
 	reportEvery = 50 * time.Millisecond
 	// dialTimeout is short because a node that is stopping must wait for any dial in progress.
 	dialTimeout = time.Second
@@ -95,7 +95,7 @@ func (d *Detector) Run(t *task.T) {
 	}
 }
 
-// watch holds the connection to one incarnation of a broker.
+// watch holds the connection to one broker, for one broker epoch.
 type watch struct {
 	env    *Env
 	broker *meta.Broker

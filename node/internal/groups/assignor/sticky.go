@@ -78,7 +78,8 @@ type claim struct {
 	strength int64
 }
 
-// A thread that had the task in the last assignment outranks one that only reports a changelog offset for it.
+// These are values of claim.strength. A thread that only has local state for a task claims it with the state's
+// changelog offset, so a thread that had the task in the last assignment always outranks it.
 const (
 	wasActive  = math.MaxInt64
 	wasStandby = math.MaxInt64 - 1

@@ -92,9 +92,9 @@ func (c *Change) offerViewer(expr string, v viewer) {
 	}
 }
 
-// visible reports whether ACLs allow expr to match topic, which requires that the viewer of expr may describe
-// it. If ACLs are enabled and expr has no viewer, as after loading, only the topics that it already matched
-// are allowed.
+// visible reports whether ACLs allow expr to match topic. They do if the expression's [viewer] may describe
+// the topic. An expression has no viewer right after the group is loaded. If ACLs are enabled, such an
+// expression may match only the topics that it already matched.
 func (c *Change) visible(expr, topic string) bool {
 	v, ok := c.viewers[expr]
 	if !ok {

@@ -1,9 +1,9 @@
-// Package streams is the state machine of one streams group (KIP-1071). Package membership has its
-// epochs and reconciliation, and package node/group hosts it.
+// Package streams is the state machine of one streams group (KIP-1071). Package membership implements the
+// group's epochs and reconciliation, and package node/group runs the group in the coordinator.
 //
-// A joining member sends the application's topology. From it and the cluster's topics the group
-// derives a layout: how many tasks each subtopology has, and which internal topics must exist. Tasks
-// are assigned only while the topics agree with the layout.
+// A joining member sends the application's topology. From the topology and the cluster's topics, the group
+// derives a layout: how many tasks each subtopology has, and which internal topics must exist. Tasks are
+// assigned only while the topics agree with the layout.
 //
 // An active task has one owner, and no two members of a process hold the same task in any role.
 package streams

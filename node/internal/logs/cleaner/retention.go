@@ -6,7 +6,8 @@ import (
 	"seedlog/storage"
 )
 
-// runRetention checks at a fixed rate, so that the time a check takes does not delay the next one.
+// runRetention applies retention to the logs periodically. Each interval is measured from the start of a
+// check, so that the time a check takes does not delay the next one.
 func (c *Cleaner) runRetention(t *task.T) {
 	cfg := c.env.Config()
 	next := t.Now().Add(millis(min(cfg.RetentionInitialDelayMs, cfg.RetentionCheckMs)))

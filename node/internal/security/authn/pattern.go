@@ -16,7 +16,7 @@ type javaPattern struct {
 	// next is the pattern for all matches but the first; its capture group 1 is the match. It begins by consuming
 	// the preceding character, so that ^ and \b behave as they do in the whole text.
 	next *regexp.Regexp
-	// ambiguous has the characters that Java's ., $, \s or (?i) treat differently.
+	// ambiguous holds the characters for which ., $, \s or (?i) behave differently in Java and in RE2.
 	ambiguous string
 }
 
@@ -32,7 +32,7 @@ func compileJava(text string) (p *javaPattern, err error) {
 		err = checkPortable(text)
 	}
 	if regexp.MustCompile(`\(\?[a-zA-Z]*i`).MatchString(text) {
-		p.ambiguous += "\u017f\u212a" // they fold to s and k
+		p.ambiguous += "\u017f\u212a" // RE2's (?i) matches these two characters to s and k, but Java's does not
 		if len(text) != utf8.RuneCountInString(text) {
 			err = errors.New("(?i) cannot be combined with characters outside ASCII")
 		}

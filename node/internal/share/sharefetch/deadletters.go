@@ -77,7 +77,7 @@ func (p *partition) archive(job deadletter.Job, window *delivery.Window, last in
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if p.usable && p.window == window {
-		if p.users == 0 { // the group may have been deleted meanwhile
+		if p.users == 0 { // with no consumers, the group may have been deleted, so reread the state before the next write
 			p.trustedUntil = 0
 		}
 		p.window.Archive(job.Due, last)
@@ -85,8 +85,9 @@ func (p *partition) archive(job deadletter.Job, window *delivery.Window, last in
 	}
 }
 
-// recheckState makes the keeper reread the state from the share coordinator. While dead-letter writes keep
-// failing, nothing else would reveal that the group was deleted or its offsets were reset.
+// recheckState makes the partition's background task reread the state from the share coordinator. While
+// dead-letter writes keep failing, nothing else would reveal that the group was deleted or its offsets were
+// reset.
 func (p *partition) recheckState() {
 	p.mu.Lock()
 	p.wantsRead = true

@@ -13,13 +13,14 @@ import (
 	"seedlog/node/replica"
 )
 
-// partition is one group's delivery state of a partition, for one leader epoch.
+// partition is one share group's delivery state of a partition, for one leader epoch. Each share session that
+// fetches from the partition is attached to it through an [entry].
 type partition struct {
 	m     *Manager
 	key   sharestate.Key
 	led   *replica.Partition
 	epoch int32
-	// latest is the high watermark at the first fetch, where a new group starts by default.
+	// latest is the high watermark at the time of the first fetch. By default, a new group starts at this offset.
 	latest int64
 
 	locked, pendingDeadLetters task.Int64 // for Stats
@@ -32,11 +33,11 @@ type partition struct {
 	mu          task.Mutex
 	window      *delivery.Window // nil until the state is first read from the share coordinator
 	windowBytes int64            // the memory charged for window
-	usable      bool             // the window is the stored state plus changes that will be written
+	usable      bool             // the window is valid: it equals the stored state plus changes that will be written
 	closed      Failure          // why the partition was closed; zero while it is open
 	settings    settingsCache
 	users       int
-	sleepsUntil clock.Instant // when the keeper task will wake, or 0 while it is running
+	sleepsUntil clock.Instant // when the partition's background task will wake, or 0 while it is running
 
 	waiting []*entry      // entries that wait for records, in order of arrival
 	offered *entry        // the entry that has first claim on the available records; see partition.offer
@@ -51,7 +52,7 @@ type partition struct {
 	archiving     bool           // a task writes dead letters
 }
 
-// confirmation is an acknowledgement that waits for a write.
+// confirmation is a consumer's acknowledgement whose response waits until the share coordinator has stored it.
 type confirmation struct {
 	write   delivery.WriteID
 	session *session
@@ -71,9 +72,9 @@ func newPartition(m *Manager, key sharestate.Key, led *replica.Partition, epoch 
 
 func (p *partition) fixedBytes() int64 { return partitionBytes + int64(len(p.key.Group)) }
 
-// add attaches an entry, or closes the partition if its replica or leader epoch is outdated. The entry gets no
-// records until the state has been read again, because an operator may have reset the offsets while the group
-// had no members.
+// add attaches a share session's entry to p. If p's replica or leader epoch is outdated, add closes p instead.
+// The session gets no records until the state has been read again from the share coordinator, because an
+// operator may have reset the offsets while the group had no members.
 func (p *partition) add(e *entry, led *replica.Partition, epoch int32) bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -89,7 +90,7 @@ func (p *partition) add(e *entry, led *replica.Partition, epoch int32) bool {
 	return true
 }
 
-// leave detaches an entry, and releases its records.
+// leave detaches a share session's entry from p, and releases the records that the session has acquired.
 func (p *partition) leave(e *entry) {
 	p.dequeue(e)
 	p.mu.Lock()
@@ -152,7 +153,7 @@ func (p *partition) configure() *settings {
 	s := p.settings.get(&p.m.env, p.key.Group)
 	if p.window != nil {
 		if p.window.Rules = s.rules; p.m.memoryExhausted() {
-			p.window.Rules.MaxLocks = 1 // lets the window drain, which frees memory
+			p.window.Rules.MaxLocks = 1 // almost no new records are acquired, so acknowledgements shrink the window and free memory
 		}
 	}
 	return s
@@ -198,9 +199,10 @@ func (p *partition) nextTimer() clock.Instant {
 	return next
 }
 
-// offer hands the available records to one waiting fetch. It wakes the entries in p.waiting in order until it
-// finds one whose session has a fetch blocked in park, and stores it in p.offered. The remaining entries keep
-// waiting, and new ones queue behind them, until that fetch has visited the partition. mu is held.
+// offer gives one waiting fetch the first claim on the available records. It wakes the entries in p.waiting in
+// order, until it reaches an entry whose session has a blocked fetch. That entry becomes p.offered. The
+// remaining entries keep waiting, and new ones queue behind them, until that fetch has visited the partition.
+// mu is held.
 func (p *partition) offer() {
 	if p.offered != nil || len(p.waiting) == 0 || p.retryAt != 0 || !p.hasRecords() {
 		return
@@ -214,7 +216,8 @@ func (p *partition) offer() {
 	p.waiting = slices.Delete(p.waiting, 0, n)
 }
 
-// endOffer passes the offer to the next waiting entry, if e still holds it.
+// endOffer ends e's first claim on the available records, if e is still p.offered, and passes the claim to the
+// next waiting entry.
 func (p *partition) endOffer(e *entry) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -285,8 +288,8 @@ func (p *partition) confirmStored() {
 	p.confirmations = slices.Delete(p.confirmations, 0, n)
 }
 
-// discard abandons the changes that the share coordinator has not stored. p.window is kept only so that its
-// replacement can take over its locks. mu is held.
+// discard abandons the changes that the share coordinator has not stored. p.window is kept only so that the
+// next window can take over the consumers' acquisition locks. mu is held.
 func (p *partition) discard(why Failure) {
 	for _, c := range p.confirmations {
 		c.session.confirm(c.result, why)

@@ -45,7 +45,7 @@ type Broker struct {
 	memory, deletedMemory task.Int64
 }
 
-// New returns a Broker whose coordinator has no shards yet.
+// New returns a Broker whose share coordinator serves no partition of the state topic yet.
 func New(env Env) *Broker {
 	b := &Broker{env: env, self: env.Config().NodeID}
 	b.peers = peerpool.New(peerpool.Env{RT: env.RT, Config: env.Config, Image: env.Image, Dial: env.Dial}, "share state")

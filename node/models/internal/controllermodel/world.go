@@ -20,7 +20,7 @@ const (
 	uncleanElectionName = "unclean.leader.election.enable"
 )
 
-// world is a controller with a log that commits at once.
+// world is the test fixture: a controller whose metadata log is in memory and commits every record at once.
 type world struct {
 	t      *model.T
 	state  *controller.State

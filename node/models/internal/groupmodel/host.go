@@ -1,5 +1,6 @@
-// Package groupmodel has the models of the group coordinator, one for each protocol. Their clients may be stale,
-// writes may fail, and the coordinator may fail over at any step.
+// Package groupmodel has seeded random tests of the group coordinator (see package sim/model), one for each
+// group protocol. In these tests, clients may send stale requests, writes may fail, and the coordinator may
+// fail over at any step.
 package groupmodel
 
 import (
@@ -16,8 +17,9 @@ import (
 	"seedlog/sim/model"
 )
 
-// host drives a group coordinator shard as package node/coord does, but with its log in memory. After every
-// append it checks that replaying the log, compacted or not, gives the live state (I27 in docs/invariants.md).
+// host drives a group.Shard, the coordinator of one __consumer_offsets partition, as package node/coord does,
+// but keeps the log in memory. After every append, the host checks that replaying the log, compacted or not,
+// gives the live state (I27 in docs/invariants.md).
 type host struct {
 	t       *model.T
 	cfg     group.Config
@@ -208,8 +210,8 @@ func (h *host) publish(body meta.Body) {
 	h.shard.SetConfig(h.cfg)
 }
 
-// ask runs c, which must carry the most recently issued ticket. It returns the reply, or nil if the shard does
-// not reply at once.
+// ask runs the command c, whose group.Ticket (the ID that matches a reply to its request) must be h.next. It
+// returns the reply, or nil if the shard does not reply at once.
 func (h *host) ask(c group.Command) (reply any) {
 	h.onReply = func(k group.Ticket, msg any) {
 		if k == h.next {

@@ -10,12 +10,13 @@ import (
 	"seedlog/sim/model"
 )
 
-// Offsets is the model of committed offsets.
+// Offsets is a seeded test that compares a group's committed offsets with the expected ones.
 var Offsets = model.Model{
 	Name: "offsets", Doc: "plain and transactional offset commits take effect in log order (I28)", Run: runOffsets, Cases: 25,
 }
 
-// offsets is a group without members. Each commit has a higher offset than the one before it.
+// offsets is the state of the test, which commits offsets for one group without members. Each commit has a
+// higher offset than the one before it.
 type offsets struct {
 	t     *model.T
 	shard *group.Shard
@@ -88,7 +89,8 @@ func (m *offsets) commitInTxn() {
 	}
 }
 
-// endTxn writes a marker. A transaction's offset does not replace one whose record is later in the log.
+// endTxn commits or aborts a random producer's transaction. An offset from the transaction takes effect only
+// if no commit for the same partition was written later in the log.
 func (m *offsets) endTxn() {
 	id, commit := model.Range[int64](m.t, "producer", 0, 1), m.t.OneIn(2, "commit")
 	m.log = append(m.log, func() { m.shard.ReplayMarker(id, commit) })
@@ -104,7 +106,7 @@ func (m *offsets) check() {
 	c := group.Fetch{Ticket: 1, Group: "g", RequireStable: m.t.OneIn(2, "stable"), Topics: []kmsg.OffsetFetchRequestGroupTopic{{Topic: "t", Partitions: []int32{0, 1}}}}
 	for p, got := range m.shard.Handle(c, group.Now{}).Replies[0].Msg.(group.FetchReply).Group.Topics[0].Partitions {
 		offset, code := cmp.Or(m.committed[p], -1), int16(0)
-		if c.RequireStable && m.pending[0][p]+m.pending[1][p] > 0 { // KIP-447
+		if c.RequireStable && m.pending[0][p]+m.pending[1][p] > 0 { // a stable fetch fails while a transaction has a pending offset (KIP-447)
 			offset, code = -1, kerr.UnstableOffsetCommit.Code
 		}
 		if got.Offset != offset || got.ErrorCode != code {

@@ -28,10 +28,10 @@ type node struct {
 
 type envelope struct {
 	from, to int32
-	boot     int // the incarnation of the request's sender
+	boot     int // the requester's node.boot when it sent the request; a restart changes that number
 	seq      uint64
-	body     raft.Message // a request
-	reply    *raft.Reply  // or a response
+	body     raft.Message // set in a request
+	reply    *raft.Reply  // set in a response
 	records  []entry
 	snap     *snapshot
 }
@@ -44,8 +44,8 @@ type cluster struct {
 	level   int16
 	net     []envelope
 	cut     map[[2]int32]bool
-	calm    bool // no faults
-	busy    bool // more changes of the voters, no snapshots
+	calm    bool // no faults are injected
+	busy    bool // the voters change more often, and no snapshots are taken
 	nextRec int
 	oracle  oracle
 	t       *model.T
@@ -99,7 +99,7 @@ func (n *node) start() {
 	n.queue, n.install = nil, nil
 	n.pending, n.fetched = map[uint64]envelope{}, map[voteKey]bool{}
 	d := &n.disk
-	d.synced = len(d.entries) // the host syncs before Start
+	d.synced = len(d.entries) // the real node also syncs its log before it starts the raft.Core
 	sets, levels := []raft.VoterSet{}, []raft.Level{}
 	level := int16(0)
 	if n.m.level == 0 || int(n.key.ID) <= len(n.m.initial) {
@@ -204,7 +204,7 @@ func (n *node) step(e raft.Event, records *envelope) {
 	}
 }
 
-// apply performs the core's effects. The node may crash between any two of them.
+// apply performs the effects that the raft.Core has returned. The node may crash between any two of them.
 func (n *node) apply(out raft.Effects, records *envelope) {
 	voters := n.storedVoters() // the voters that decided this step's commit; the same step may append new ones
 	stages := []func(){
@@ -242,7 +242,8 @@ func (n *node) persist(s *raft.ElectionState) {
 	}
 }
 
-// vote checks that a node votes once in an epoch (I9).
+// vote records a vote, and checks that a node votes for only one candidate in an epoch (I9 in
+// docs/invariants.md).
 func (m *cluster) vote(node raft.ReplicaKey, epoch int32, candidate raft.ReplicaKey) {
 	k := voteKey{node, epoch}
 	if old, ok := m.oracle.votes[k]; ok && old != candidate {
@@ -264,7 +265,7 @@ func (n *node) resigned(out raft.Effects) {
 	}
 }
 
-// cutLog truncates, or appends what was fetched.
+// cutLog truncates the node's log or appends the fetched records, as the effects direct.
 func (n *node) cutLog(out raft.Effects, records *envelope) {
 	d := &n.disk
 	if out.Truncate != nil {
@@ -362,7 +363,7 @@ func (m *cluster) checkGranting(n *node, b *raft.Begin) {
 }
 
 // committed checks a high watermark. The records below it must be the same on all nodes, and durable on a
-// majority of the voters (I35).
+// majority of the voters (I35 in docs/invariants.md).
 func (n *node) committed(hw int64, voters []raft.Voter) {
 	if hw < 0 {
 		return
@@ -435,7 +436,7 @@ func (n *node) answer(a raft.Answer) {
 		}
 		back.snap = n.disk.snap
 	}
-	if q.from == 0 { // an administrator
+	if q.from == 0 { // the request came from an administrator, not from a node
 		n.m.t.Reach(fmt.Sprintf("%T=%d", q.body, a.Reply.Code))
 		return
 	}

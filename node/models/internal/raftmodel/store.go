@@ -15,7 +15,7 @@ type snapshot struct {
 	voters *raft.VoterSet // nil means the configured voters
 }
 
-// store is a node's disk, which holds the core's log.
+// store is a simulated node's disk. It holds the log, snapshot and election state of the node's raft.Core.
 type store struct {
 	start   int64
 	entries []entry

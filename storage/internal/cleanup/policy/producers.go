@@ -9,11 +9,11 @@ import (
 	"seedlog/storage/record"
 )
 
-// producers tracks producers and their transactions during a pass.
+// producers tracks producers and their transactions during one compaction of a log.
 type producers struct {
 	aborted []index.Txn            // ascending by producer and marker offset
 	recent  map[int64]bool         // last offsets of the batches that hold a producer's sequences
-	fenced  map[producerEpoch]bool // current epochs that only a marker records
+	fenced  map[producerEpoch]bool // producers' current epochs that appear only in a transaction marker, not in a data batch
 	open    map[int64]bool         // producers whose current transaction needs its marker
 	seen    map[int64]bool         // producers whose current transaction had batches when the pass began
 }
@@ -46,7 +46,8 @@ func (p *producers) abortedTxn(h *record.Header) *index.Txn {
 	return nil
 }
 
-// KeepProducers makes the pass keep what a replay needs to rebuild the state of these producers.
+// KeepProducers makes this compaction keep the batches from which a replay of the log rebuilds the state of
+// the given producers.
 func (p *Pass) KeepProducers(entries []producer.Entry) {
 	for i := range entries {
 		e := &entries[i]
@@ -59,8 +60,9 @@ func (p *Pass) KeepProducers(entries []producer.Entry) {
 	}
 }
 
-// AtSnapshot registers a producer snapshot that precedes the next batch. Transactions that are open in it keep
-// their markers, or a replay from the snapshot would never end them.
+// AtSnapshot tells the compaction that a producer snapshot with the given entries lies just before the next
+// batch. The markers of transactions that are open in the snapshot are kept. Otherwise a replay that starts
+// from the snapshot would never see those transactions end.
 func (p *Pass) AtSnapshot(entries []producer.Entry) {
 	for i := range entries {
 		if entries[i].TxnFirstOffset != producer.None {

@@ -14,7 +14,7 @@ import (
 	"seedlog/storage/record"
 )
 
-// Compaction is the model of a compacted log.
+// Compaction is a seeded test that compares a compacted log with its expected contents, across crashes.
 var Compaction = model.Model{
 	Name: "compaction", Doc: "compaction keeps the newest committed value of each key across crashes", Run: runCompaction, Cases: 2,
 }

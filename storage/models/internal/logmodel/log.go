@@ -11,7 +11,8 @@ import (
 	"seedlog/storage/record"
 )
 
-// Log is the model of a log that is appended to, truncated and restarted.
+// Log is a seeded test that appends to, truncates and restarts a log, and compares it with a list of the
+// expected batches.
 var Log = model.Model{
 	Name: "log", Doc: "after each call a log serves and stores a list of batches (I11 to I17)", Run: runLog, Cases: 3,
 }
