@@ -55,7 +55,7 @@ func (m *impairmentMonitor) statusChanged(before, after watchdog.Status) {
 	m.heartbeatNow()
 	m.changed.Raise()
 	if after.Withdrawn && !before.Withdrawn {
-		m.disconnect.Raise() // waiting requests would otherwise end only when their clients time out
+		m.disconnect.Raise() // the broker now rejects clients; do not let those with waiting requests run into timeouts
 	}
 }
 

@@ -33,7 +33,7 @@ type Host struct {
 	RT   task.Runtime
 	Disk disk.Disk
 	Net  net.Network
-	// Rand returns the random stream of a subsystem.
+	// Rand returns the random number generator for the named subsystem.
 	Rand func(name string) *rand.Rand
 	// Entropy fills a buffer with random bytes, for globally unique IDs.
 	Entropy func([]byte)

@@ -33,10 +33,10 @@ func (s *security) load(t *task.T) (err error) {
 	return err
 }
 
-// check validates the listeners' security settings, including the dynamic ones in the metadata on disk. If
-// Kafka was the last to register this node, check adds an entry to in.Obstacles for each setting that Seedlog
-// does not support. It does not once Seedlog has registered the node, because such a setting may already be
-// corrected in metadata that this node has yet to fetch.
+// check validates the listeners' security settings, including the dynamic ones in the metadata on disk. If the
+// node last ran as Kafka, each setting that Seedlog does not support is added to in.Obstacles. If it last ran
+// as Seedlog, such settings are not obstacles, because they may already be corrected in metadata that the node
+// has yet to fetch.
 func (s *security) check(t *task.T, in *quorum.Inspection) error {
 	if n := in.Image.NumDelegationTokens(); n > 0 && s.env.cfg.DelegationTokens().Secret == "" && in.Image.RegisteredByKafka(s.env.cfg.NodeID) {
 		in.Obstacles = append(in.Obstacles, fmt.Errorf("the metadata contains delegation tokens (%d): set delegation.token.secret.key as in Kafka, or run kafka-delegation-tokens --expire", n))

@@ -32,8 +32,9 @@ type RecordsAcquired = sharefetch.RecordsAcquired
 // shareStateTimeout bounds one attempt to reach the share coordinators.
 const shareStateTimeout = 10 * time.Second
 
-// shareGroups holds a broker's parts for share groups (KIP-932), and runs the group coordinator's jobs on the
-// share coordinators. It is safe for concurrent use.
+// shareGroups holds a broker's parts for share groups (KIP-932). It also sends the group coordinator's
+// requests to initialize or delete share state ([group.ShareJob]) to the share coordinators. It is safe for
+// concurrent use.
 type shareGroups struct {
 	env             *env
 	groups          *coord.Coordinator
@@ -105,8 +106,9 @@ func (s *shareGroups) runJob(t *task.T, epoch int32, job group.ShareJob) []share
 	return results
 }
 
-// stampJob returns a stamp that orders a new job of the given group after that group's earlier jobs. It
-// returns false if this broker no longer leads the group's partition of __consumer_offsets in the given epoch.
+// stampJob returns the [sharestate.Stamp] for a new job of the given group. Share coordinators compare stamps
+// to reject an earlier job that arrives late. ok is false if this broker no longer leads the group's partition
+// of __consumer_offsets in the given epoch.
 func (s *shareGroups) stampJob(id string, epoch int32) (stamp sharestate.Stamp, ok bool) {
 	image := s.env.image.Load()
 	p := image.Topic(coord.Topic).Partition(coord.GroupPartition(image, id))

@@ -15,8 +15,8 @@ import (
 )
 
 // CheckReady returns nil if the node is serving requests, and otherwise an error with the reason. A broker
-// that cannot reach a controller stays ready, because its partitions still work. An isolated broker is not
-// ready.
+// stays ready while the controllers are down, because its partitions still work. It is not ready if it is
+// isolated, which means cut off from the controller while the rest of the cluster works.
 func (n *Node) CheckReady() error {
 	switch {
 	case n.env.state.stop.IsSet():
@@ -50,12 +50,12 @@ type Stats struct {
 	Certificates map[string][]net.Certificate
 	// ObjectStore is nil unless the node is a broker with tiered storage.
 	ObjectStore *ObjectStoreStats
-	// Impairment is the partial failures that a broker has noticed.
+	// Impairment describes the partial failures that a broker has noticed, such as a stalled disk.
 	Impairment partition.Impairment
-	// Shares is zero on a node that is not a broker.
+	// Shares holds the statistics of share groups. It is zero on a node that is not a broker.
 	Shares ShareStats
-	// SetAside lists the data that was set aside rather than deleted, such as stray partitions, as of the last
-	// scan of the log directories.
+	// SetAside lists the data that the node no longer uses but keeps for an operator to inspect, such as stray
+	// partitions. The list is from the last scan of the log directories.
 	SetAside []SetAsideItem
 }
 

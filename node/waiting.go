@@ -86,7 +86,8 @@ func (w *waitReporter) current() nodeWaiting {
 	return nodeWaiting{}
 }
 
-// failures is a stuck.Probe that yields the current wait if it is unexpected.
+// failures yields an event with what the node is waiting for, unless that wait is normal. The health monitor
+// polls it, as a stuck.Probe.
 func (w *waitReporter) failures(yield func(event.Event) bool) {
 	if wait := w.current(); wait.what != "" && !wait.expected && !w.env.state.stop.IsSet() {
 		yield(wait)

@@ -15,9 +15,10 @@ import (
 type cleanMarker struct {
 	Version     int   `json:"version"`
 	BrokerEpoch int64 `json:"brokerEpoch"`
-	// RecoveryPointsCRC is the CRC of the recovery point checkpoint at shutdown. It detects a checkpoint restored
-	// from an old backup, which would make logs from the same backup seem complete. The directory with the
-	// metadata log omits it, because there that log's end offset reveals a restored backup.
+	// RecoveryPointsCRC is the CRC of the recovery point checkpoint at shutdown. If the checkpoint and the logs
+	// are both restored from an old backup, they agree with each other, and only this CRC reveals that records are
+	// missing. The field is omitted in the directory of the metadata log, where the metadata log's end offset
+	// reveals a restored backup.
 	RecoveryPointsCRC uint32 `json:"recoveryPointsCrc,omitempty"`
 }
 

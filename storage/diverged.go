@@ -33,7 +33,8 @@ func (l *Log) CutDiverged(t *task.T, d Divergence) error {
 	if d.Restart {
 		return w.giveUpTail(t, d, func() error { return w.truncateFully(t, d.Offset) })
 	}
-	// Check first. Otherwise each retry of a rejected truncation would set the same records aside again.
+	// Check that the truncation is possible before giveUpTail saves the records. Otherwise each retry of a
+	// rejected truncation would save another copy of them.
 	if err := w.checkBeforeCut(t, *l.segs.Load(), d.Offset); err != nil {
 		return err
 	}

@@ -15,14 +15,14 @@ import (
 	"seedlog/storage/internal/layout"
 )
 
-// The kinds of data that are set aside.
+// The values of [SetAside.Kind].
 const (
 	SetAsideStray        = "stray"         // a former replica, or records that were truncated after a leader election
 	SetAsideDamaged      = "damaged"       // a segment as it was before an offline repair
 	SetAsideQuorumBackup = "quorum-backup" // the metadata log as it was before a recovery
 )
 
-// ErrNotSetAside means that the last scan did not list a path.
+// ErrNotSetAside means that the last [Inventory.Scan] did not list a path.
 var ErrNotSetAside = errors.New("not among the data that is set aside")
 
 // SetAside is a file or folder that is kept only for an operator. Its size excludes files that the broker did
@@ -76,7 +76,7 @@ func (v *Inventory) Scan(t *task.T, thorough bool) error {
 	return err
 }
 
-// setAsideKind returns the kind of set-aside data that a directory entry is or may contain, or "". live
+// setAsideKind returns the [SetAside.Kind] of the data that a directory entry is or may contain, or "". live
 // reports whether the entry is the folder of a current log.
 func setAsideKind(in disk.Info) (kind string, live bool) {
 	switch _, _, _, live = layout.ParseAnyDir(in.Name); {
@@ -102,7 +102,7 @@ func (v *Inventory) scanFolder(t *task.T, folder disk.Info, kind string) (items 
 			items = append(items, SetAside{whole.Path + "/" + in.Name, kind, in.Size, in.ModMillis})
 		} else if isOwnFile(in) {
 			if strings.HasSuffix(in.Name, layout.OffsetsSuffix) || strings.HasSuffix(in.Name, layout.TimesSuffix) {
-				in.Size = 0 // small, or preallocated and sparse
+				in.Size = 0 // do not count index files: they are either small, or preallocated and sparse
 			}
 			whole.Bytes, whole.ModifiedMs = whole.Bytes+in.Size, max(whole.ModifiedMs, in.ModMillis)
 		}

@@ -83,16 +83,18 @@ func (w *writer) roll(t *task.T, base int64) (err error) {
 	old := w.active()
 	defer postconditions{w.Log}.rolled(base, old, &err)
 	if base <= w.loadedPoint && !w.pointStoredBelow(base) {
-		// After a clean shutdown the stored recovery point is the log end. Lower it, or recovery after a crash would
-		// trust the unsynced files that this roll writes.
+		// After a clean shutdown the checkpointed recovery point equals the log end, which is the new segment's base
+		// offset. Checkpoint a lower one, or recovery after a crash would trust the unsynced files that this roll
+		// writes.
 		if err := w.Dir().CheckpointRecoveryPoints(t); err != nil {
 			return w.failed(t, err)
 		}
 		w.loadedPoint = -1
 	}
 	if w.folder.SummariesMissing() {
-		// Without segment summaries, recovery would mistake a tail that a crash lost for a missing segment. So sync
-		// the old segment before the roll, which needs no free space.
+		// The disk had no room for the summaries file, which describes the sealed segments. Without that file,
+		// recovery cannot tell whether a gap after the old segment is an unsynced tail that a crash lost, or a missing
+		// segment. Rule out the former by syncing the old segment now. A sync needs no free space.
 		if err := w.syncer.until(t, func() bool { return w.synced >= w.leo.offset && !w.namesDirty && !w.syncer.syncing }); err != nil {
 			return err
 		}
@@ -107,7 +109,7 @@ func (w *writer) roll(t *task.T, base int64) (err error) {
 	w.mu.Lock()
 	deleted := max(w.start, w.nextStart, w.plannedStart) >= base && w.producers.Len() > 0
 	w.mu.Unlock()
-	if deleted { // see keepProducersBelow
+	if deleted { // recovery skips segments below the log start, so only this snapshot has their producers
 		if err := w.syncSnapshot(t, base); err != nil {
 			return err
 		}
@@ -117,8 +119,8 @@ func (w *writer) roll(t *task.T, base int64) (err error) {
 		return w.failed(t, err)
 	}
 	w.mu.Lock()
-	// Update sealedDirty and the segment list under one lock, because a sync finds the old segment's producer
-	// snapshot by the new segment's base offset.
+	// Update sealedDirty and the segment list under one lock. The task that syncs a segment of sealedDirty also
+	// syncs the producer snapshot at its end, and takes that file's name from the next segment's base offset.
 	w.sealedDirty = append(w.sealedDirty, old)
 	w.addSegment(s)
 	w.mu.Unlock()
@@ -143,7 +145,8 @@ func (w *writer) addSegment(s *segment.Segment) {
 // replaceEmpty replaces an empty active segment with one at base, because the next offsets would overflow its
 // relative offsets.
 func (w *writer) replaceEmpty(t *task.T, base int64) error {
-	// The previous segment may be unsynced. Its sync expects a snapshot at the new base offset.
+	// The previous segment may still await its background sync. That sync includes the producer snapshot named
+	// after the next segment's base offset, so a snapshot must exist at base.
 	if err := w.writeSnapshot(t, base); err != nil {
 		return w.failed(t, err)
 	}
@@ -193,7 +196,7 @@ func (w *writer) syncSnapshot(t *task.T, offset int64) error {
 	})
 }
 
-// encodeProducers is a snapshot of the producers' state now.
+// encodeProducers returns the current producer state, encoded as a snapshot file.
 func (w *writer) encodeProducers() []byte {
 	w.mu.Lock()
 	defer w.mu.Unlock()

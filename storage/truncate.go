@@ -48,8 +48,9 @@ func (w *writer) truncateTo(t *task.T, offset int64) (err error) {
 		return w.truncateFully(t, min(offset, l.LogStartOffset()))
 	}
 	if cut.offset == l.LogStartOffset() && !w.knowsEpochBelowStart() {
-		// The leader epoch of the record just below the log start is unknown, so no leader can confirm that the
-		// deleted records match its own. Empty the log, which also drops their producer state.
+		// No record remains, but the producer state still describes the records below the log start. Their leader
+		// epoch is unknown, so they cannot be checked for divergence from the leader's log. Truncate fully, which
+		// drops that state too.
 		return w.truncateFully(t, cut.offset)
 	}
 	if err := w.prepareCut(t, cut.base); err != nil {
@@ -118,8 +119,9 @@ func (w *writer) cutAt(t *task.T, segs []*segment.Segment, offset int64) (positi
 // tore the records appended after the truncation, recovery would report damage to synced data. The argument
 // "most" caps the recovery point until liftRecoveryPoint is called.
 //
-// The call is needed even if only unsynced records are removed: the stored point may equal offset, the new log
-// end, and it must stay below the log end (see syncer.recoveryPoint).
+// The call is needed even if only unsynced records are removed, because the stored point may equal offset, the
+// new log end. If the segment then rolled, recovery would trust its unsynced indexes (see
+// syncer.recoveryPoint).
 func (w *writer) lowerRecoveryPoint(t *task.T, offset, most int64) error {
 	if err := w.withdrawPoint(t, anyPoint); err != nil {
 		return err
@@ -134,7 +136,7 @@ func (w *writer) lowerRecoveryPoint(t *task.T, offset, most int64) error {
 		return nil
 	}
 	if err := w.Dir().CheckpointRecoveryPoints(t); err != nil {
-		w.liftRecoveryPoint() // let syncs resume, because the metadata log stays online if the cause is a full disk
+		w.liftRecoveryPoint() // syncs must resume: on a full disk, w.failed leaves the metadata log online
 		return w.failed(t, err)
 	}
 	return nil
@@ -148,8 +150,9 @@ func (w *writer) liftRecoveryPoint() {
 	w.syncer.wakeWaiters()
 }
 
-// lowerMark checkpoints the high watermark if a truncation has lowered it. That must happen before the next
-// append (see Dir.markAbove).
+// lowerMark checkpoints the high watermark if a truncation has lowered it from the value `before`. That must
+// happen ahead of the next append, or a restart would read the old checkpoint and treat the new records as
+// committed.
 func (w *writer) lowerMark(t *task.T, before int64) error {
 	if w.HighWatermark() >= before {
 		return nil
@@ -293,9 +296,10 @@ func (w *writer) truncateFully(t *task.T, offset int64) (err error) {
 	if err := w.folder.Disk().SyncDir(t, w.folder.HeldPath()); err != nil {
 		return w.failed(t, err)
 	}
-	// If the log start was lowered, store it now, or the next startup would empty the log. A raised log start can
-	// wait for the next checkpoint, because the first segment's name implies it unless the log is tiered. That
-	// saves many checkpoint writes when thousands of logs are emptied at once.
+	// If the log start was lowered, checkpoint it now. Otherwise the next startup would find a log that ends below
+	// its stored start, and empty it. A raised log start can wait for the next checkpoint, because the first
+	// segment's name implies it unless the log is tiered. Waiting saves many checkpoint writes when thousands of
+	// logs are emptied at once.
 	if lowersStart || w.topic == MetadataTopic || w.Config().Tiered {
 		if err := w.Dir().CheckpointLogStarts(t); err != nil {
 			return w.failed(t, err)
@@ -341,9 +345,10 @@ func (l *Log) MoveLogStart(t *task.T, to int64) error {
 	return w.moveStart(t, to)
 }
 
-// moveStart raises the log start and removes the segments below it. It checkpoints the new start first, for
-// three reasons. A start that clients have seen must never go back. Recovery does not rebuild the dropped
-// epochs. And a power loss may bring back only some of the removed segments.
+// moveStart raises the log start and removes the segments below it. It checkpoints the new start first, so
+// that a crash cannot bring back the old start. That would be wrong in three ways: clients may have seen the
+// new start, the leader epochs below it are gone, and a power loss may bring back only some of the removed
+// segments.
 func (w *writer) moveStart(t *task.T, to int64) error {
 	if err := w.keepProducersBelow(t, to); err != nil {
 		return err
@@ -358,9 +363,11 @@ func (w *writer) moveStart(t *task.T, to int64) error {
 }
 
 // keepProducersBelow makes the producer state below a new log start offset durable. It must run before that
-// offset is checkpointed. Recovery removes the segments below the log start unread, so only the snapshot after
-// them has their producers. Recovery also discards a log that ends below its start, so the batches below the
-// new start in the first remaining segment must be durable too.
+// offset is checkpointed. It syncs two things:
+//   - The producer snapshot that follows the segments below the new start, because recovery removes those
+//     segments without reading them.
+//   - The batches below the new start in the first remaining segment, because recovery discards a log that
+//     ends below its start.
 func (w *writer) keepProducersBelow(t *task.T, start int64) error {
 	segs := *w.segs.Load()
 	n := segment.Floor(segs, start)
@@ -391,7 +398,7 @@ func (w *writer) applyStart(t *task.T, to int64) (err error) {
 		n++
 	}
 	w.mu.Lock()
-	w.start, w.nextStart = max(w.start, to), 0 // disabling the tiering may have raised it meanwhile
+	w.start, w.nextStart = max(w.start, to), 0 // w.start may have risen meanwhile if tiered storage was disabled
 	if w.hw.offset < to {
 		w.hw = w.locate(to)
 		w.producers.OnHighWatermark(to)
@@ -418,8 +425,8 @@ func (w *writer) removeFront(t *task.T, segs []*segment.Segment, n int) error {
 	pending := slices.Contains(w.sealedDirty, segs[n-1])
 	w.mu.Unlock()
 	if pending {
-		// The snapshot after the last removed segment stays. It would have been synced with that segment, so sync it
-		// now.
+		// The producer snapshot at the end of the last removed segment is still needed. It was due to be synced
+		// together with that segment, which will no longer happen, so sync it now.
 		if err := w.syncer.exclusive(t, func(t *task.T) error { return w.folder.SyncSnapshot(t, list[0].Base) }); err != nil {
 			return err
 		}

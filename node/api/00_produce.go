@@ -94,7 +94,7 @@ func (s *Service) produce(t *task.T, r *conn.Request, reply *conn.Reply) {
 		op.authorize(c)
 	}
 	if op.Transactional && s.Txns != nil {
-		r.Conn.Prompt() // send this response without waiting to batch it with the next one, whose request may block on the coordinator
+		r.Conn.Prompt() // do not hold this response back for batching: the next request may block on the coordinator
 		op.enlist(t)
 	}
 	op.TxnID = nil

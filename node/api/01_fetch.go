@@ -345,7 +345,7 @@ func (op *fetchOp) selectResults() {
 		}
 		op.targets[i].Idle = op.idle(&op.targets[i], result)
 		if !op.full && result.Data.Size > 0 {
-			op.session.MoveToEnd(cached) // so that max_bytes starves no partition
+			op.session.MoveToEnd(cached) // other partitions go first next time, so that max_bytes starves none
 		}
 	}
 }

@@ -50,7 +50,8 @@ func (op *fetchOp) checkReplica(part *replica.Partition, target *fetchsession.Ta
 	return part.CheckFollower(op.ReplicaID, target.Request.CurrentEpoch)
 }
 
-// staleReplica reports whether the request comes from an earlier incarnation of a follower.
+// staleReplica reports whether the request has an old broker epoch, which means that the follower has
+// registered again since it sent the request.
 func (op *fetchOp) staleReplica() bool {
 	b := op.image.Broker(op.ReplicaID)
 	return b != nil && op.ReplicaEpoch != -1 && op.ReplicaEpoch < b.Epoch
@@ -80,7 +81,7 @@ func (op *fetchOp) confirmRead(t *task.T, target *fetchsession.Target, result *w
 		Offset: target.Request.Offset, LogStart: target.Request.LogStart,
 		LeaderEnd: boundOffset(op.bound(target), &result.Data), Now: t.Now(),
 	})
-	result.Data.HighWatermark = target.Replica.Log().HighWatermark() // the follower's progress may have advanced it
+	result.Data.HighWatermark = target.Replica.Log().HighWatermark() // reread it: recording the follower's progress may have advanced it
 	return err
 }
 

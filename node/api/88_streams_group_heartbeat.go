@@ -54,7 +54,7 @@ func (s *Service) streamsGroupHeartbeat(t *task.T, r *conn.Request, req *kmsg.St
 	if reply.Response.ErrorCode == 0 && s.StreamsServed != nil {
 		s.StreamsServed()
 	}
-	pause := 2 * millis(int64(reply.Response.HeartbeatIntervalMillis)) // as in Kafka
+	pause := 2 * millis(int64(reply.Response.HeartbeatIntervalMillis)) // the time between attempts to create topics, as in Kafka
 	for i := range reply.Response.Status {
 		if status := &reply.Response.Status[i]; status.StatusCode == streams.StatusMissingInternalTopics {
 			status.StatusDetail += s.createStreamsTopics(t, r, reply.Missing, pause)

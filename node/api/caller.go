@@ -26,9 +26,9 @@ const (
 // connection's task.
 type caller struct {
 	acl.Subject
-	owner  string                    // see conn.OwnerOf
+	owner  string                    // the principal or host that resource limits apply to; see conn.OwnerOf
 	topics map[string]acl.Operations // the permitted operations by topic, cached until Subject.ACLs changes
-	shares *sharefetch.Connection    // nil until its first request as a share consumer
+	shares *sharefetch.Connection    // nil until the client's first request as a share consumer
 
 	clientID string
 	quotas   *meta.Quotas
@@ -67,7 +67,8 @@ func (s *Service) prepare(c *caller, e *entry, clientID string) bool {
 }
 
 // refreshACLs gives a caller the newest committed ACLs, and reports whether they are loaded. It reads the
-// quorum's image, because Deps.Image lags behind while replicas recover.
+// quorum's metadata image instead of Deps.Image, which is updated only after the replicas have applied a
+// change, and so lags while they recover their logs.
 func (s *Service) refreshACLs(c *caller) bool {
 	if !c.Restricted() {
 		return true

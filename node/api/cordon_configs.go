@@ -11,9 +11,9 @@ import (
 )
 
 // cordonProblem validates cordoned.log.dirs in a broker's overrides, and returns an error code and message, or
-// 0. Only the broker being configured can check the paths. Any other broker accepts just "*" and paths that
-// are already cordoned, which is enough to cordon and uncordon a broker that is down. A controller relies on
-// the forwarding broker's check.
+// 0. Only the broker being configured knows its log directories, so only it can check new paths. Any other
+// broker accepts just "*" and paths that are already cordoned, which is enough to cordon and uncordon a broker
+// that is down. A controller relies on the forwarding broker's check.
 func (s *Service) cordonProblem(from *caller, broker string, overrides map[string]string) (code int16, message *string) {
 	stored, _ := s.Image().Config(meta.BrokerResource, broker).Get(config.CordonedLogDirs)
 	for _, dir := range config.SplitList(overrides[config.CordonedLogDirs]) {

@@ -42,7 +42,8 @@ func (s *Service) propose(t *task.T, r *conn.Request, req kmsg.Request, timeoutM
 
 // visibleDeadline returns when to stop waiting for a committed change to appear in this broker's metadata:
 // max(committed + visibleMaxMs, began + timeout/2), where timeout is that of req. For a request without a
-// timeout field it is committed + visibleMaxMs, because franz-go retries such a request after 10 s.
+// timeout field the result is committed + visibleMaxMs. Such a request cannot wait much longer, because
+// franz-go sends it again after 10 s.
 func visibleDeadline(req kmsg.Request, began, committed clock.Instant) clock.Instant {
 	until := committed.Add(millis(visibleMaxMs))
 	if r, ok := req.(kmsg.TimeoutRequest); ok {
@@ -83,7 +84,7 @@ func (s *Service) forClient(c *caller, req kmsg.Request) *control.ClientRequest 
 func (s *Service) submitForClient(t *task.T, r *conn.Request, req kmsg.Request, until clock.Instant) (kmsg.Response, int64, error) {
 	_, isRouter := s.Control.(forwarder)
 	_, isHost := s.Control.(epochProposer)
-	if r == nil || !isRouter && !isHost && !callerOf(r).Restricted() { // other Proposers expect an unwrapped request
+	if r == nil || !isRouter && !isHost && !callerOf(r).Restricted() { // other implementations of s.Control do not know control.ClientRequest
 		return s.submit(t, r, req, until)
 	}
 	var delayMs task.Int64

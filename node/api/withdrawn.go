@@ -1,9 +1,9 @@
 package api
 
-// A broker that is isolated, or whose disk hangs, withdraws: it rejects clients' requests, so that they turn
-// to other brokers. It cannot tell them the new leaders and coordinators, because its metadata may be out of
-// date. It goes on serving other nodes, administrative requests, and the partitions that no other broker can
-// take over.
+// A broker withdraws if it is isolated (cut off from the controller while the rest of the cluster works) or if
+// its disk hangs. A withdrawn broker rejects clients' requests, so that the clients turn to other brokers. It
+// cannot tell them the new leaders and coordinators, because its metadata may be out of date. It goes on
+// serving other nodes, administrative requests, and the partitions that no other broker can take over.
 
 import (
 	"errors"

@@ -37,10 +37,9 @@ func IsPlaceholder(password string) bool {
 	return password != "" && secretPlaceholder.FindString(password) == password
 }
 
-// ResolveProviders returns the properties with each ${provider:[path:]key} replaced by the value
-// of Kafka's env, file or directory provider (KIP-421). Kafka keeps a placeholder that it cannot
-// resolve as the value; here that is an error. So is a password that has the form ${...} and
-// names no provider.
+// ResolveProviders returns the properties with each ${provider:[path:]key} replaced by the value from Kafka's
+// env, file or directory provider (KIP-421). A placeholder that cannot be resolved is an error, whereas Kafka
+// would keep its text as the value. A password that has the form ${...} but names no provider is an error too.
 func ResolveProviders(props map[string]string, env ProviderEnv) (map[string]string, error) {
 	out := make(map[string]string, len(props))
 	for _, name := range sortedKeys(props) {

@@ -23,21 +23,22 @@ const (
 	// refusalsMax bounds the cost of scanning a long queue: a scan stops after this many frames that do not fit.
 	// Later frames move up in the queue, or retry by themselves after sweepDelay.
 	refusalsMax = 16
-	// purgeSweeps is the initial value of Budget.purging, a number of sweeps. After stalled frames were closed,
-	// the frames that get their memory may stall too, and this many sweeps take long enough to detect that.
+	// purgeSweeps is the number of sweeps for which, after stalled frames were closed, the overflow buffer goes to
+	// the newest waiting frame (see [Budget]). These sweeps take at least twice stallTime, which is long enough to
+	// notice if the frames that got the freed memory stall too.
 	purgeSweeps = int(2 * stallTime / (sweepDelay / 2))
 )
 
 // Budget limits the total memory of the large request frames of many connections.
 //
-// A frame's buffer grows as its bytes arrive, and [shares] bounds what each owner ([OwnerOf]) holds. Frames
-// that find no room wait in a queue, the smallest first. So that partly read frames cannot deadlock, the
-// longest-waiting one gets the overflow buffer, which fits one whole frame and does not count against the
-// limit.
+// A frame's buffer grows as its bytes arrive, and [shares] bounds what each owner (a principal or host; see
+// [OwnerOf]) holds. Frames that find no room wait in a queue, the smallest first. So that partly read frames
+// cannot deadlock, the longest-waiting one gets the overflow buffer, which fits one whole frame and does not
+// count against the limit.
 //
 // While a frame waits, the connections of stalled frames, whose bytes have stopped arriving, are closed. The
-// older frames in the queue may then be stalled too, so for a while the overflow buffer goes to the newest
-// frame instead.
+// senders of other old frames in the queue may have stopped too, which shows only once those frames are read
+// again. So for a while the overflow buffer goes to the newest frame instead.
 //
 // A Budget also has separate limits for unread responses and for SASL messages: see [holders].
 type Budget struct {
@@ -49,8 +50,8 @@ type Budget struct {
 	queue    []*claim   // in the order of compareClaims
 	byAge    claim      // the sentinel of a ring of the same claims, oldest first
 	sweepAt  clock.Instant
-	// purging is set to purgeSweeps when a sweep finds stalled frames, and counts down with each later sweep.
-	// While it is positive, the overflow buffer goes to the newest waiting frame.
+	// purging is set to purgeSweeps when closeStalled finds stalled frames, and counts down with each later search
+	// for them. While it is positive, the overflow buffer goes to the newest waiting frame.
 	purging int
 	waitedN int64
 
@@ -60,7 +61,7 @@ type Budget struct {
 // buffer is memory from a Budget.
 type buffer struct {
 	bytes  []byte
-	budget *Budget // nil if it is not charged
+	budget *Budget // nil if the bytes count against no Budget
 	charge charge
 }
 
@@ -151,8 +152,9 @@ func (b *Budget) admit(a *arrival) bool {
 	if a.read < firstBytes {
 		return false
 	}
-	// A frame of ordinary size may get its whole buffer at once. If it had to grow in steps, frames that wait for
-	// memory could block it: they may hold all the room for growing buffers, and do not count as stalled.
+	// A frame that is small relative to the limit may get its whole buffer at once. Growing in steps could block
+	// it, because partly read frames in the queue may hold all the memory allowed for growing buffers. Those
+	// frames are not closed as stalled while they wait.
 	ordinary := whole.bytes <= b.shares.limit/ordinaryParts
 	if ordinary && len(b.queue) > 0 && b.purging == 0 && b.exchange(a, whole) {
 		return true // while frames are queued, each step of growth would cost a wait and a copy
@@ -286,9 +288,9 @@ func (buf buffer) release() {
 }
 
 // stalledConns returns the connections to close once some frame has waited sweepDelay for memory: those of all
-// stalled frames, and that of the largest slow frame (see arrival.lags). It spares owners that hold less
-// memory than every waiting owner, since they do not cause the shortage, unless the frame has the overflow
-// buffer. mu must be held.
+// stalled frames, and that of the largest slow frame (see arrival.lags). A frame is spared if its owner holds
+// less memory than every waiting owner, since that owner does not cause the shortage. The frame with the
+// overflow buffer is not spared in this way. mu must be held.
 func (b *Budget) stalledConns(now clock.Instant) (conns []*Conn) {
 	leastHeld, smallest := b.shares.limit, math.MaxInt
 	for _, c := range b.queue {

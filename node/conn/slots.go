@@ -18,15 +18,15 @@ const (
 	fullPollInterval = 250 * time.Millisecond
 	// silentTime is how long a connection that has sent no request keeps its slot while another client waits.
 	silentTime = 2 * time.Second
-	// majorityIdleTime is how long an idle connection keeps its slot while another client waits, if its owner has more
-	// than half of the slots.
+	// majorityIdleTime is how long an idle connection keeps its slot while another client waits. It applies only
+	// if the connection's principal or host (see OwnerOf) holds more than half of the slots.
 	majorityIdleTime = 10 * time.Second
 )
 
 // slotState is a connection's slot state. server.mu guards it.
 type slotState struct {
 	opened  clock.Instant
-	owner   string  // "" until the first request
+	owner   string  // the client's principal or host (see OwnerOf); "" until the first request
 	granted bool    // the connection counts against MaxConnections
 	node    bool    // the peer is another node
 	waiting *task.T // the reading task, while it waits for a slot
@@ -62,7 +62,7 @@ func (s *server) awaitRoom(t *task.T) bool {
 		s.acceptor = t
 		s.mu.Unlock()
 		if oldest != nil {
-			oldest.shut(refuse("the listener is full (max.connections), and too many connections wait")) // wakes t
+			oldest.shut(refuse("the listener is full (max.connections), and too many connections wait")) // closing the connection also wakes t
 		}
 		if t.Park(t.Now().Add(fullPollInterval)) == task.Stopping {
 			return false

@@ -65,8 +65,8 @@ func (a *controllerAPIs) serves(key, version int16) bool {
 	})
 }
 
-// apisOf returns the controller's API versions. It caches them for the epoch, since upgrading a controller
-// ends its epoch.
+// apisOf returns the active controller's API versions. They are cached for the quorum epoch: they change only
+// with an upgrade, and the controller's restart for that upgrade starts a new epoch.
 func (r *Router) apisOf(t *task.T, conn *connection, f *forward) (*controllerAPIs, error) {
 	r.mu.Lock()
 	apis := r.apis

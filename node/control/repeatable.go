@@ -8,7 +8,8 @@ import (
 )
 
 // repeatable reports whether a request may safely be applied twice, with other changes in between. That holds
-// if it only reads, is fenced by an epoch or an incarnation ID, or at worst wastes producer IDs.
+// if the request only reads, if an epoch or a process's incarnation ID lets the controller reject a stale
+// copy, or if a repeat at worst wastes producer IDs.
 //
 // Other requests must be applied at most once. A repeated CreateTopics could recreate a topic that another
 // client has deleted. A repeated AlterPartition could install an ISR that the partition's leader has already

@@ -129,8 +129,8 @@ func (s *State) assignDir(broker int32, dir, topic meta.UUID, id int32) ([]meta.
 	if !replaced || p.Leader >= 0 {
 		return records, nil
 	}
-	// The last known ELR may have changed, so try an election now. If the brokers send no log reports, nothing
-	// else would trigger one.
+	// The last known ELR may have changed, so try an election now. Such elections are otherwise triggered by
+	// heartbeats that report log ends (see package logreport), which Kafka's brokers do not send.
 	next := s.after(records)
 	return next.appendChange(records, next.newChange(next.image.TopicByID(topic), id)), nil
 }

@@ -43,9 +43,10 @@ func (s *State) createPartitions(r *kmsg.CreatePartitionsRequest, in Input) Deci
 	return Decision{Records: records, Response: resp}
 }
 
-// addPartitions returns the records that add partitions to one topic. The argument room is how many more
-// partitions the request may create. That limit is checked before replicas are placed, because the controller
-// handles no heartbeats during placement. The argument twice is true if the request repeats the topic.
+// addPartitions returns the records that add partitions to one topic. The argument `twice` is true if the
+// request repeats the topic, and `room` is how many more partitions the request may create. That limit is
+// checked before replicas are placed, because placing a huge number would keep the controller from handling
+// heartbeats.
 func (s *State) addPartitions(req kmsg.CreatePartitionsRequestTopic, twice bool, room int, in Input) ([]meta.Record, *apiError) {
 	if twice {
 		return nil, failf(kerr.InvalidRequest, "Duplicate topic name.")

@@ -43,7 +43,8 @@ func Place(active, fenced []*meta.Broker, first, count, factor int, rnd *rand.Ra
 	out := make([][]int32, count)
 	for i := range out {
 		p := first + i
-		// After each round of leaders, shift the followers by one more broker.
+		// Each time that all brokers have had a turn as leader, move the first follower one broker further from the
+		// leader.
 		out[i] = choose(leaders, fenced, start+p, 1+shift+p/len(leaders), factor)
 	}
 	return out

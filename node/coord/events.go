@@ -2,7 +2,8 @@ package coord
 
 import "seedlog/node/event"
 
-// ShardLoaded reports that a shard has loaded and starts serving.
+// ShardLoaded reports that the coordinator has loaded a shard (one partition of its topic) and starts serving
+// it.
 type ShardLoaded struct {
 	Partition int32
 	Epoch     int32
@@ -29,7 +30,8 @@ func (e ShardLoaded) Fields(f *event.Fields) {
 	f.Int("took_ms", e.TookMs)
 }
 
-// ShardEnded reports that a shard has stopped serving. Err is nil for a requested stop.
+// ShardEnded reports that the coordinator has stopped serving a partition of its topic. Err is nil for a
+// requested stop.
 type ShardEnded struct {
 	Partition int32
 	Epoch     int32
@@ -94,7 +96,7 @@ func (e AppendRefused) Fields(f *event.Fields) {
 	f.Err(e.Err)
 }
 
-// LoadDelayed reports a failed read of a loading shard, which will try again.
+// LoadDelayed reports that a read failed while the coordinator was loading a partition. The read is retried.
 type LoadDelayed RecordSkipped
 
 // Name implements event.Event.

@@ -5,7 +5,8 @@ import (
 	"seedlog/clock/task"
 )
 
-// serve handles requests, timers and advances of the high watermark until the shard must end.
+// serve handles requests, timers and advances of the high watermark until s is stopped or this broker can no
+// longer lead the partition.
 func (s *shard[C, K]) serve(t *task.T) error {
 	s.clock.Progress(t.Now())
 	if err := s.effects(t, s.core.loaded(s.now(t))); err != nil {
@@ -37,8 +38,9 @@ func (s *shard[C, K]) wakeAt(t *task.T) clock.Instant {
 	return min(s.clock.Reaches(next), s.deferred[0].until)
 }
 
-// runOnce handles the queued requests, and then fires the timers that were due when it began. A request that
-// arrived before a deadline is thus handled in time. It reports whether there was any work.
+// runOnce handles the queued requests, and then fires the timers that were due when the call began. So a
+// heartbeat that arrived before its session's deadline is handled before the session can expire. runOnce
+// reports whether there was any work.
 func (s *shard[C, K]) runOnce(t *task.T) (busy bool, err error) {
 	if err := s.deliver(t); err != nil {
 		return true, err

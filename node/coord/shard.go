@@ -25,7 +25,8 @@ const (
 	phaseEnded
 )
 
-// shard runs the core of one partition in its own task. Handlers reach it through the mailbox.
+// shard is the coordinator for one partition of an internal topic. Its task runs the [core], which is the
+// coordinator's state machine. Request handlers pass their requests to that task through the mailbox field.
 type shard[C any, K comparable] struct {
 	c         *host[C, K]
 	partition int32
@@ -128,8 +129,9 @@ func (s *shard[C, K]) step(t *task.T, k ticket, o *op[C]) error {
 	return s.effects(t, s.core.handle(s.now(t), k, o.build(k)))
 }
 
-// effects carries out fx. If fx has records, it appends them, reports the outcome to the core, and carries out
-// the effects that the core returns in turn. An error means that this broker can no longer lead the partition.
+// effects carries out fx, the output of the state machine s.core. If fx has records, they are appended and the
+// outcome is reported to s.core, whose new output is carried out in the same way. An error means that this
+// broker can no longer lead the partition.
 func (s *shard[C, K]) effects(t *task.T, fx effects[C, K]) error {
 	for s.apply(t, fx); len(fx.records) > 0; s.apply(t, fx) {
 		base, err := s.append(t, fx.records, fx.inTxn)
@@ -212,8 +214,8 @@ func (s *shard[C, K]) apply(t *task.T, fx effects[C, K]) {
 }
 
 // sendCommitted sends the deferred replies whose records are committed, and fails those that have timed out.
-// If replies are waiting and none gets committed, s.clock treats that as a stall, which holds back the shard's
-// timers.
+// It also reports progress to s.clock. That clock stops if replies wait and nothing is committed, so that
+// sessions and transactions do not expire during a stall.
 func (s *shard[C, K]) sendCommitted(t *task.T) error {
 	n := 0
 	now := t.Now()

@@ -1,7 +1,8 @@
 package group
 
-// This file connects consumer groups (KIP-848) to the shard. Package consumer makes the decisions, and this
-// file stages the resulting records for the log.
+// This file connects consumer groups (KIP-848) to [Shard], the coordinator of one partition of
+// __consumer_offsets. Package consumer makes the decisions, and this file queues the resulting records to be
+// appended to that partition.
 
 import (
 	"github.com/twmb/franz-go/pkg/kmsg"

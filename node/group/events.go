@@ -55,7 +55,7 @@ func (e MemberRemoved) Fields(f *event.Fields) {
 	f.Str("reason", e.Reason)
 }
 
-// MemberFenced reports that a new incarnation of a static member has fenced the old one.
+// MemberFenced reports that a member has joined with the instance id of a static member, and has replaced it.
 type MemberFenced struct {
 	Group    string
 	Instance string
@@ -74,7 +74,7 @@ func (e MemberFenced) Fields(f *event.Fields) {
 	f.Str("new", e.New)
 }
 
-// OffsetsExpired reports how many offsets and groups a shard has expired.
+// OffsetsExpired reports how many expired offsets and groups the coordinator has deleted.
 type OffsetsExpired struct {
 	Offsets int
 	Groups  int
@@ -106,8 +106,8 @@ func (e Migrated) Fields(f *event.Fields) {
 	f.Int("members", int64(e.Members))
 }
 
-// MemoryExhausted reports that a request was rejected at the memory limit for groups. A shard emits it at most
-// once a minute.
+// MemoryExhausted reports that a request was rejected at the memory limit for groups. The event is emitted at
+// most once a minute for each partition of __consumer_offsets.
 type MemoryExhausted struct {
 	Group      string
 	UsedBytes  int64

@@ -9,18 +9,19 @@ const (
 	sweepBytes = 256 << 10
 )
 
-// expiryScanMax is roughly how many offsets one step of an expiry pass examines. Requests are handled between
+// expiryScanMax is roughly how many offsets one step of an [expiryPass] examines. Requests are handled between
 // the steps.
 const expiryScanMax = 20_000
 
-// expiryPass is the search for expired offsets. Each step continues where the last one ended.
+// expiryPass is the state of the periodic scan of all groups for expired offsets. The scan runs in steps, each
+// of which continues where the last one ended.
 type expiryPass struct {
 	at      clock.Instant // when the next pass begins
 	groups  []string      // the groups that the current pass has not finished
 	expired []OffsetKey   // the expired offsets of groups[0] that are not deleted yet
 }
 
-// scheduleRetention ends the running pass and schedules the next.
+// scheduleRetention ends the current scan for expired offsets and schedules the next.
 func (s *Shard) scheduleRetention() {
 	s.expiry = expiryPass{at: s.after(s.cfg.OffsetsRetentionCheckMs)}
 	s.setTimer(TimerKey{Kind: TimerRetention}, s.expiry.at)
@@ -105,7 +106,7 @@ func (s *Shard) sweepGroup(g *group, w *sweep) (finished bool) {
 		if w.full() {
 			return false
 		}
-		if k := e.expired[0]; s.expires(g, k) { // it may have been committed again since the last step
+		if k := e.expired[0]; s.expires(g, k) { // check again, because the offset may have been committed anew since it was listed
 			w.offset(k)
 			left--
 		}

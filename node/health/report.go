@@ -32,7 +32,7 @@ const (
 func (f Field[V]) Set(tags *kmsg.Tags, value V) {
 	b, err := json.Marshal(value)
 	if err != nil {
-		panic(err) // the values consist of strings and integers
+		panic(err) // cannot happen: the values consist of strings and integers
 	}
 	tags.Set(uint32(f), b)
 }
@@ -71,7 +71,7 @@ type Report struct {
 	SetAside SetAsideTotal `json:"setAside,omitzero"`
 }
 
-// Empty reports whether the node has neither stuck conditions nor set-aside data.
+// Empty reports whether the node has neither failing operations nor files kept for an operator.
 func (r Report) Empty() bool { return len(r.Stuck) == 0 && r.SetAside.Items == 0 }
 
 // NewReport returns a report with as many of the conditions as fit in a request. It takes one of each Kind in

@@ -2,7 +2,7 @@ package meta
 
 // Operators choose cluster IDs and may reuse them, so a cluster also has a random instance ID by which it
 // recognizes its own objects in an object store. The instance ID and the restore ID are stored as config
-// settings of the nonexistent broker -1; grouphash.go explains why.
+// settings of the nonexistent broker -1. No client can change such a setting, and Kafka preserves it.
 const (
 	instanceIDSetting = "seedlog.instance.id"
 	restoreIDSetting  = "seedlog.restore.id"

@@ -20,7 +20,8 @@ type Body interface {
 	walk(c *codec)
 }
 
-// AppendRecord appends r in its frame to dst.
+// AppendRecord appends the encoding of r to dst: the frame version, the record type, the schema version and
+// the body.
 func AppendRecord(dst []byte, r Record) []byte {
 	if r.Version < 0 || r.Version > r.Body.MaxVersion() {
 		panic(fmt.Sprintf("meta: version %d of record type %d", r.Version, r.Body.Key()))

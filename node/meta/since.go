@@ -69,8 +69,8 @@ func (p *Partition) same(o *Partition) bool {
 		p.LeaderRecoveryState == o.LeaderRecoveryState && p.UncleanEpoch == o.UncleanEpoch && p.Removals == o.Removals
 }
 
-// sameBroker compares every field, because an incarnation may register again in the same epoch with other
-// endpoints, features or another rack.
+// sameBroker compares every field. Comparing broker epochs is not enough, because a running broker may
+// register again in the same epoch with other endpoints, features or another rack.
 func sameBroker(a, b *Broker) bool {
 	sameRack := a.Rack == b.Rack || a.Rack != nil && b.Rack != nil && *a.Rack == *b.Rack
 	return sameRack && a.Epoch == b.Epoch && a.IncarnationID == b.IncarnationID && a.Fenced == b.Fenced &&

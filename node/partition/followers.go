@@ -48,7 +48,7 @@ func (l *Leader) FollowerFetched(x FollowerFetch) (assigned, startMoved bool) {
 	case x.Offset >= x.LeaderEnd:
 		f.caughtUpAt = x.Now
 	case x.BrokerEpoch > f.brokerEpoch && !l.inMaximalISR(f.id):
-		f.caughtUpAt = never // or the high watermark would wait while a restarted broker catches up
+		f.caughtUpAt = never // the broker has restarted; the high watermark must not wait for it as a recently caught-up replica
 	case x.Offset >= f.lastLeaderEnd && f.known:
 		f.caughtUpAt = max(f.caughtUpAt, f.lastFetchAt)
 	}

@@ -13,16 +13,16 @@ const (
 	freeSwapPercent = 5  // free swaps are tried if two brokers differ by this share of the heavier one's bytes
 	paidSwapPercent = 20 // the same threshold for swaps that add copies
 	swapRounds      = 32
-	failedPartners  = 4 // a broker skips the rest of the round after this many failed exchanges
+	failedPartners  = 4 // swapper.round gives up on a heavy broker after this many failed exchanges
 )
 
-// swapper balances the bytes of a layout.
+// swapper evens out the brokers' bytes in a planned replica assignment.
 type swapper struct {
 	*graph
 	sizes       []int64 // by partition
 	bytes       []int64 // by broker
 	mean, slack int64
-	budget      int // the copies that one swap may add
+	budget      int // how many extra replica copies one swap may add to the plan
 }
 
 func (l *layout) balanceBytes(slack int64) {
@@ -95,7 +95,7 @@ func (s *swapper) exchange(heavy, light int32) bool {
 }
 
 // offers returns the partitions that may move from the first broker to the second. byCost[c+1] lists those
-// whose move costs c (see layout.cost), in ascending order of size.
+// whose move changes the number of replicas to copy by c (-1, 0 or 1), in ascending order of size.
 func (s *swapper) offers(from, to int32) (byCost [3][]int) {
 	for _, p := range s.held[from] {
 		if cost := s.cost(p, from, to); cost != forbidden {

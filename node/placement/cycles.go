@@ -95,9 +95,9 @@ func cycleOf(parent []int32) []int32 {
 	return nil
 }
 
-// withoutChords shrinks a negative cycle to a shortest run of its nodes that still forms a negative cycle.
-// This avoids conflicts between two moves of the same partition, which occur only in a cycle that can be
-// shrunk.
+// withoutChords shrinks a negative cycle to a shortest run of its nodes that still forms a negative cycle. A
+// longer cycle may contain two moves of the same partition that conflict with each other; a cycle that cannot
+// be shrunk never does.
 func (g *graph) withoutChords(cycle []int32) []int32 {
 	twice := slices.Concat(cycle, cycle)
 	for n := 2; n < len(cycle); n++ {
@@ -110,7 +110,8 @@ func (g *graph) withoutChords(cycle []int32) []int32 {
 	return cycle
 }
 
-// followCycle makes all moves of a cycle. If an edge is stale, it makes none and removes that edge.
+// followCycle makes all moves of a cycle, and reports whether it did. If one of the moves is no longer
+// possible, it makes none and removes that move's edge from the graph.
 func (g *graph) followCycle(cycle []int32) bool {
 	type step struct {
 		partition int

@@ -9,7 +9,8 @@ import (
 // that remains.
 const greedyPasses = 8
 
-// level makes the load of the open brokers as even as possible, at the lowest cost.
+// level evens out the load of the brokers that may be assigned partitions (l.open), with as few moves as
+// possible.
 func (l *layout) level() {
 	quota := l.quotas()
 	for _, step := range []greedyStep{{maxCost: 0}, {maxCost: 1, spreadsTopic: true}, {maxCost: 1}} {
@@ -56,12 +57,12 @@ func (l *layout) flatten() (moved bool) {
 	return moved
 }
 
-// greedyStep limits the moves of a pass.
+// greedyStep restricts the moves that one call of layout.approach may make.
 type greedyStep struct {
 	maxCost int
 	// spreadsTopic permits only moves that also spread the partition's topic more evenly over the brokers.
 	spreadsTopic bool
-	// below lists the brokers whose load was under their target load (see layout.quotas) when the pass began.
+	// below lists the brokers whose load was under their target (see layout.quotas) when that call began.
 	below []int32
 }
 

@@ -18,9 +18,9 @@ import (
 	"seedlog/node/raft"
 )
 
-// silentChecks applies when a voter has this node's ID but another directory ID. This node requests that
-// voter's removal after this many consecutive checks show no recent fetch from it. One check is not enough,
-// because a new leader has not heard from anyone.
+// If a voter has this node's ID but another directory ID, it is probably this node with its former disk. This
+// node requests that voter's removal once silentChecks consecutive checks show no recent fetch from the voter.
+// One check is not enough, because a new leader has not heard from anyone.
 const silentChecks = 2
 
 var errVoterRuns = errors.New("another running node is a voter with this node.id")
@@ -87,7 +87,7 @@ func (j *joiner) try(t *task.T) error {
 			sameID = v
 		}
 		if leader == nil || v.LastFetchTimestamp > leader.LastFetchTimestamp {
-			leader = v // the leader reports the time of the response as its own last fetch
+			leader = v // the leader has the latest timestamp, because it reports the current time for itself
 		}
 	}
 	switch {

@@ -18,7 +18,8 @@ const divergedRemedy = `Voters that started empty or from old copies formed anot
 	`Give the other side empty log directories. Start the kept voters first, and then all other nodes. ` +
 	`If no voter is kept, or no leader is elected, run "seedlog quorum recover" with only the kept nodes. See docs/quorum-recovery.md.`
 
-// conflicts logs the nodes that the peerFilter rejects, at a limited rate.
+// conflicts logs, at a limited rate, the nodes whose messages are rejected because their metadata has diverged
+// or because they duplicate a running node (see peerFilter).
 type conflicts struct {
 	events event.Sink
 	// The earliest time, as a clock.Instant, at which each kind of conflict is logged again.

@@ -20,9 +20,9 @@ type history struct {
 	files historyFiles
 
 	// Only the Raft loop uses these fields.
-	generation int32           // the number of quorum recoveries that the log has been through
+	generation int32           // how often an operator has recovered the quorum with this log
 	end        int64           // the log is committed below this offset
-	epoch      int32           // the latest epoch for which stamp was called
+	epoch      int32           // the latest epoch whose first batch's CRC was looked up; see history.stamp
 	offered    lineage.History // the leader's history, from the Fetch response that named a snapshot
 }
 

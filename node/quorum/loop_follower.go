@@ -13,8 +13,8 @@ import (
 
 var errFetched = errors.New("invalid records from the quorum leader")
 
-// appendFetched appends and syncs the records of the current Fetch response, and reports its control records
-// to the core. It validates all batches before it appends any.
+// appendFetched appends and syncs the records of the current Fetch response, and reports the control records
+// among them to raft.Core. It validates all batches before it appends any.
 func (l *raftLoop) appendFetched(t *task.T) error {
 	batches, controls, err := l.checkFetched(l.fetched)
 	if err != nil {
@@ -91,8 +91,8 @@ func (l *raftLoop) truncate(t *task.T, offset int64) error {
 	return l.sync(t)
 }
 
-// finishDownload installs a downloaded snapshot, or reports the failure to the core. It discards the snapshot
-// if the leader has changed meanwhile. In particular, an active controller never loads a snapshot.
+// finishDownload installs a downloaded snapshot, or reports the failure to raft.Core. It discards the snapshot
+// if the leader has changed during the download, including if this node has become the leader.
 func (l *raftLoop) finishDownload(t *task.T, d *download) error {
 	if l.downloader.currentTarget() != d.target || l.leads() {
 		return l.downloader.discard(t, d.part)
@@ -118,8 +118,8 @@ func (l *raftLoop) finishDownload(t *task.T, d *download) error {
 	return nil
 }
 
-// installSnapshot renames the snapshot into place and then restarts the log at its end. After a crash between
-// these two steps, loader.alignLog completes the second.
+// installSnapshot renames the snapshot into place, and then empties the log so that it starts at the
+// snapshot's end offset. After a crash between these two steps, loader.alignLog completes the second.
 func (l *raftLoop) installSnapshot(t *task.T, d *download) error {
 	id := d.target.ID
 	if err := l.deletions.save(t, id, d.image, l.replay, l.publisher); err != nil {

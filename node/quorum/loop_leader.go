@@ -21,7 +21,7 @@ func (l *raftLoop) leads() bool {
 // beginEpoch appends the LeaderChange record with which a new leader starts its epoch. If the log's voter set
 // is missing or out of date, it writes the current voter set in the same batch.
 func (l *raftLoop) beginEpoch(t *task.T, b *raft.Begin) error {
-	// Version 0 of the record is what every reader of kraft.version 0 and 1 expects.
+	// Write version 0 of the record, which readers expect at both kraft.version 0 and 1.
 	change := record.LeaderChangeValue{LeaderID: l.self.key.ID}
 	for _, v := range b.Voters {
 		change.Voters = append(change.Voters, record.LeaderChangeVoter{ID: v.ID})
@@ -66,7 +66,7 @@ func (l *raftLoop) write(t *task.T, ops []appendOp) error {
 	return l.sync(t)
 }
 
-// sync makes the log durable and queues a Synced event for the core.
+// sync makes the log durable and queues a Synced event for raft.Core.
 func (l *raftLoop) sync(t *task.T) error {
 	end := l.log.LogEndOffset()
 	if err := l.log.SyncTo(t, end); err != nil {
@@ -96,7 +96,7 @@ func (l *raftLoop) changeVoters(t *task.T, c *raft.Change) error {
 	return l.appendControl(t, c.Epoch, base, values)
 }
 
-// appendControl appends and syncs a control batch, and reports its records to the core.
+// appendControl appends and syncs a control batch, and reports its records to raft.Core.
 func (l *raftLoop) appendControl(t *task.T, epoch int32, base int64, values []record.ControlValue) error {
 	batch, err := record.AppendControlBatch(nil, base, epoch, t.UnixMilli(), values...)
 	if err != nil {

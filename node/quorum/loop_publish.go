@@ -15,8 +15,8 @@ func (l *raftLoop) replayChunk(t *task.T) error {
 	return l.publish(delta)
 }
 
-// publish makes the replayed image visible and queues its delta for the listeners. A leader's term begins
-// here, once the replay has reached the leader's own epoch.
+// publish makes the replayed metadata image visible and queues its delta for the listeners. A newly elected
+// leader starts to act as the controller here, once the replay has reached a record of its own epoch.
 func (l *raftLoop) publish(delta *meta.Delta) error {
 	r := l.replay
 	delta, err := r.beforePublish(delta)

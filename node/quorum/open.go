@@ -9,7 +9,7 @@ import (
 	"seedlog/node/raft"
 )
 
-// These are the lock-order class names of the mutexes and signals in a Host.
+// The class names of a Host's mutexes and signals. The simulator checks lock order by class.
 const (
 	lockClass   = "quorum.Host"
 	signalClass = "quorum.Host.signal"

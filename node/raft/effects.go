@@ -1,14 +1,14 @@
 package raft
 
-// Effects are the actions that the host performs after a step, in the order of the fields and before the next
-// event. If one fails, the host skips the rest.
+// Effects are the actions that the host (the caller of Core.Step) must perform after a step. It performs them
+// in the order of the fields, before it passes the next event. If an action fails, the host skips the rest.
 type Effects struct {
 	// Persist, if set, must be made durable before any other effect except Resigned.
 	Persist *ElectionState
 	// CaughtUp tells the host to record durably that Config.CatchingUp is now false.
 	CaughtUp bool
-	// Resigned is true if the node stopped leading. The host must append nothing more in that epoch, and earlier
-	// appends must be synced before it continues.
+	// Resigned is true if the node stopped leading. The host must append nothing more in that epoch, and must sync
+	// its earlier appends before it performs the remaining effects.
 	Resigned bool
 	// Truncate, if set, is the offset to which the host durably truncates the log. The host then passes Synced to
 	// Core.Step. Core.Voters already excludes the truncated voter sets.
@@ -56,7 +56,7 @@ type Begin struct {
 	Epoch            int32
 	Voters, Granting []ReplicaKey
 	// Change, if set, is a voter set to write after the LeaderChange record. It is needed if the log has no voter
-	// set yet, or this node's entry is out of date.
+	// set yet, or if the set describes this node with outdated endpoints or versions.
 	Change *Change
 }
 
@@ -94,7 +94,7 @@ type Install struct {
 	ID        SnapshotID
 }
 
-// Note is a decision of the core that the host logs.
+// Note describes a decision of [Core], for the host to log.
 type Note struct {
 	Kind NoteKind
 	// The meanings of Replica and Offset depend on Kind. They are negative where they do not apply.

@@ -1,10 +1,10 @@
 package raft
 
-// Event is an input to Core.Step.
+// Event is an input to Core.Step. The caller of Step, which does all I/O, is called the host.
 type Event interface{ event() }
 
-// Start is the first event. The whole log must be durable by then, because the first Fetch acknowledges its
-// end.
+// Start is the first event. The whole log must be durable by then, because the leader takes the offset in this
+// node's first Fetch as an acknowledgement of all records below it.
 type Start struct{}
 
 // Tick reports that NextDeadline has passed. An early Tick is harmless.
@@ -29,14 +29,14 @@ type KRaftVersionChanged struct {
 	Version int16
 }
 
-// Request delivers an incoming request, with an ID that the host chooses. The core returns exactly one Answer
-// with that ID, in this step or a later one, unless the node stops first.
+// Request delivers an incoming request, with an ID that the host chooses. Core.Step returns exactly one Answer
+// with that ID, in this call or a later one, unless the node stops first.
 type Request struct {
 	ID   uint64
 	Body Message
 }
 
-// Response delivers the reply to a Send. The core ignores it if the request has timed out or the role has
+// Response delivers the reply to a Send. It is ignored if the request has timed out or the node's role has
 // changed.
 type Response struct {
 	Seq   uint64 // the Seq of the Send
@@ -61,7 +61,7 @@ type SnapshotInstalled struct {
 // snapshot.
 type SnapshotFailed struct{ ID SnapshotID }
 
-// AppendFailed reports that the records of Effects.Append were invalid, and that none was appended. The core
+// AppendFailed reports that the records of Effects.Append were invalid, and that none was appended. The node
 // fetches again after a back-off.
 type AppendFailed struct{}
 

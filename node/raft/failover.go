@@ -16,8 +16,9 @@ const (
 )
 
 // onConnectionRefused shortens the fetch timeout if the leader refused the connection for a Fetch. A voter
-// then starts its pre-vote early, which is harmless because it fails while a majority still hears the leader.
-// A voter shortens the timeout only if this leader has responded before, and at most once per fetch timeout.
+// then starts its pre-vote early. A false alarm is harmless, because a pre-vote fails while a majority still
+// hears from the leader. A voter shortens the timeout only if this leader has responded before, and at most
+// once per fetch timeout.
 func (c *Core) onConnectionRefused(seq uint64, s *step) {
 	fromLeader := c.role == Follower && seq != 0 && seq == c.fetch.seq
 	c.onNoResponse(seq, s)

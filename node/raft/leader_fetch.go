@@ -143,8 +143,8 @@ func (c *Core) fetchReply(m Fetch) Reply {
 	return r
 }
 
-// onFetchSnapshot validates a FetchSnapshot request. If the reply has no error, the host adds the snapshot's
-// bytes.
+// onFetchSnapshot validates a FetchSnapshot request. If the reply has no error, the caller of Core.Step adds
+// the snapshot's bytes.
 func (c *Core) onFetchSnapshot(id uint64, m FetchSnapshot, s *step) {
 	code := c.leaderOnly(m.Epoch)
 	switch {

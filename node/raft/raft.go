@@ -30,14 +30,16 @@ type Core struct {
 
 	// roleDeadline is when the current role's fetch timeout, election timeout or back-off expires.
 	roleDeadline clock.Instant
-	// suspectAfter is when a refused connection may next shorten the fetch timeout.
+	// A refused connection to the leader suggests that it is down, and shortens the fetch timeout. suspectAfter is
+	// the earliest time at which the timeout may be shortened again.
 	suspectAfter clock.Instant
 	// backingOff is true while a candidate that lost waits until roleDeadline to try again.
 	backingOff bool
 	// elections counts the consecutive elections that this node has lost.
 	elections         int
 	granted, rejected []ReplicaKey
-	// provisional counts the votes that this node has received from other voters that are catching up.
+	// provisional counts the votes received from other voters that may have lost records or earlier votes (see
+	// Config.CatchingUp). A majority that relies on such votes might not be enough; see Core.conclusive.
 	provisional int
 	catchingUp  bool
 	reported    commitReport
@@ -57,7 +59,7 @@ type step struct {
 	out Effects
 }
 
-// New returns the core of a node. Its first event must be Start.
+// New returns a node's Raft state machine. The first event passed to Step must be Start.
 func New(cfg Config) (*Core, error) {
 	cfg = cfg.WithDefaults()
 	if err := cfg.check(); err != nil {
@@ -186,7 +188,8 @@ func (c *Core) onSynced(e Synced, s *step) {
 	}
 	if c.fetch.appending {
 		c.fetch.appending = false
-		// The host truncates whole batches, so it may have removed more records than the core asked for.
+		// Logs are truncated at batch boundaries, so more records may be gone than Effects.Truncate asked for. Forget
+		// the voter sets and kraft.version levels among them.
 		if end, _ := c.cfg.Log.End(); c.levels[len(c.levels)-1].Offset >= end {
 			c.truncateVoters(end, s)
 		}

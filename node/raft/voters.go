@@ -102,8 +102,8 @@ func (c *Core) forgetOldSets() {
 	}
 }
 
-// truncateVoters drops the voter sets and levels at or above offset. It schedules a check of this node's
-// entry, which may be out of date in the restored set.
+// truncateVoters drops the voter sets and kraft.version levels at or above offset. The set that applies
+// afterwards may have an outdated entry for this node, so a check is scheduled (see sendDueUpdate).
 func (c *Core) truncateVoters(offset int64, s *step) {
 	for len(c.sets) > 1 && c.lastSet().Offset >= offset {
 		c.sets = c.sets[:len(c.sets)-1]
@@ -122,8 +122,8 @@ type updateState struct {
 	accepted bool
 }
 
-// sendDueUpdate sends UpdateVoter if this voter's entry in the voter set is out of date. A static voter sends
-// it to every new leader, because leaders keep its entry only in memory.
+// sendDueUpdate sends UpdateVoter if this voter's entry in the voter set is out of date. In a static quorum,
+// the request goes to every new leader, because leaders keep the entries only in memory.
 func (c *Core) sendDueUpdate(s *step) {
 	if c.update.due > s.now || c.role != Follower {
 		return

@@ -43,9 +43,9 @@ func (p *Partition) CheckFollower(id, currentEpoch int32) error {
 	return fmt.Errorf("%s: %w: broker %d in leader epoch %d", p, ErrUnknownReplica, id, currentEpoch)
 }
 
-// FollowerFetched records a follower's fetch that was served in the leader epoch. The high watermark may
-// advance, and the follower may join the ISR. It returns ErrNotLeader if leadership was lost meanwhile, in
-// which case the records that were read may be another leader's.
+// FollowerFetched records a follower's fetch that was served in the given leader epoch. The high watermark may
+// advance, and the follower may join the ISR. The result is ErrNotLeader if this broker no longer leads in
+// that epoch, in which case the fetch may have read another leader's records.
 func (p *Partition) FollowerFetched(epoch int32, f partition.FollowerFetch) error {
 	p.mu.Lock()
 	if p.closed || p.leader == nil || p.leader.LeaderEpoch() != epoch {
@@ -56,7 +56,7 @@ func (p *Partition) FollowerFetched(epoch int32, f partition.FollowerFetch) erro
 	joins := p.leader.Joins(f.Replica, p.standings()) && f.Now >= p.proposeAfter
 	p.mu.Unlock()
 	if !p.advanceHighWatermark() && startMoved {
-		p.notifyWaiters() // wakes DeleteRecords, and the follower's session, which corrects a stale log start
+		p.notifyWaiters() // waiting DeleteRecords requests and the follower's fetch session depend on its log start
 	}
 	if joins {
 		p.isr.enqueue(p)

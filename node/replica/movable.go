@@ -7,7 +7,7 @@ import (
 	"seedlog/storage"
 )
 
-// movable implements dirmove.Host.
+// movable adapts a Partition to dirmove.Host, so that it can be moved to another log directory.
 type movable struct {
 	*Partition
 	catalog *catalog

@@ -18,7 +18,8 @@ import (
 var (
 	// ErrUnknownDir means that the broker has no such log directory.
 	ErrUnknownDir = errors.New("unknown log directory")
-	// ErrNoReplica means that the partition has no replica here yet. The requested directory is remembered.
+	// ErrNoReplica means that the partition has no replica here yet. If it gets one later, the replica is created
+	// in the requested directory.
 	ErrNoReplica = dirmove.ErrNoReplica
 	// ErrNameTooLong means that the future replica's folder name would be too long.
 	ErrNameTooLong = errors.New("the topic's name is too long")

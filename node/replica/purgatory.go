@@ -21,7 +21,7 @@ type Operation interface {
 type Delayed struct {
 	timer      wheel.Entry[*Delayed]
 	op         Operation
-	shard      *purgatoryShard // fixed at first use, because a late Check may still read it
+	shard      *purgatoryShard // never changes after the first use: a Check from an earlier use may still read it
 	state      delayedState    // under the shard's mu
 	generation uint64          // counts uses; under the shard's mu
 	recheck    bool            // a Check ran during registration; under the shard's mu
@@ -68,7 +68,8 @@ type Purgatory struct {
 	assigned task.Int64 // how many Delayed values have been given a shard
 }
 
-// purgatoryShard has the states and deadlines of some operations, and a task that expires them.
+// purgatoryShard is one of the parts into which a Purgatory is split to reduce lock contention. It has the
+// states and deadlines of its operations, and a task that expires them.
 type purgatoryShard struct {
 	mu      task.Mutex
 	wheel   *wheel.Wheel[*Delayed]
@@ -116,7 +117,7 @@ func (p *purgatoryShard) watch(d *Delayed, op Operation, until clock.Instant, li
 	d.register(lists)
 	for !op.Ready() {
 		if p.beginWait(d, until) {
-			return // from here on d may be complete and in use again
+			return // do not touch d any more: another task may already have completed and reused it
 		}
 	}
 	p.mu.Lock()
@@ -226,7 +227,8 @@ func (p *purgatoryShard) waits(d *Delayed) (generation uint64, ok bool) {
 	return d.generation, d.state == delayedWaiting
 }
 
-// complete completes d, unless another task has already completed this generation of it.
+// complete completes d, unless another task has already done so. The generation argument guards against
+// completing a later operation that reuses d.
 func (p *purgatoryShard) complete(d *Delayed, generation uint64, expired bool) {
 	p.mu.Lock()
 	if d.generation != generation || d.state != delayedWaiting {
@@ -240,7 +242,8 @@ func (p *purgatoryShard) complete(d *Delayed, generation uint64, expired bool) {
 	p.finish(d, expired)
 }
 
-// finish removes d from its lists and calls Complete. The caller has claimed d.
+// finish removes d from its lists and calls Complete. The caller has made sure, through d.state, that no other
+// task will complete d.
 func (p *purgatoryShard) finish(d *Delayed, expired bool) {
 	for i := range d.nodes {
 		d.nodes[i].unlink()

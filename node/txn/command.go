@@ -11,7 +11,7 @@ import (
 // Version2 is the level of transaction.version that gives each transaction its own producer epoch.
 const Version2 = 2
 
-// Config holds the settings of a shard.
+// Config holds the settings of a [Shard].
 type Config struct {
 	// Version is the finalized transaction.version.
 	Version int16
@@ -45,7 +45,7 @@ type Partition struct {
 	Index int32
 }
 
-// Command is an input to [Shard.Handle]. The shard may retain the command until it has replied to it.
+// Command is an input to [Shard.Handle]. The Shard may retain a command until it has sent the reply.
 type Command interface{ apply(s *Shard, k Ticket) }
 
 // Init is the command for an InitProducerId request. The reply is a [Result].

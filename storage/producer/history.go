@@ -6,7 +6,8 @@ import (
 	"seedlog/storage/record"
 )
 
-// NewWithoutHistory returns the state of a log that begins at offset without a snapshot.
+// NewWithoutHistory returns the producer state for a log that begins at offset and has no producer snapshot.
+// If offset is above 0, the earlier producers are unknown; see [State.Incomplete].
 func NewWithoutHistory(offset, nowMs int64) *State {
 	s := NewState(offset)
 	if offset > 0 {
@@ -20,8 +21,9 @@ func NewWithoutHistory(offset, nowMs int64) *State {
 func (s *State) Incomplete() bool { return s.incompleteMs != 0 }
 
 // Merge adds to s what another replica's state knows about batches below s.End(). It does not copy open
-// transactions: records that only the other replica knows about are already deleted, and compaction may have
-// removed the marker that would end their transaction.
+// transactions, for two reasons. If s does not know a transaction's producer, this replica no longer has the
+// transaction's records. And compaction may have removed the marker, so that the transaction would stay open
+// forever.
 func (s *State) Merge(other *State) {
 	s.Extend(other)
 	for _, e := range other.sorted() {
@@ -76,8 +78,8 @@ func (s *State) SearchFrom(a *Append) (offset int64, ok bool) {
 		return None, false
 	}
 	_, found := e.find(a.FirstSeq, a.LastSeq)
-	// Start at the oldest batch of the gapless run. A search on behalf of another producer may have added still
-	// older batches to e, and left out those in between.
+	// Start at the oldest remembered batch from which the sequences continue without a gap. e may remember still
+	// older batches, which a search for another producer came across, but lack those in between.
 	i := slices.IndexFunc(e.Batches(), func(b Batch) bool { return e.appended(b.LastSeq, b.LastSeq) })
 	return e.batches[max(i, 0)].LastOffset, !found && !e.appended(a.FirstSeq, a.LastSeq)
 }
@@ -90,12 +92,12 @@ func (s *State) EndSearch(id int64) {
 	}
 }
 
-// SkippedOffsets reports whether the state has passed offsets that compaction had removed.
+// SkippedOffsets reports whether the batches applied to s had a gap in their offsets, as compaction leaves.
 func (s *State) SkippedOffsets() bool { return s.span > 1 }
 
-// AssumeDeleted makes the earlier sequences of producer id count as already appended. Call it when the
-// backward search (see SearchFrom) has passed deleted or compacted offsets, which may have held those batches.
-// The assumption holds because a leader lets no batch overtake another.
+// AssumeDeleted makes the sequences below the last one of producer id count as already appended. Call it when
+// the backward search (see SearchFrom) has passed deleted or compacted offsets, which may have held those
+// batches. The assumption holds because a leader appends a producer's batches only in sequence order.
 func (s *State) AssumeDeleted(id int64) {
 	if e := s.entries[id]; e != nil {
 		e.run = max(e.run, min(int64(e.LastSeq())+1, runMax))

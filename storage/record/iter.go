@@ -8,7 +8,7 @@ import (
 // Batches iterates over the batches of magic 2 in a byte slice, by their headers alone.
 type Batches struct {
 	rest  []byte
-	pos   int // of the current batch in the slice
+	pos   int // the position of the current batch in the slice
 	next  int
 	h     Header
 	batch []byte
@@ -183,7 +183,7 @@ func (it *Records) parse(b []byte) error {
 func invalid(why string) error { return fmt.Errorf("%w: %s", ErrInvalid, why) }
 
 // body returns the next record of a compressed batch without its length prefix, or io.EOF at the end. It
-// copies the record only if it spans windows.
+// copies the record only if the record extends beyond d.window, the current chunk of decompressed bytes.
 func (d *Decompressor) body() ([]byte, error) {
 	size, n := varint(d.window)
 	if n > 0 && size > 0 && int(size) <= len(d.window)-n {

@@ -21,7 +21,7 @@ func PlanRetention(t *task.T, l logview.Log, remember func(logview.OldestRecord)
 		return nil, logview.ErrInterrupted // the log is closed, or waits for a repair
 	}
 	if v.LogStart < v.Segments[0].Base {
-		return nil, nil // the remote segments expire first, and the leader deletes those
+		return nil, nil // older segments are in remote storage; the leader must expire those first
 	}
 	to, err := retainedFrom(t, &v, t.UnixMilli(), remember)
 	err = cleanupError(l, &v, err)
@@ -56,7 +56,7 @@ func retainedFrom(t *task.T, v *logview.Snapshot, nowMs int64, remember func(log
 	for i, s := range v.Segments {
 		d, err := describe(t, v, i, limits.Ms >= 0)
 		if err != nil {
-			d.NewestMs = nowMs // retention.bytes still applies
+			d.NewestMs = nowMs // treat the unreadable segment as new, so that only retention.bytes can delete it
 		}
 		if d.End <= start || limits.Deletes(d, size, v.HighWatermark, nowMs) {
 			start, size = max(start, d.End), size-d.Size

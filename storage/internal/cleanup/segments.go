@@ -7,7 +7,7 @@ import (
 	"seedlog/storage/internal/logview"
 )
 
-// Describe describes segment i of the snapshot, including NewestMs.
+// Describe returns the offsets, size and newest timestamp (NewestMs) of v.Segments[i].
 func Describe(t *task.T, v *logview.Snapshot, i int) (policy.Segment, error) {
 	return describe(t, v, i, true)
 }

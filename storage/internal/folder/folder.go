@@ -66,7 +66,7 @@ type Folder struct {
 
 	rt    task.Runtime
 	owner Owner
-	aside *setAside // set while a truncation sets records aside; guarded by the log's Gate
+	aside *setAside // set while a truncation saves the removed records; guarded by the log's Gate
 
 	mu           *task.Mutex   // the log's mutex; guards the fields below
 	path         string        // changing it also requires the log's Gate
@@ -74,11 +74,11 @@ type Folder struct {
 	loader       *task.T       // see BeginLoading
 	decoders     record.Decoders
 
-	// summarizing serializes the writes of the summaries and of the segment point. Its holder must not enter
-	// another gate of the log.
+	// summarizing serializes the writes of two files: the segment summaries and the [SegmentPoint]. A task that
+	// holds it must not enter another task.Gate of the log.
 	summarizing      task.Gate
-	summariesOwed    bool       // the summaries file is missing or incomplete for lack of space; under summarizing
-	summariesMissing task.Int64 // 1 or 0, changed under summarizing: see SummariesMissing
+	summariesOwed    bool       // the disk had no room for all or part of the summaries file; guarded by summarizing
+	summariesMissing task.Int64 // 1 if SummariesMissing is true; written while holding summarizing
 	segmentPointState
 }
 

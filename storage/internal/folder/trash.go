@@ -61,7 +61,7 @@ func (r *Trash) FolderRenamed(from, to string) {
 // entry is a file or directory to be unlinked later.
 type entry struct {
 	path   string
-	handle *files.Handle // closed first, if there is one
+	handle *files.Handle // if not nil, it is closed before the unlink
 	dir    bool
 	at     clock.Instant
 	pause  time.Duration // the back-off after the last failed unlink, or 0

@@ -18,7 +18,8 @@ const (
 	// RangesMax limits the number of byte ranges in one read. Leaving out empty batches splits a read into several
 	// ranges.
 	RangesMax = 256
-	// hopBytes is the batch size from which reading single headers is cheaper than reading chunks.
+	// hopBytes is the batch size above which a scan reads only each batch's header, instead of large chunks of the
+	// file.
 	hopBytes = 8 << 10
 )
 
@@ -44,7 +45,7 @@ func SkipHidden(t *task.T, f *folder.Folder, s *segment.Segment, at Span, offset
 		return b.End() < at.Pos+n, nil
 	})
 	if next > offset {
-		return next, nil // the next read reports any error
+		return next, nil // keep the progress; if Walk failed, the next read meets the same error
 	}
 	return offset, f.Suspect(s, offset, err)
 }
@@ -52,7 +53,7 @@ func SkipHidden(t *task.T, f *folder.Folder, s *segment.Segment, at Span, offset
 // VisibleSpan is a run of consecutive batches, none of which is withheld from consumers.
 type VisibleSpan struct {
 	From, To  int64 // byte positions in the segment
-	EmptyTail int64 // the size of its last batch if that is empty
+	EmptyTail int64 // the size of the span's last batch if that batch has no records, otherwise 0
 }
 
 // ScanVisible returns the byte ranges of the given span that may be sent to consumers. It reads the headers of

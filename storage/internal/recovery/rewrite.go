@@ -11,7 +11,8 @@ import (
 // skips them. So recovery rewrites possibly unsynced batches before it syncs them.
 type rewriter struct{ files.Chunk }
 
-// add queues a checked batch. It verifies the bytes again, because they may come from a second read.
+// add queues a batch to be rewritten. The caller has verified the batch, but add verifies it again, because
+// sc.Bytes may have to read it from the file a second time.
 func (w *rewriter) add(t *task.T, sc *segment.Scanner, b *segment.Batch) error {
 	whole, err := sc.Bytes(t, b)
 	if err != nil {

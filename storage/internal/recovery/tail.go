@@ -29,7 +29,8 @@ func (p *loading) checkTailHeader(t *task.T, i int, sc *segment.Scanner, b *segm
 		return fmt.Errorf("%w at position %d: offset %d, expected %d", segment.ErrBadBatch, b.Pos, b.BaseOffset, p.End)
 	}
 	if otherEpoch && !checkpointIsOld(listed, b.LeaderEpoch, next.Epoch) {
-		// A crash cannot change an epoch, so raise the recovery point to have the batch repaired, not truncated.
+		// A wrong epoch means damage, not a write torn by a crash. Recovery truncates bad batches above the recovery
+		// point and has those below it repaired, so raise the point past this batch.
 		p.Point, p.StorePoint = b.NextOffset(), true
 		return fmt.Errorf("%w at position %d: offset %d has leader epoch %d, expected %d", segment.ErrBadBatch, b.Pos, b.BaseOffset, b.LeaderEpoch, listed)
 	}
@@ -39,20 +40,23 @@ func (p *loading) checkTailHeader(t *task.T, i int, sc *segment.Scanner, b *segm
 // acceptGap reports whether compaction explains the offset gap before b. The argument "next" is the base
 // offset of the following batch, or -1 if that is unknown.
 func (p *loading) acceptGap(b *segment.Batch, next int64) bool {
-	// Kafka and earlier releases do not write layout.GapMarker.
+	// A log that may have gaps normally has the file layout.GapMarker, but Kafka and earlier releases do not write
+	// it. So a gap is also plausible in a compacted log that they wrote, or after an earlier gap if no single
+	// flipped bit explains it.
 	unmarked := p.adopted() && !p.Folder.Epochs.HasCopy() && (p.Settings.Compact || p.Cleaned > 0) || p.earlierGap && !oneBitApart(b.BaseOffset, p.End)
 	switch p.earlierGap = true; {
 	case next >= b.NextOffset():
 		return true
 	case next == p.End+int64(b.LastOffsetDelta)+1:
-		return false // without the gap, the batch fits between its neighbors
+		return false // the batch would fit exactly between its neighbors, so its base offset is damaged
 	}
 	return p.MayHaveGaps || unmarked || next <= p.End && b.NextOffset() <= p.HighWatermark
 }
 
 // checkpointIsOld reports whether to trust a batch's leader epoch ("found") over the different epoch that the
-// checkpoint has for its offset ("listed"). An epoch is stored before its first batch, so one of the two must
-// be wrong. The argument "next" is the epoch of the following batch.
+// leader epoch checkpoint has for its offset ("listed"). A crash cannot cause the difference, because an epoch
+// is checkpointed before its first batch is written. So either the batch is damaged or the checkpoint is an
+// old copy. The argument "next" is the epoch of the following batch.
 func checkpointIsOld(listed, found, next int32) bool {
 	return next == found || next == epoch.None && found == listed+1 && !oneBitApart(int64(found), int64(listed))
 }

@@ -11,8 +11,8 @@ import (
 	"seedlog/storage/record"
 )
 
-// holesRemain reports whether each hole still begins with a bad batch. A hole disappears if its read error was
-// transient.
+// holesRemain reports whether each of x's holes (damaged ranges) still begins with a bad batch. A hole
+// disappears if its read error was transient.
 func holesRemain(t *task.T, x *segment.Extent) bool {
 	return !slices.ContainsFunc(x.Holes, func(h segment.Hole) bool {
 		v := x.Verifier(h.From)
@@ -22,8 +22,8 @@ func holesRemain(t *task.T, x *segment.Extent) bool {
 	})
 }
 
-// findHoles reads the whole extent and returns its damaged parts. It calls the callback, if not nil, for each
-// intact batch.
+// findHoles reads the whole segment that x describes, and returns its damaged parts. It calls the callback, if
+// not nil, for each intact batch.
 func findHoles(t *task.T, x segment.Extent, note func(b *segment.Batch)) (holes []segment.Hole, err error) {
 	x.Holes = nil
 	err = x.Segment.WithLog(t, func(f disk.File) error {
@@ -76,7 +76,7 @@ func holeEnd(t *task.T, x *segment.Extent, sc *segment.Scanner, h *segment.Hole,
 	if pos = h.Pos + bad.Bytes; bad.Bytes > 0 && pos < x.Size {
 		s.expectedAt, s.expected = pos, h.From+int64(bad.LastOffsetDelta)+1
 		if last := bad.LastOffset(); last >= s.expected && last < x.End && x.Segment.Fits(last) {
-			s.expected = last + 1 // the bad batch may follow a gap, with the damage really in the next batch
+			s.expected = last + 1 // the header's higher offsets may be right, if compaction left a gap before the batch
 		}
 		offset, ok := s.intactFrom(t, pos, 1)
 		if ok && (bad.BaseOffset == h.From || offset == h.From+int64(bad.LastOffsetDelta)+1) {
@@ -88,7 +88,8 @@ func holeEnd(t *task.T, x *segment.Extent, sc *segment.Scanner, h *segment.Hole,
 		if err != nil {
 			pos |= segment.BadBlockBytes - 1 // skips an unreadable block
 		} else if x.Segment.Fits(segment.BaseOffsetOf(head)) && segment.BaseOffsetOf(head) > h.From {
-			// A record's value or a misdirected write may hold valid batches, so require a long run of them.
+			// A single valid batch proves little, because it may be part of a record's value or of a misdirected write. So
+			// require a long run of valid batches.
 			if offset, ok := s.intactFrom(t, pos, segment.ReplayChunk); ok {
 				return pos, offset
 			}
@@ -122,7 +123,7 @@ func (s *holeSearch) intactFrom(t *task.T, pos, bytes int64) (offset int64, ok b
 	overlaps := pos >= s.expectedAt && offset < s.expected
 	sc.MoveTo(pos)
 	for n := 0; sc.Position() < s.Size; n++ {
-		// The first batch is confirmed by its successor's offset.
+		// The CRC does not cover a batch's base offset, so cross-check it with the offset of the next batch.
 		at := sc.Position()
 		head, err = sc.Peek(t, at, record.LogOverhead)
 		stated := int64(-1)

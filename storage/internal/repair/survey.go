@@ -10,8 +10,9 @@ import (
 	"seedlog/storage/internal/segment"
 )
 
-// Scrub verifies about maxBytes, starting at offset. It returns the offset at which to continue and the number
-// of bytes read. It marks damaged segments as suspect, for Survey to examine.
+// Scrub looks for damage by verifying about maxBytes of the log's batches, starting at offset. It returns the
+// offset at which to continue and the number of bytes read. It marks damaged segments as suspect, for Survey
+// to examine.
 func Scrub(t *task.T, log logview.Log, offset, maxBytes int64, buf *[]byte) (next, bytes int64) {
 	v := log.Snapshot()
 	if log.Err() != nil {
@@ -22,7 +23,7 @@ func Scrub(t *task.T, log logview.Log, offset, maxBytes int64, buf *[]byte) (nex
 	next = min(segment.ExtentOf(v.Segments, i).End, v.LogEnd)
 	for _, h := range slices.Backward(s.Holes()) {
 		if h.To > offset {
-			next = h.To // the walk stops at the hole
+			next = h.To // continue after this known damaged range, at which the scan below stops
 		}
 	}
 	pos, err := v.Folder.IndexedPosition(t, s, offset, buf)

@@ -17,8 +17,8 @@ import (
 	"seedlog/storage/internal/segment"
 )
 
-// StillDamaged reports whether an unloaded log still has the holes that its last survey found. Call it within
-// Log.Exclusive.
+// StillDamaged reports whether a log that failed to load still has holes (damaged ranges) that SurveyFiles
+// last found. Call it within Log.Exclusive.
 func (r Repairer) StillDamaged(t *task.T) bool {
 	replaced := slices.ContainsFunc(r.folder.Segments(), (*segment.Segment).Suspected)
 	return !replaced && !r.putBack(t) && slices.ContainsFunc(r.folder.Segments(), func(s *segment.Segment) bool {
@@ -27,7 +27,7 @@ func (r Repairer) StillDamaged(t *task.T) bool {
 	})
 }
 
-// putBack reports whether a segment that the last survey found missing has since reappeared in the folder.
+// putBack reports whether a segment that SurveyFiles last found missing has since reappeared in the folder.
 func (r Repairer) putBack(t *task.T) bool {
 	infos, _ := r.folder.Disk().ReadDir(t, r.folder.HeldPath())
 	segs := r.folder.Segments()
@@ -107,7 +107,7 @@ func (r Repairer) surveyFile(t *task.T, v *logview.Snapshot, list recovery.Listi
 	return missing, len(holes)+len(gaps) > 0, err
 }
 
-// describeMissing returns a placeholder for a missing segment, with h as its only hole.
+// describeMissing returns a placeholder for a missing segment, with h as its only damaged range.
 func (r Repairer) describeMissing(v *logview.Snapshot, h segment.Hole) *segment.Segment {
 	s := r.folder.Describe(h.From, v.Settings.SegmentIndexBytes)
 	s.BeginIndexing()
@@ -183,7 +183,7 @@ func (r Repairer) CutUnloaded(t *task.T, s *segment.Segment, h segment.Hole) err
 	segs := r.folder.Segments()
 	n := slices.Index(segs, s) + 1
 	if n == 0 {
-		return nil // a new survey has replaced the segments
+		return nil // SurveyFiles has run again, and s is no longer in the segment list
 	}
 	for _, later := range slices.Backward(segs[n:]) {
 		if err := r.folder.Discard(t, later, false); err != nil {

@@ -22,8 +22,8 @@ type Hole struct {
 	Range
 	Pos, End int64
 	Epoch    int32 // the leader epoch of the batch before the hole, or 0
-	// Open means that the hole's true size is unknown, because it extends to the recovery point of a log that
-	// could not be loaded.
+	// Open means that the hole's true size is unknown. That happens in a log that could not be loaded, if no
+	// intact batch follows the hole before the recovery point.
 	Open bool
 	// Missing means that the segment's .log is empty or absent. End is then the size that the file once had, or 0
 	// if that is unknown.
@@ -75,8 +75,8 @@ func (s *Segment) Suspected() bool {
 	return s.suspected
 }
 
-// Surveyed stores the holes that a scan of the whole segment has found, and clears the mark that Suspect set.
-// It returns the offset that Suspect recorded.
+// Surveyed stores the holes that a scan of the whole segment has found. Suspected is false afterwards.
+// Surveyed returns the offset that was last passed to Suspect.
 func (s *Segment) Surveyed(holes []Hole) (failedAt int64) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -96,7 +96,8 @@ func (s *Segment) Filled(pos int64) {
 	s.suspected = true
 }
 
-// ForgetHoles drops the known holes and marks the segment as suspected, so that it is surveyed again.
+// ForgetHoles drops the known holes and marks the segment as suspected, so that it is scanned for damage
+// again.
 func (s *Segment) ForgetHoles() {
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -40,7 +40,7 @@ type readHistory struct {
 func (s *Segment) Cached(t *task.T, pos, n int64) bool {
 	cached := true
 	if n = min(n, s.Size()-pos); n > 0 {
-		_ = s.files.With(t, &s.log, func(f disk.File) error { // the read that follows reports an error
+		_ = s.files.With(t, &s.log, func(f disk.File) error { // the caller's read will report any error
 			p, ok := f.(disk.CacheProber)
 			cached = !ok || p.Cached(pos, n)
 			return nil

@@ -28,7 +28,7 @@ func (s *Segment) Truncate(t *task.T, size int64, intervalBytes int32) error {
 // reindex rebuilds the indexes of a segment from its batches, for appending.
 func (s *Segment) reindex(t *task.T, intervalBytes int32) error {
 	s.mu.Lock()
-	s.integrity = integrity{} // the log has verified the remaining batches
+	s.integrity = integrity{} // forget any damage: the caller has verified the batches that remain
 	s.offsets.Table.Init(index.OffsetEntrySize)
 	s.times.Table.Init(index.TimeEntrySize)
 	s.offsets.loaded, s.times.loaded, s.maxKnown = true, true, true

@@ -7,18 +7,18 @@ import (
 )
 
 // As the disk fills up, the writes of background work, such as compaction, are refused before those of
-// producers. Such a refusal does not mark the directory as full. Large background writes never take space from
-// the ballast (see ballast.go).
+// producers. Such a refusal does not mark the directory as full. The ballast (filler files that hold space for
+// emergencies) is never released for a large background write.
 
 // AdmitCopy checks whether n bytes of a new replica may be written. It returns ErrFull unless twice the
-// reserve would stay free afterwards.
+// free-space reserve (see Limits.ReserveBytes) would stay free afterwards.
 func (g *Guard) AdmitCopy(t *task.T, n int64) error {
 	return g.admitBackground(t, n, func(r room) bool { return r.ample(n) })
 }
 
-// AdmitTemporary returns ErrFull if a job may not write n more bytes. The argument "held" is the number of
-// bytes that the job has written already. It is for jobs such as compaction, whose output allows other files
-// to be deleted. With n = 0 it checks whether the job may keep what it has written.
+// AdmitTemporary returns ErrFull if a job that has written `held` bytes is not allowed to write n more. It is
+// meant for jobs such as compaction, whose output allows other files to be deleted. With n = 0 it checks
+// whether the job may keep what it has written.
 func (g *Guard) AdmitTemporary(t *task.T, held, n int64) error {
 	return g.admitBackground(t, n, func(r room) bool { return r.fitsTemporary(held, n, g.Full()) })
 }

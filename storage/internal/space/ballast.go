@@ -18,7 +18,7 @@ const (
 	BallastInodes = 32
 	// probeFile is a temporary file that is written to test whether the disk has room.
 	probeFile = BallastFile + "-probe"
-	// ReleaseAttempts limits the attempts of a call that frees space.
+	// ReleaseAttempts is how many times a truncation or removal is tried if it fails for lack of space.
 	ReleaseAttempts = 4
 )
 
@@ -47,7 +47,7 @@ func (g *Guard) changeBallast(t *task.T, path string, change func(f disk.File) e
 		if err != nil {
 			return err
 		}
-		defer f.Close(t) // its contents do not matter
+		defer f.Close(t) // the error is ignored, because the file's contents do not matter
 		return change(f)
 	})
 }
@@ -71,7 +71,7 @@ func (g *Guard) removeBallast(t *task.T, path string) error {
 // fillBallast makes a file longer, from one size to another.
 func (g *Guard) fillBallast(t *task.T, path string, from, to int64) error {
 	return g.changeBallast(t, path, func(f disk.File) (err error) {
-		block := bytes.Repeat([]byte{0xb5}, int(min(to-from, 1<<20))) // zeros may be stored as a hole
+		block := bytes.Repeat([]byte{0xb5}, int(min(to-from, 1<<20))) // nonzero, because a file system may store zeros without using blocks
 		for at := from; at < to && err == nil; at += int64(len(block)) {
 			_, err = f.WriteAt(t, block[:min(int64(len(block)), to-at)], at)
 		}
@@ -82,7 +82,7 @@ func (g *Guard) fillBallast(t *task.T, path string, from, to int64) error {
 // withProbe calls fn while a new file of n bytes exists, or returns why there is no room for one.
 func (g *Guard) withProbe(t *task.T, n int64, fn func() error) error {
 	path := g.path + "/" + probeFile
-	defer g.removeBallast(t, path) // after a failure, the next probe removes it
+	defer g.removeBallast(t, path) // if this removal fails, the next call of withProbe removes the file
 	if err := g.fillBallast(t, path, 0, min(n, g.fileSizeLimit())); err != nil {
 		return err
 	}
@@ -98,7 +98,7 @@ func (g *Guard) BeginUse(t *task.T) {
 	g.gate.Enter(t)
 	defer g.gate.Leave(t)
 	g.inUse.Store(1)
-	_ = g.restoreInodeBallast(t) // the directory works without it
+	_ = g.restoreInodeBallast(t) // the directory is usable even if no inodes are reserved
 }
 
 // restoreBallast brings the ballast to its full size. It takes at most half of the free bytes.
@@ -194,14 +194,14 @@ func (g *Guard) ReleaseBallast(t *task.T) error {
 	return nil
 }
 
-// A stop or a recovery writes small files for every log, so the ballast grows with the logs.
+// A shutdown or a recovery writes small files for every log, so the ballast grows with the number of logs.
 
-// ballastStep is the number of logs by which the ballast grows at a time.
+// The ballast grows once for every ballastStep logs.
 const ballastStep = 32
 
 // growBallast extends the ballast to about LogOverheadBytes for each log, and returns the number of bytes
-// added. It does so only if r.ample still holds after both the extension and a pending write of n bytes. The
-// caller holds g.gate.
+// added. It does so only if twice the free-space reserve would remain (r.ample) after both the extension and a
+// pending write of n bytes. The caller holds g.gate.
 func (g *Guard) growBallast(t *task.T, r room, n int64) int64 {
 	steps := g.owner.LogCount() / ballastStep
 	if steps == 0 || g.cfg.BallastBytes <= 0 || g.Full() || !r.ample(n) {
@@ -216,6 +216,6 @@ func (g *Guard) growBallast(t *task.T, r room, n int64) int64 {
 	if want = min(want, usage.Total/32); err != nil || size >= want || !r.ample(n+want-size) {
 		return 0
 	}
-	_ = g.fillBallast(t, g.path+"/"+BallastFile, size, want) // the directory works without it
+	_ = g.fillBallast(t, g.path+"/"+BallastFile, size, want) // the directory is usable even if the ballast cannot grow
 	return want - size
 }

@@ -72,8 +72,8 @@ type Guard struct {
 
 	gate    task.Gate  // orders measurements and changes of the ballast
 	expires task.Int64 // the clock.Instant of the next measurement
-	// The budgets that may be used up before the next measurement.
-	_                  task.Padding // every append changes budget, and only reads the other fields
+	// The next fields count down what may be written before the free space must be measured again.
+	_                  task.Padding // every append writes the next field, so keep it off the other fields' cache lines
 	budget, background task.Int64   // in bytes: the first for appends, the second for background work
 	files              task.Int64
 	_                  task.Padding
@@ -142,11 +142,11 @@ func (g *Guard) Admit(t *task.T, n int64, priority bool) error {
 // FullError is ErrFull with the path.
 func (g *Guard) FullError() error { return fmt.Errorf("%w: %s", ErrFull, g.path) }
 
-// ChargeRoll calls chargeFiles for the files of a new segment.
+// ChargeRoll accounts for the inodes that the files of a new segment will take.
 func (g *Guard) ChargeRoll() { g.chargeFiles(filesPerRoll) }
 
-// chargeFiles deducts files that are about to be created from the inode budget. Using up that budget triggers
-// a new measurement of the free space.
+// chargeFiles accounts for n files that are about to be created. Once g.files, the allowance from the last
+// measurement, is used up, the free space is measured again.
 func (g *Guard) chargeFiles(n int64) {
 	if g.files.Add(-n) < 0 && !g.Full() {
 		g.expires.Store(0)
@@ -160,7 +160,7 @@ func (g *Guard) measure(t *task.T, n int64) (room, error) {
 	defer g.gate.Leave(t)
 	r, err := g.readRoom(t)
 	if err == nil && !r.ample(n) {
-		g.gate.Leave(t) // unlinking may need the ballast
+		g.gate.Leave(t) // an unlink on a full disk may shrink the ballast, which takes the gate
 		unlinked := g.owner.UnlinkDeleted(t)
 		g.gate.Enter(t)
 		if unlinked {
@@ -192,7 +192,7 @@ func (g *Guard) measure(t *task.T, n int64) (room, error) {
 	case spare < 0 || r.files.spare() < 0:
 		g.markFull(t, n, r.shortage())
 	case g.Full() && g.exhausted.Load() == 0 && spare >= max(g.wanted.Load(), r.bytes.reserve/8) && r.files.spare() >= r.files.reserve/8:
-		_ = g.restoreBallast(t) // the directory works without it
+		_ = g.restoreBallast(t) // the directory is usable even without its ballast
 		g.budget.Store(0)
 		g.wanted.Store(0)
 		g.owner.BecameWritable(r.bytes.free)
@@ -237,9 +237,9 @@ func (g *Guard) OutOfSpace(t *task.T, n int64, err error) bool {
 }
 
 // Recheck measures the free space, so that a full directory accepts writes again once there is room.
-func (g *Guard) Recheck(t *task.T) { _, _ = g.measure(t, 0) } // housekeeping retries after an error
+func (g *Guard) Recheck(t *task.T) { _, _ = g.measure(t, 0) } // after an error, the directory's periodic task calls it again
 
-// Due returns when housekeeping must next measure the free space.
+// Due returns when Recheck should next be called.
 func (g *Guard) Due() clock.Instant {
 	if !g.Full() {
 		return clock.Never

@@ -19,14 +19,14 @@ import (
 type Session struct {
 	id      int32
 	byID    bool   // the client identifies topics by id
-	owner   string // see conn.OwnerOf
+	owner   string // the client's principal or host; see conn.OwnerOf
 	parts   []*Partition
 	index   map[partitionKey]*Partition
 	size    int // the partitions counted in Cache.parts; changed under Cache.mu
 	created clock.Instant
 	replica bool // the client is a follower
 
-	active    []*Partition // read by every request
+	active    []*Partition // the partitions that the next request reads even if they have not changed
 	lastOrder uint64       // the largest Partition.order so far
 	woken     task.Signal  // ends the wait of the request
 
@@ -209,7 +209,7 @@ func (s *Session) MoveToEnd(p *Partition) {
 func (s *Session) remove(p *Partition) {
 	p.subscription.Cancel()
 	s.mu.Lock()
-	s.mark(p) // tells the leader's replica that a follower stayed caught up while p was idle; Session.activate then drops p
+	s.mark(p) // Session.activate will drop p; marking also reports a follower as caught up
 	s.mu.Unlock()
 	last := len(s.parts) - 1
 	moved := s.parts[last]
@@ -278,7 +278,8 @@ func (s *Session) expect(targets []Target, need int64) bool {
 	return s.evicted || slices.ContainsFunc(s.marked, s.countGain)
 }
 
-// finish ends a request: its idle targets leave the active list.
+// finish ends a request. Targets that were idle become inactive, so later requests skip them until they
+// change.
 func (s *Session) finish(targets []Target) {
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -148,7 +148,7 @@ type FetchResult struct {
 	Diverges      bool
 	DivergeEpoch  int32
 	DivergeOffset int64
-	ChecksStart   bool // see partition.ChecksStartTag
+	ChecksStart   bool // the leader checks for divergence even at its log start; see partition.ChecksStartTag
 
 	Leader, LeaderEpoch int32
 	HasLeader           bool

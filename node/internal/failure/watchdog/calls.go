@@ -12,7 +12,7 @@ import "seedlog/clock/task"
 // The zero value is ready, and a nil DiskCalls counts nothing.
 type DiskCalls struct {
 	generation task.Int64
-	shards     [32]struct { // sharded by task, so that cores do not share a counter
+	shards     [32]struct { // tasks use different counters, so that CPU cores do not contend for one
 		_       task.Padding
 		running [2]task.Int64
 	}

@@ -79,7 +79,7 @@ func (c *Change) JoinClassic(id string, sub Subscription, req *kmsg.JoinGroupReq
 		return -1, kerr.InconsistentGroupProtocol.Code
 	case holder == "" && c.CheckSize(id, c.env.Settings.MaxSize) != nil:
 		return -1, kerr.GroupMaxSizeReached.Code
-	case req.MemberID == "" && req.InstanceID == nil && req.Version >= 4: // KIP-394
+	case req.MemberID == "" && req.InstanceID == nil && req.Version >= 4: // the client must join again with the member ID that it is given (KIP-394)
 		return -1, kerr.MemberIDRequired.Code
 	case !readable:
 		return -1, kerr.InconsistentGroupProtocol.Code
@@ -123,8 +123,9 @@ func (g *Group) SyncClassic(image *meta.Image, req *kmsg.SyncGroupRequest) (assi
 	return sub.encodeAssignment(image, m.Assigned), 0
 }
 
-// HeartbeatClassic reports whether a classic member must join again. It also keeps the target assignment up to
-// date. The heartbeats of KIP-848 members normally do that, but the group may have none.
+// HeartbeatClassic reports whether a classic member must join again. It also recomputes the target assignment
+// if necessary. The heartbeats of KIP-848 members normally do that, but the group may have only classic
+// members.
 func (c *Change) HeartbeatClassic(id string) (rejoin bool) {
 	c.refresh(false)
 	if c.AssignmentDue(c.env.Settings.AssignmentIntervalMs) {

@@ -13,7 +13,7 @@ import (
 // Env holds the inputs of a [Change] other than the group itself.
 type Env struct {
 	Image    *meta.Image
-	Settings config.StreamsGroups // with the group's own overrides
+	Settings config.StreamsGroups // the broker's settings, with the group's overrides applied
 	NowMs    int64
 	// Delayed is true while the group postpones its first assignment to let more members join.
 	Delayed bool
@@ -25,8 +25,8 @@ type Change struct {
 	*Group
 	*membership.Change[*member, task]
 	env Env
-	// reporter is the member whose heartbeat is being handled. reported holds its task offsets, which are not in
-	// the group's hints yet.
+	// reporter is the member whose heartbeat is being handled. reported holds the task offsets from that
+	// heartbeat, which are not yet stored in Group.hints.
 	reporter string
 	reported taskOffsets
 }

@@ -31,7 +31,8 @@ func topologyOf(req *kmsg.StreamsGroupHeartbeatRequestTopology) *topology {
 	return t
 }
 
-// sort orders the subtopologies by id. Kafka Streams numbers them, so shorter ids come first.
+// sort orders the subtopologies by id. The ids of Kafka Streams are decimal numbers, so shorter ids come
+// first: "9" precedes "10".
 func (t *topology) sort() {
 	slices.SortStableFunc(t.Subtopologies, func(a, b subtopology) int {
 		return cmp.Or(len(a.SubtopologyID)-len(b.SubtopologyID), cmp.Compare(a.SubtopologyID, b.SubtopologyID))
@@ -73,7 +74,8 @@ func (t *topology) requiredTopics() (names []string) {
 	return membership.SortedSet(names)
 }
 
-// entries estimates the memory of the topology and its layout. The unit is one element of a membership.Set.
+// entries estimates the memory of the topology and of the [layout] derived from it, as a multiple of the size
+// of one element of a membership.Set.
 func (t *topology) entries() (n int) {
 	for _, s := range t.Subtopologies {
 		n += 6 + 2*len(s.SourceTopics) + len(s.RepartitionSinkTopics) + 2*len(s.CopartitionGroups)
@@ -100,7 +102,7 @@ func (t *topology) check() *membership.Error {
 			return invalidTopology("Two subtopologies have the id %s.", s.SubtopologyID)
 		}
 		for _, name := range s.inputs() {
-			if readers[name] != s { // a committed offset must belong to one task
+			if readers[name] != s { // otherwise two tasks would commit offsets for the same partition
 				return invalidTopology("Two subtopologies read the topic %s.", name)
 			}
 		}

@@ -86,8 +86,8 @@ func checkEntity(entity []meta.QuotaEntity) error {
 	return checkTypes(entity)
 }
 
-// checkAddress refuses to set an IP quota on a host name. If Kafka has stored such a quota, it can still be
-// removed.
+// checkAddress returns an error if part is an IP entity whose name is not an IP address, such as a host name.
+// It applies only to setting a quota, so a quota that Kafka stored under a host name can still be removed.
 func checkAddress(part meta.QuotaEntity) error {
 	if part.Type == IP && part.Name != nil && !config.ParseIP(*part.Name).IsValid() {
 		return fmt.Errorf("%q is not an IP address", *part.Name)

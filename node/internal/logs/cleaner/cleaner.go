@@ -24,7 +24,8 @@ type Replica interface {
 	Settings() *config.Topic
 	// FullyReplicated reports whether every replica of the partition has the committed records.
 	FullyReplicated() bool
-	// RecordExpiry asks the controller whether the next pass may remove expired tombstones and markers.
+	// RecordExpiry asks the controller whether the next compaction of this log may remove expired tombstones and
+	// transaction markers.
 	RecordExpiry(t *task.T) bool
 	// LogStartMoved is called after retention raised the log start offset.
 	LogStartMoved()

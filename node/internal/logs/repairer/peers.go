@@ -66,10 +66,10 @@ func (r *Repairer) peer(p Replica, broker int32) storage.Peer {
 	}
 }
 
-// dropDiverged handles a follower whose log diverges from the leader's before the end of its first damaged
-// range. It truncates the log at that range, and reports whether it did. Damaged records below the divergence
-// may be committed, so it first tries to repair those; if that succeeds, it leaves the truncation to the next
-// attempt.
+// dropDiverged handles a follower whose log diverges from the leader's before the end of the follower's first
+// damaged range. It truncates the log at that range, and reports whether it did. Damaged records below the
+// divergence may be committed, so dropDiverged first tries to repair them from peers. If that succeeds, the
+// truncation is left to the next call.
 func (r *Repairer) dropDiverged(t *task.T, p Replica, peers []storage.Peer) bool {
 	reg, damage := p.Registration(), p.Log().Damage()
 	if len(damage) == 0 || reg.Leader == r.env.Self {
@@ -106,7 +106,7 @@ func (r *Repairer) commonEnd(t *task.T, p Replica, reg partition.Registration, d
 		}
 		got := resp.Topics[0].Partitions[0]
 		if got.ErrorCode == 0 && epoch < 0 && p.Log().Size() == 0 && !slices.Contains(reg.ISR, r.env.Self) {
-			return d.From, true // an empty folder has no history, and nothing to lose
+			return d.From, true // the log has no records and no epochs to compare, and a truncation loses nothing
 		}
 		if got.ErrorCode != 0 || got.EndOffset < 0 {
 			return 0, false

@@ -31,7 +31,8 @@ const (
 type Report struct {
 	Topic     [16]byte
 	Partition int32
-	// LeaderEpoch is the partition's current epoch, which has no leader. The log cannot grow during it.
+	// LeaderEpoch is the partition's current leader epoch. The partition has no leader in this epoch, so the log
+	// cannot grow until the epoch changes.
 	LeaderEpoch int32
 	// LastEpoch is the leader epoch of the last record, or -1.
 	LastEpoch        int32
@@ -46,7 +47,8 @@ type Report struct {
 type History struct {
 	// CommittedEpoch is the leader epoch of the last record below the high watermark.
 	CommittedEpoch int32
-	// PreviousEpoch is the leader epoch of the record before LastEpochStart, the first offset of the last epoch.
+	// LastEpochStart is the first offset of Report.LastEpoch. PreviousEpoch is the leader epoch of the record
+	// before that offset.
 	PreviousEpoch  int32
 	LastEpochStart int64
 }

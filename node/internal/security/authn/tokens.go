@@ -6,7 +6,7 @@ import (
 	"seedlog/node/sasl"
 )
 
-// tokenCredentialsMax bounds a tokenCache.
+// tokenCredentialsMax is the maximum number of entries in a tokenCache.
 const tokenCredentialsMax = 10_000
 
 // tokenCache caches the SCRAM credentials derived from delegation tokens, for one mechanism. A stale entry
@@ -19,7 +19,8 @@ type tokenCache struct {
 	byID map[string]*meta.UserScramCredentialRecord
 }
 
-// scramServers returns the value of conn.Mechanism.Start.
+// scramServers returns a function that creates the SCRAM server for one login, for use as
+// conn.Mechanism.Start. If secret is not empty, the servers also accept delegation tokens.
 func (m *Manager) scramServers(rt task.Runtime, scram sasl.Scram, secret string) func(*task.T) sasl.Server {
 	var credential func(string) (*meta.UserScramCredentialRecord, error)
 	if secret != "" {

@@ -25,7 +25,7 @@ import (
 )
 
 const (
-	// commitTimeout is how long a write waits for the replicas, and requestTimeout for another node.
+	// commitTimeout is how long a write waits for replication. requestTimeout limits a request to another node.
 	commitTimeout  = 5 * time.Second
 	requestTimeout = commitTimeout + 2*time.Second
 	// batchBytesMax bounds a batch of several records. A single record is bounded only by max.message.bytes.
@@ -120,7 +120,8 @@ func (w *Writer) destination(t *task.T, name string) (*meta.Topic, config.Topic,
 	return topic, settings, nil
 }
 
-// create returns when the topic is in the image, or after the timeout.
+// create asks the controller to create a dead-letter topic, and waits up to requestTimeout for the topic to
+// appear in this broker's metadata.
 func (w *Writer) create(t *task.T, name string) error {
 	enabled, until := "true", t.Now().Add(requestTimeout)
 	req := &kmsg.CreateTopicsRequest{Version: 7, TimeoutMillis: int32(commitTimeout.Milliseconds()), Topics: []kmsg.CreateTopicsRequestTopic{{

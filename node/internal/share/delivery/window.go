@@ -43,7 +43,7 @@ type Range struct {
 
 func (r Range) size() int64 { return r.Last - r.First + 1 }
 
-// Holder identifies the share session that holds a lock.
+// Holder identifies the share session that has acquired a record.
 type Holder int64
 
 // Rules are the settings of the group.
@@ -61,7 +61,7 @@ type span struct {
 	Range
 	storage  storage
 	rejected bool // why the span is Archiving: a consumer's rejection if true, else the delivery limit
-	// width is the size of the range in which the offsets were first delivered; see redeliverySize.
+	// width is the number of offsets that were delivered together with these the first time; see redeliverySize.
 	width    int32
 	holder   Holder
 	deadline clock.Instant
@@ -70,8 +70,9 @@ type span struct {
 // SpanBytes is the memory of one range in a window.
 const SpanBytes = 48
 
-// acquirable reports whether the span may be delivered. A released span must wait until its release is stored,
-// so that a leader change loses at most one attempt from the delivery count.
+// acquirable reports whether the span may be delivered. A released span must wait until the share coordinator
+// has stored its release, and with it the delivery count. After a leader change, the count is thus too low by
+// at most one.
 func (s *span) acquirable() bool { return s.State == Available && s.storage == stored }
 
 // become sets the span's state, clears its lock, and marks the span for the next write to the share
@@ -97,14 +98,15 @@ type Window struct {
 	spans      []span // cover [start, end)
 	summary    summary
 
-	// storedStart is the start offset that the share coordinator has, and writingStart that of the last write begun.
+	// storedStart is the start offset that the share coordinator has stored. writingStart is the start offset in
+	// the latest write, which may still be in flight.
 	storedStart, writingStart int64
 
 	unwritten        bool // something has changed since the last write began
 	begun, completed WriteID
 }
 
-// summary is derived from the spans by settle.
+// summary caches totals over a window's spans. Window.settle recomputes it.
 type summary struct {
 	firstAcquirable int64 // the window's end if no offset is acquirable
 	expiry          clock.Instant

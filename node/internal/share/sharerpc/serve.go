@@ -13,7 +13,7 @@ import (
 func (b *Broker) Serve(t *task.T, req kmsg.Request) kmsg.Response {
 	ops, complete := decodeRequest(req)
 	if !complete {
-		return req.ResponseKind() // without results, as in Kafka
+		return req.ResponseKind() // as in Kafka, an incomplete request gets a response without results
 	}
 	calls, _ := newCalls(ops)
 	b.runHere(t, calls)
@@ -41,7 +41,7 @@ func Refuse(req kmsg.Request, code int16) kmsg.Response {
 	return encodeResponse(req, calls)
 }
 
-// runHere runs the operations on this broker's shards.
+// runHere runs the operations on this broker's share coordinator, grouped by partition of __share_group_state.
 func (b *Broker) runHere(t *task.T, calls []call) {
 	image := b.env.Image()
 	inParallel(t, calls, func(c call) int32 { return coord.SharePartition(image, c.Key) }, func(t *task.T, shard int32, calls []call) {

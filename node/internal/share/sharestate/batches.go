@@ -21,9 +21,10 @@ func higherCount(a, b Batch) Batch {
 	return b
 }
 
-// furthest is the rule for merging a leader's write: it takes the higher state and the higher count
-// independently. Under higherCount, a delayed release with a high count would undo a later acceptance. The
-// merged batch never loses to either input under higherCount, so Kafka replays our records to the same state.
+// furthest is the rule for merging a write from a share-partition's leader: it takes the higher state and the
+// higher count independently. With higherCount instead, a delayed write of (available, count 3) would undo
+// (acknowledged, count 2). The merged batch is at least as high as both inputs in both fields, so replaying
+// the log with higherCount, as Kafka does, gives the same state.
 func furthest(a, b Batch) Batch {
 	return Batch{State: max(a.State, b.State), Count: max(a.Count, b.Count)}
 }

@@ -19,7 +19,7 @@ const (
 	batchBytes = 32
 )
 
-// memory is a shard's part of the broker's memory for share state.
+// memory tracks how much of the broker's memory for share state one [Shard] uses.
 type memory struct {
 	bytes, deletedBytes int64
 	warnAt              clock.Instant
@@ -35,7 +35,8 @@ func (e *entry) bytes(k Key) int64 {
 // set replaces an entry, or removes it if e is nil.
 func (s *Shard) set(k Key, e *entry) { s.charge(store(s.entries, k, e), 0) }
 
-// setDeleted stores the stamp of a deletion, or removes it if e is nil.
+// setDeleted remembers that k was deleted, or forgets the deletion if e is nil. e holds the deletion's
+// [Stamp], which is used to reject older requests that arrive late.
 func (s *Shard) setDeleted(k Key, e *entry) { s.charge(0, store(s.deleted, k, e)) }
 
 func store(in map[Key]*entry, k Key, e *entry) (growth int64) {
@@ -48,7 +49,7 @@ func store(in map[Key]*entry, k Key, e *entry) (growth int64) {
 	return growth
 }
 
-// forgetDeletions drops the stamps of the deletions that match.
+// forgetDeletions removes the entries of s.deleted for which match returns true.
 func (s *Shard) forgetDeletions(match func(Key, *entry) bool) {
 	for k, e := range s.deleted { //order: each is independent
 		if match(k, e) {
@@ -57,9 +58,9 @@ func (s *Shard) forgetDeletions(match func(Key, *entry) bool) {
 	}
 }
 
-// limitDeletions drops this shard's deletion stamps if those of all shards exceed an eighth of the memory
-// limit. They are counted apart from share state, because a shard that needs room cannot drop another shard's
-// stamps.
+// limitDeletions empties s.deleted if the remembered deletions of all shards together exceed an eighth of the
+// memory limit. Deletions do not count against the limit for share state itself: a shard that needs room could
+// not free the deletions of another shard.
 func (s *Shard) limitDeletions() {
 	if len(s.deleted) > 0 && s.cfg.DeletedMemory.Add(0) > s.cfg.MemoryMaxBytes/8 {
 		s.forgetDeletions(func(Key, *entry) bool { return true })

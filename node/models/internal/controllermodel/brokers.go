@@ -76,9 +76,10 @@ func (m *machine) registerClone() {
 	}
 }
 
-// checkOldDisk runs after the given broker has registered with an outdated disk, one from an earlier clean
+// checkOldDisk runs after the given broker has registered with an outdated disk, a copy from an earlier clean
 // shutdown. In a partition where that broker was the only ISR or ELR member, any other replica might now have
-// more records. All of them must therefore be in LastKnownELR, so that the election compares their logs.
+// more records. Those replicas must therefore all be in LastKnownELR, so that the election compares their
+// logs.
 func (m *machine) checkOldDisk(id int32, before *meta.Image) {
 	for t := range before.Topics() {
 		for i, was := range t.Partitions {

@@ -18,7 +18,7 @@ import (
 	"seedlog/sim/model"
 )
 
-// Model is the model of package controller.
+// Model is the model-based test of package controller.
 var Model = model.Model{
 	Name: "controller", Doc: "whoever the controller may elect has all committed records (I3, I8, I10, I33)", Run: run, Cases: 6,
 	Probes: []string{
@@ -235,7 +235,7 @@ func (m *machine) crash() {
 	m.lose(id, func(leo int) int { return leo * keep / 100 }, func(meta.UUID) bool { return true })
 }
 
-// start registers a new incarnation of a broker that stopped.
+// start restarts a random broker if it is not running.
 func (m *machine) start() {
 	if id := m.broker(); !m.nodes[id].running {
 		m.startBroker(id)
@@ -260,7 +260,8 @@ func (m *machine) startBroker(id int32) {
 	}
 }
 
-// boot registers the next incarnation, if the controller lets it.
+// boot sends the registration of a restarted broker, with a new incarnation ID. previous is the broker epoch
+// of its last clean shutdown, or -1. The controller may refuse the registration.
 func (m *machine) boot(id int32, previous int64) {
 	n := m.nodes[id]
 	n.incarnation++
@@ -387,7 +388,7 @@ func (m *machine) finish() {
 		m.boot(id, -1)
 		m.heartbeat(id, nil)
 	}
-	for range 3 { // a directory assignment, an election and an ISR change may each need a round
+	for range 3 { // a partition may need one iteration each for a directory assignment, an election and an ISR change
 		for id := int32(1); id <= brokers; id++ {
 			m.heartbeat(id, nil)
 		}

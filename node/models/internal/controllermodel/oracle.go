@@ -52,7 +52,7 @@ type node struct {
 	broken      []meta.UUID
 	// knows is the metadata that the broker has read. Only its settings are used.
 	knows *meta.Image
-	// heardAt is the time of its last heartbeat.
+	// heardAt is the time of the broker's last heartbeat.
 	heardAt clock.Instant
 }
 
@@ -213,8 +213,8 @@ func (g *oracle) judgeReassignment(k partitionKey, topic string, old, now *meta.
 	}
 }
 
-// follow applies a partition change to the oracle. A removed replica loses its log, and a new leader does not
-// know its followers' offsets. An election that may lose records lowers the high watermark.
+// follow updates the simulated logs after a partition change. A removed replica loses its log, and a new
+// leader does not know its followers' offsets. An election that may lose records lowers the high watermark.
 func (g *oracle) follow(k partitionKey, old, now *meta.Partition) {
 	l := g.truth(k)
 	for _, b := range without(old.Replicas, now.Replicas...) {
@@ -234,12 +234,13 @@ func (g *oracle) follow(k partitionKey, old, now *meta.Partition) {
 	}
 }
 
-// judgeElection checks that an eligible replica is preferred, unless the topic or an operator allows an
-// unclean election.
+// judgeElection checks that no replica outside the ISR, ELR and LastKnownELR is elected while an ISR or ELR
+// member remains, unless the topic or an operator allows an unclean election.
 func (g *oracle) judgeElection(k partitionKey, old, now *meta.Partition) {
 	eligible, topic := within(slices.Concat(old.ISR, old.ELR), now.Replicas), g.image.TopicByID(k.topic).Name
 	known := slices.Contains(eligible, now.Leader) || slices.Contains(old.LastKnownELR, now.Leader)
-	// A broker that has just registered again may have reported an unclean shutdown.
+	// Do not count a broker that has just registered again. It may have reported an unclean shutdown, which
+	// removes it from the ISR and ELR.
 	eligible = slices.DeleteFunc(eligible, func(b int32) bool {
 		was, is := g.before.Broker(b), g.image.Broker(b)
 		return was == nil || is == nil || was.Epoch != is.Epoch || !g.dirOnline(old, b)
@@ -263,7 +264,7 @@ func (g *oracle) judgeRecovery(k partitionKey, old, now *meta.Partition) {
 	}
 }
 
-// logReports returns a broker's reports for its leaderless partitions.
+// logReports returns what broker b's heartbeat reports about its logs of leaderless partitions.
 func (g *oracle) logReports(b int32) (reports []logreport.Report) {
 	for t := range g.image.Topics() {
 		for id, p := range t.Partitions {

@@ -11,7 +11,7 @@ import (
 	"seedlog/storage/epoch"
 )
 
-// Model is the model of replication.
+// Model is the model-based test of replication.
 var Model = model.Model{
 	Name: "partition", Doc: "leaders move the ISR and the high watermark by Kafka's rules, and replicas agree (I1 to I7)", Run: run, Cases: 25,
 	Probes: []string{"diverged", "re-elected", "committed", "shrunk", "expanded"},
@@ -21,7 +21,7 @@ var Model = model.Model{
 type cluster struct {
 	t         *model.T
 	nodes     [3]*replica
-	reg       partition.Registration // as the controller has it
+	reg       partition.Registration // the leader and ISR in the controller's metadata
 	brokers   [3]partition.Standing
 	committed []entry
 	named     map[position]int
@@ -77,7 +77,7 @@ func (m *cluster) fence(n *replica) {
 	}
 }
 
-// advance moves a leader's high watermark, and with it the committed log.
+// advance updates n's high watermark if n leads, and extends m.committed to match.
 func (m *cluster) advance(n *replica) {
 	if n.leader == nil {
 		return
@@ -109,7 +109,7 @@ type replica struct {
 	log    []entry
 	epochs epoch.Cache
 	hw     int64
-	reg    partition.Registration // as the replica last saw it
+	reg    partition.Registration // the leader and ISR in this replica's metadata, which may lag
 	leader *leader
 	inbox  *fetchResponse
 }

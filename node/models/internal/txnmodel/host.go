@@ -21,13 +21,13 @@ type host struct {
 	lastID int64
 }
 
-// transactionalID pairs the reference model (spec) of one transactional ID with what the real shard has done
-// for it.
+// transactionalID pairs the reference model (spec) of one transactional ID with the records, timer and output
+// that the real txn.Shard has produced for that ID.
 type transactionalID struct {
 	spec
 	log     []txn.Record
 	timer   clock.Instant
-	marking bool // its markers are being written
+	marking bool // the transaction's markers are being written
 	got     output
 	granted []txn.Producer
 	sent    []txn.Command
@@ -51,8 +51,8 @@ func (h *host) writeMarkers(x *transactionalID) {
 	}
 }
 
-// step gives the shard the command c, and runs the callback, which applies the same command to the reference
-// model. Sometimes it makes appends start to fail, at the same record for both.
+// step gives the command c to the txn.Shard, and runs the callback, which applies the same command to the
+// reference model. Sometimes appends start to fail, at the same record for the Shard and for the model.
 func (h *host) step(x *transactionalID, c txn.Command, specify func()) {
 	accepts, checked := 1000, len(x.log)
 	if h.t.Rand.IntN(7) == 0 {
@@ -96,7 +96,7 @@ func (x *transactionalID) collect(fx txn.Effects) {
 	}
 }
 
-// wait lets time pass. The shard's timers may fire early, but never late.
+// wait lets time pass. The txn.Shard's timers may fire earlier than the reference model's, but never later.
 func (h *host) wait(ms int64) {
 	for end := h.monoMs + ms; h.monoMs < end; {
 		next := end
@@ -117,8 +117,8 @@ func (h *host) wait(ms int64) {
 	}
 }
 
-// failOver replaces the shard with one loaded from the log, as on another broker whose wall clock might
-// differ. Sometimes it first compacts the log or drops its last record.
+// failOver replaces the txn.Shard with one loaded from the log, as on another broker whose wall clock might
+// differ. Sometimes the log is first compacted or loses its last record.
 func (h *host) failOver() {
 	h.shard = txn.NewShard(h.cfg)
 	h.wallMs += model.Pick(h.t, "clock skew", []int64{0, 0, 0, 50, -50, -5000})

@@ -43,7 +43,8 @@ type stored struct {
 	ended txn.Producer
 	// next is the producer ID and epoch that take effect once the transaction's markers are written.
 	next txn.Producer
-	// asker is the value of spec.retrier that the record's tagged fields store, or nil.
+	// asker is the durable copy of spec.retrier, which the record stores in tagged fields. It is nil if the record
+	// has none.
 	asker *txn.Producer
 }
 
@@ -63,8 +64,8 @@ type environment struct {
 	monoMs, wallMs int64
 }
 
-// spec is Kafka's coordinator for one transactional id (KIP-98, KIP-360, KIP-890), with the differences
-// that docs/transactions.md lists. It never looks at the shard.
+// spec is a reference model of Kafka's coordinator for one transactional id (KIP-98, KIP-360, KIP-890), with
+// the differences that docs/transactions.md lists. It never reads the state of the txn.Shard under test.
 type spec struct {
 	*environment
 	stored
@@ -159,7 +160,7 @@ func (s *spec) load(n int) {
 		s.stored = s.history[n-1]
 	}
 	if n > 1 && s.history[n-2].prepared() && s.history[n-2].asker != nil {
-		s.retrier = *s.history[n-2].asker // the last record lacks the tag if transaction.version has dropped to 0
+		s.retrier = *s.history[n-2].asker // use the previous record: the last one has no tagged fields if transaction.version dropped to 0
 	}
 	if s.enter(); s.exists {
 		s.t.Reach("loaded-" + s.state.String())

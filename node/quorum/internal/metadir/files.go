@@ -21,14 +21,16 @@ const LogFolder = storage.MetadataTopic + "-0"
 const (
 	MetaPropertiesFile = "meta.properties"
 	BootstrapFile      = "bootstrap.checkpoint"
-	// HistoryFile holds a lineage.History. Every log directory has one, so that it outlives the metadata log.
+	// HistoryFile records which metadata the node knows to be committed, as a lineage.History. Every log directory
+	// has a copy, so that this knowledge survives the loss of the metadata log's disk.
 	HistoryFile = "metadata-history"
 )
 
 // Files in LogFolder.
 const (
 	QuorumStateFile = "quorum-state"
-	// CatchingUpFile is an empty file that preserves raft.Config.CatchingUp across restarts.
+	// CatchingUpFile is an empty file that exists while the node may lack records or votes that it once had. It
+	// preserves raft.Config.CatchingUp across restarts.
 	CatchingUpFile = "catching-up"
 	// SupersededFile exists if the quorum was recovered without this node and has rejected the node's requests.
 	// The file holds the quorum's generation, which is the number of its recoveries.

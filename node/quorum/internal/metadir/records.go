@@ -47,7 +47,7 @@ func DecodeRecords(dst []meta.Record, batch []byte) ([]meta.Record, error) {
 	return dst, it.Err()
 }
 
-// RaftVoters converts the voters of a control record to the core's type. It returns nil for nil.
+// RaftVoters converts the voters of a control record to raft.Voter values. It returns nil for nil.
 func RaftVoters(voters []record.Voter) []raft.Voter {
 	if voters == nil {
 		return nil

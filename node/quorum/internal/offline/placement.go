@@ -1,7 +1,8 @@
 package offline
 
 // The read-only checks in this file keep a node from starting with an empty metadata log while its disks still
-// hold partitions. The empty log would not list them, so the node would set them aside as strays.
+// hold partitions. The empty log would not list those partitions, so the node would treat their folders as
+// strays and stop serving them.
 
 import (
 	"errors"

@@ -84,7 +84,8 @@ func ApplyRecovery(t *task.T, d disk.Disk, n StoppedNode, p *RecoveryPlan, o App
 	if err := n.giveUpHistory(t, d, image.Recovery().Generation); err != nil {
 		return nil, err
 	}
-	// Forget the pending topic deletions. The recovered metadata may lack them, and then the topics exist again.
+	// Remove the file that lists deleted topics whose folders await removal. The deletions may be among the lost
+	// metadata records, in which case those topics exist again.
 	if err := checkpoint.Remove(t, d, n.logPath()+"/"+metadir.DeletedFile); err != nil {
 		return nil, err
 	}
@@ -122,9 +123,9 @@ func (p *RecoveryPlan) checkReplaces(in *Scan, image *meta.Image) error {
 	return nil
 }
 
-// checkKeptLog returns an error if the node is one of p.Voters, had a metadata log when it was exported, and
-// has none now. The node may have applied the plan and run in the recovered quorum before it lost the log.
-// Applying the plan again would then start the same quorum a second time.
+// checkKeptLog returns an error if a voter of the plan has lost its metadata log since it was exported. The
+// node may have applied the plan and run in the recovered quorum before that loss. Applying the plan again
+// would then start a second, diverging log from the same snapshot.
 func (p *RecoveryPlan) checkKeptLog(id Identity, at LogPosition) error {
 	s := p.survivor(id.NodeID)
 	if !slices.Contains(p.Voters, id.NodeID) || s == nil || s.DirectoryID != meta.UUIDString(id.DirectoryID) || s.Position.EndOffset == 0 || at.EndOffset > 0 {

@@ -76,7 +76,8 @@ func PlanRecovery(spec RecoverySpec) (*RecoveryPlan, error) {
 	return p, p.writeSnapshot(image, voters, meta.UUIDString(randomID(spec.Entropy)))
 }
 
-// sortExports returns the exports with the newest log first.
+// sortExports validates the surviving nodes' exports of their metadata, and returns them with the newest log
+// first.
 func sortExports(exports []*NodeExport) ([]*NodeExport, error) {
 	for i, e := range exports {
 		switch {
@@ -104,8 +105,8 @@ func (p *RecoveryPlan) survivor(id int32) *Survivor {
 	return nil
 }
 
-// findLost sets p.Lost to the nodes without an export, and checks that the operator declared exactly these as
-// lost.
+// findLost sets p.Lost to the nodes for which the operator supplied no [NodeExport]. It checks that the
+// operator declared exactly these nodes as lost.
 func (p *RecoveryPlan) findLost(image *meta.Image, voters []record.Voter, declared []int32) error {
 	for _, v := range voters {
 		if p.survivor(v.ID) == nil {

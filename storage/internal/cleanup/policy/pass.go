@@ -42,7 +42,7 @@ type Pass struct {
 	producers
 	opts   Options
 	latest *OffsetMap
-	epoch  int32 // leader epoch of the previous batch; starts at 0, below which no replica can diverge
+	epoch  int32 // the previous batch's leader epoch; starts at 0, as no divergence check needs epoch 0's first batch
 
 	records  record.Records
 	inflater record.Decompressor
@@ -60,8 +60,8 @@ func NewPass(o Options, m *OffsetMap) *Pass {
 	}
 }
 
-// Index adds the keys of a dirty batch to the offset map. It returns false once the map is full;
-// End is then the first offset that is not in it.
+// Index adds the keys of a dirty batch to the offset map. It returns false once the map is full. p.End is then
+// the offset of the first record that did not fit.
 func (p *Pass) Index(batch []byte) (more bool, err error) {
 	batch, h, err := p.parse(batch)
 	if err != nil {
@@ -85,8 +85,8 @@ func (p *Pass) Index(batch []byte) (more bool, err error) {
 }
 
 // readToEnd reads the remaining records, and returns an error if they are unreadable (see
-// record.ValidateHeader). It ignores batches below the log start, so that DeleteRecords can unblock
-// compaction.
+// record.ValidateHeader). It ignores errors in batches below the log start, so that an operator can get
+// compaction past an unreadable batch with DeleteRecords.
 func (p *Pass) readToEnd(it *record.Records) error {
 	for it.Next() {
 	}
@@ -148,7 +148,8 @@ func (p *Pass) Filter(batch []byte, last bool) (Filtered, error) {
 		p.out = record.AppendEmptyBatch(p.out[:0], h)
 		return Filtered{Changed: h.Count > 0, Batch: p.out}, nil
 	}
-	// A tombstone's retention starts only once the values that it deletes are gone.
+	// A tombstone's delete.retention.ms may start only once the values that it deletes are gone. That holds only
+	// for tombstones below p.End.
 	return p.rewrite(&h, batch, kept, tombstones && h.LastOffset() < p.End)
 }
 
@@ -203,10 +204,11 @@ func (p *Pass) filterControl(h *record.Header, batch []byte, boundary bool) (Fil
 	return p.rewrite(h, batch, 1, true)
 }
 
-// expired reports whether the batch's delete horizon has passed. It is always false with KeepExpired, and for
-// dirty batches (at or above Options.From), which may already have a horizon if they were copied from another
-// replica. If those could expire, one pass could remove both a value and its tombstone, and a follower that
-// had fetched the value would miss the tombstone.
+// expired reports whether the batch's delete horizon has passed. The result is always false with KeepExpired.
+//
+// It is also false for dirty batches (at or above Options.From), which have a horizon if they were copied from
+// a replica that had compacted them. Otherwise one compaction could remove both a value and its tombstone, and
+// a follower that had just fetched the value would never see the tombstone.
 func (p *Pass) expired(h *record.Header) bool {
 	horizon, ok := h.DeleteHorizonMs()
 	return ok && horizon <= p.opts.NowMs && !p.opts.KeepExpired && h.LastOffset() < p.opts.From
@@ -287,7 +289,7 @@ func (p *Pass) convert(message []byte) ([]byte, error) {
 		return nil, err
 	}
 	for len(records) > 1 && records[0].Offset < p.opts.LogStart {
-		records = records[1:] // deleted records may be below the segment's base offset
+		records = records[1:] // drop records below the log start, which may even be below the segment's base offset
 	}
 	o := record.NewOptions(records[0].Offset)
 	o.Codec, o.TimestampType, o.LogAppendTimeMs = m.Codec, m.Type, m.Timestamp

@@ -10,7 +10,7 @@ import (
 	"seedlog/storage/producer"
 )
 
-// Model is the model of package producer.
+// Model is the model-based test of package producer.
 var Model = model.Model{
 	Name: "producer-state", Doc: "sequences, epochs and open transactions follow from the log (I17, I18)", Run: run, Cases: 12,
 }
@@ -143,7 +143,7 @@ func (m *machine) compare() {
 	if got := slices.Sorted(slices.Values(m.s.Expiring(m.now+1000, 1000))); !slices.Equal(got, idle) {
 		m.t.Fatalf("the producers %v would expire, want those without an open transaction: %v", got, idle)
 	}
-	if got := m.s.Expiring(1000, 1000); len(got) > 0 { // the clock starts at 1
+	if got := m.s.Expiring(1000, 1000); len(got) > 0 { // no producer is 1000 ms old at time 1000, as the clock starts at 1
 		m.t.Fatalf("the producers %v would expire early", got)
 	}
 	got, ok := m.s.FirstUnstable()
