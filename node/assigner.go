@@ -33,9 +33,9 @@ type assigner struct {
 // assignment is a replica whose directory the controller may not know.
 type assignment struct {
 	replica.Key
-	// awaited means that a move between log directories waits for the controller to accept this assignment. It is
-	// then sent even if the metadata already agrees with it, because an earlier request may be about to change the
-	// metadata.
+	// awaited means that a move between log directories waits for the controller to accept this assignment. Such
+	// an assignment is sent even if the metadata already names the right directory, because an earlier request may
+	// be about to change the metadata.
 	awaited bool
 }
 
@@ -132,8 +132,8 @@ func (a *assigner) assign(t *task.T, keys []assignment) bool {
 	if noteRequest(a.env.Events, "AssignReplicasToDirs", err); err != nil {
 		return false
 	}
-	// Do not retry per-partition errors, which mean that the partition was deleted or reassigned. If it still
-	// needs an assignment, MetadataChanged queues it again when that change arrives.
+	// Do not retry per-partition errors, which mean that the partition was deleted or reassigned. If the replica
+	// still needs an assignment, MetadataChanged queues one when the reassignment reaches this broker.
 	a.confirm(r, keys)
 	return true
 }

@@ -34,11 +34,11 @@ func newHealthMonitor(rt task.Runtime, nodeID int32, events event.Sink) *healthM
 	return m
 }
 
-// start launches tasks in g that scan dirs for set-aside data and poll the probes for failures.
+// start launches tasks in g that scan dirs for each [SetAsideItem] and poll the probes for failures.
 func (m *healthMonitor) start(g *task.Group, e *env, dirs []*storage.Dir, probes []stuck.Probe) {
 	m.setAside = setaside.New(setaside.Env{RT: e.RT, Disk: e.Disk, Node: m.nodeID, Events: e.Events, Dirs: dirs})
 	g.Go("set-aside data", func(t *task.T) {
-		e.state.ready.Wait(t, clock.Never) // scan only after startup, so as not to slow it down or miss the stray logs that it sets aside
+		e.state.ready.Wait(t, clock.Never) // an earlier scan would slow the startup down, and miss the logs that the startup renames as strays
 		m.setAside.Run(t)
 	})
 	g.Go("stuck conditions", func(t *task.T) { m.tracker.Run(t, probes...) })

@@ -16,8 +16,10 @@ import (
 //	───────┼─────────────┼───────────────┼────────────────┤
 //	       └─────────── uncovered: a recovery reads this ─┘
 
-// Storing a segment point costs four more syncs, so it must cover a minimum of new bytes:
-// syncScheduler.step() / pointShare * (1 + producers/producersPerShare). See pointBytes.
+// Storing a segment point costs four more syncs, so a new point must cover a minimum of new bytes. The point
+// includes the producer state, so the minimum grows with the number of producers. See pointBytes:
+//
+//	syncScheduler.step() / pointShare * (1 + producers/producersPerShare)
 const pointShare, producersPerShare = 16, 64
 
 // backgroundSync tracks one log's appends, queues the log with its directory's syncScheduler, and stores its
@@ -61,12 +63,13 @@ type growth struct {
 // loaded records how many bytes of a recovered log follow its segment point.
 func (b *backgroundSync) loaded(uncovered int64) { b.growth.uncovered = uncovered }
 
-// begin queues a loaded log if it needs a segment point. This cannot happen during loading, which does not
-// hold the Gate, and which closes all logs again if one fails to load.
+// begin queues a loaded log if it needs a segment point. The log cannot be queued while the directory is still
+// loading, for two reasons: the loader does not hold the Gate, and it closes all logs again if one fails to
+// load.
 func (b *backgroundSync) begin(t *task.T) { b.uncover(t, b.growth.uncovered) }
 
-// reset clears b.growth after the log has moved to another directory, because it refers to the old directory's
-// queues.
+// reset clears b.growth after the log has moved to another directory, because b.growth describes the log's
+// place in the old directory's queues.
 func (b *backgroundSync) reset() { b.growth = growth{} }
 
 // grew records n more bytes that recovery would have to read.
@@ -158,7 +161,7 @@ func (b *backgroundSync) takePointIfDue(t *task.T) *pendingPoint {
 func (b *backgroundSync) storePoint(t *task.T, p *pendingPoint) bool {
 	var err error
 	if p.TailCRC, err = p.seg.TailCRC(t, p.Bytes); err != nil {
-		return false // the segment was removed, or the scrubber will find its damage
+		return false // the segment was removed or is damaged; the periodic check of all logs reports damage
 	}
 	stored, err := b.folder.StoreSegmentPoint(t, &p.SegmentPoint, p.withdrawals)
 	if err != nil {

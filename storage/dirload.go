@@ -196,7 +196,7 @@ func (d *Dir) loadLog(t *task.T, l *Log, files []disk.Info, onSegment func()) er
 	d.mu.Unlock()
 	s.Clean = s.Clean && !l.Unloaded()
 	got, err := l.load(t, s, files, onSegment)
-	if err == nil && s.Clean && got.End > s.RecoveryPoint { // a clean shutdown leaves them equal
+	if err == nil && s.Clean && got.End > s.RecoveryPoint { // after a clean shutdown the recovery point equals the log end, so this checkpoint is outdated
 		d.pointsOld.Store(1)
 	}
 	if l.pointInferred = got.StorePoint; !errors.Is(err, ErrCorrupt) {

@@ -82,7 +82,7 @@ func (w *writer) syncFuture(t *task.T, l *writer) error {
 	if mine.LogStart != its.LogStart || mine.LogEnd != its.LogEnd {
 		return fmt.Errorf("%w: %s has offsets [%d, %d), and its future replica [%d, %d)", errNotEqual, l.Name(), its.LogStart, its.LogEnd, mine.LogStart, mine.LogEnd)
 	}
-	if err := w.withdrawPoint(t, anyPoint); err != nil { // the segment point holds the future log's producer state, not l's
+	if err := w.withdrawPoint(t, anyPoint); err != nil { // a recovery from w's stored segment point would restore w's own producer state instead of l's
 		return err
 	}
 	l.mu.Lock()
@@ -145,7 +145,9 @@ func (w *writer) takeSegments(f *writer, path string) (gone []*segment.Segment) 
 	segs, leo, synced, marked := *f.segs.Load(), f.leo, f.synced, f.marked
 	f.segs.Store(new([]*segment.Segment))
 	f.closed = true
-	f.pointMax = leo.offset - 1 // a concurrent checkpoint may store f's recovery point, which must stay below the log end
+	// A concurrent checkpoint may still store the recovery point of f, which for a closed log is its end. But the
+	// segments stay in use, so the point must stay below the end, as for an open log (see syncer.recoveryPoint).
+	f.pointMax = leo.offset - 1
 	f.mu.Unlock()
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -153,7 +155,7 @@ func (w *writer) takeSegments(f *writer, path string) (gone []*segment.Segment) 
 	w.dir.Store(f.Dir())
 	w.folder.Replaced(&f.folder, path)
 	w.marked, w.tier.evicted = marked, f.tier.evicted
-	w.cleanupState = cleanupState{cuts: w.cuts + 1} // the copy may be less compacted
+	w.cleanupState = cleanupState{cuts: w.cuts + 1} // forget the compaction progress, because the future log may be less compacted
 	w.segs.Store(&segs)
 	w.truncations++
 	w.recent.reset()
@@ -169,7 +171,7 @@ func (w *writer) takeSegments(f *writer, path string) (gone []*segment.Segment) 
 
 // adopt registers a moved log in place of its future log.
 func (d *Dir) adopt(t *task.T, l *Log) {
-	l.writer.sweptBy = d // the copy has pinned its active segment
+	l.writer.sweptBy = d // the future log kept its active segment's file open, and d must close that file once it is idle
 	d.sweepLater(t, l)
 	d.mu.Lock()
 	d.setLog(l.Name(), l)

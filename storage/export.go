@@ -89,7 +89,8 @@ func (e *exporter) export(t *task.T, i int, from int64, visit func(h *record.Hea
 	if err != nil {
 		return x, err
 	}
-	// The export records the outcome of the open transactions, so their markers must be durable.
+	// The export says whether each transaction that is open at x.End was aborted. The markers that decide this lie
+	// in later segments, and must be durable too.
 	if _, open := producers.FirstUndecided(); open {
 		if err := e.owner.syncTo(t, v.HighWatermark); err != nil {
 			return x, err

@@ -11,9 +11,10 @@ import (
 
 // A log has no line in the recovery point checkpoint if it is new, if the checkpoint was lost, or if its
 // folder was copied from another directory. In a new log, recovery may take any bad batch for a write torn by
-// a crash, and truncate there. In the other cases that could destroy durable records. To tell them apart, a
-// new log's folder has the file layout.NewLogMarker until a checkpoint lists the log. Without that file,
-// recovery infers a recovery point that lets it truncate only an unfinished last write.
+// a crash, and truncate there. In the other two cases such a truncation could destroy durable records. So a
+// new log is identified by the file layout.NewLogMarker, which stays in its folder until a checkpoint lists
+// the log. For an unlisted log without that file, recovery infers a recovery point, and truncates only an
+// unfinished last write.
 
 // markedLogs lists the logs whose folders still have layout.NewLogMarker.
 func (d *Dir) markedLogs() []*Log {
@@ -28,7 +29,7 @@ func (d *Dir) markedLogs() []*Log {
 // tries again.
 func (d *Dir) unmark(t *task.T, logs []*Log) {
 	for _, l := range logs {
-		d.checkpoints.Enter(t) // creating a log of the same name waits for this Gate: see forget
+		d.checkpoints.Enter(t) // keeps Dir.create from reusing the name meanwhile, so that a newer log's marker is not removed
 		d.mu.Lock()
 		here := d.logs[l.Name()] == l
 		d.mu.Unlock()

@@ -62,8 +62,9 @@ func (p postconditions) rebuilt() string {
 	}
 	for _, e := range l.producers.Entries() {
 		last, ok := e.LastBatch()
-		// A future replica (the target of a move between log directories) may have a log start inside a batch that it
-		// has not copied yet. It resets its start to below that batch before it copies the batch.
+		// A future log (the target of a move between log directories) is exempt if its log start lies inside the
+		// producer's last batch. It may not have copied that batch yet, and will restart at the batch's base offset to
+		// copy it.
 		beginsWithin := l.future && last.FirstOffset() < l.start
 		if ok && last.LastOffset >= l.leo.offset && !beginsWithin || e.TxnFirstOffset >= l.leo.offset {
 			return "a producer has a batch above the log end"
@@ -97,7 +98,7 @@ func (p postconditions) written(batches []byte, err *error) {
 	for len(batches) > 0 {
 		b, one, err := segment.CutStored(batches)
 		if err != nil {
-			return // write panics
+			return // a malformed batch has already made the write panic
 		}
 		h, batches = b.Header, batches[len(one):]
 	}
@@ -221,7 +222,8 @@ func (p postconditions) segmentsReplaced(call string, before priorState, err *er
 	})
 }
 
-// generation returns the log's generation for a later call of flushed. It returns 0 in production.
+// generation returns a counter of the log's truncations, for a later call of postconditions.flushed. It
+// returns 0 in production.
 func (p postconditions) generation() int64 {
 	l := p.l
 	if !task.Checked(l.env.RT) {

@@ -29,7 +29,7 @@ func (l *Log) PlanLogStart(t *task.T, to int64) *StartMove {
 	if to = min(to, o.HighWatermark); to <= o.LogStart {
 		return nil
 	}
-	m, _ := w.planStart(t, to) // a failure takes the log offline
+	m, _ := w.planStart(t, to) // the error can be ignored, because it has taken the log offline
 	return newStartMove(l, m)
 }
 
@@ -110,8 +110,8 @@ func (view logView) RaiseStart(t *task.T, v logview.Snapshot, to int64) (*logvie
 		return nil, ErrInterrupted
 	}
 	reporter{w.Log}.retentionDecided(to)
-	// If the active segment is to be deleted, roll it now, before further appends prevent that. If an append has
-	// arrived since the snapshot, the retention decision no longer applies to that segment.
+	// The active segment can be deleted only after a roll, so roll now, before more records are appended to it. If
+	// records were appended after the view v was taken, the retention decision no longer applies to that segment.
 	if !v.RollsAt(to) {
 		return w.planStart(t, to)
 	}
@@ -128,7 +128,8 @@ func (view logView) RaiseStart(t *task.T, v logview.Snapshot, to int64) (*logvie
 		return nil, err
 	}
 	if !roomy && to > m.From {
-		// The disk may lack space for all logs to roll, so each deletes its segments before the next one rolls.
+		// A roll needs disk space, and there may not be enough for all logs. So this log deletes its old segments now,
+		// before the next log rolls.
 		before := l.Size()
 		if err := w.moveStart(t, to); err != nil {
 			return nil, err

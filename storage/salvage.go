@@ -58,7 +58,7 @@ func Salvage(t *task.T, env Env, folder string, dryRun bool) (done []Salvaged, e
 	}
 	defer func() { err = errors.Join(err, d.Close(t)) }()
 	l := d.newLog(topic, [16]byte{}, partition, Config{})
-	l.folder.HasPeers = true // report the same gaps that keep a replicated log from loading
+	l.folder.HasPeers = true // only a log with peers treats missing offsets as damage, and Salvage must find them too
 	var stored [4]int64
 	for i, file := range []string{checkpoint.LogStartOffsetFile, checkpoint.RecoveryPointFile, checkpoint.HighWatermarkFile, checkpoint.CleanerOffsetFile} {
 		offsets, err := d.readOffsets(t, file)
@@ -86,7 +86,7 @@ func Salvage(t *task.T, env Env, folder string, dryRun bool) (done []Salvaged, e
 		}
 	}
 	if !dryRun && l.folder.Manifest.Exists() {
-		err = l.folder.Manifest.Remove(t) // the operator accepts outdated segments as they are
+		err = l.folder.Manifest.Remove(t) // without its list of valid segment versions, the log accepts outdated segments as they are
 	}
 	return done, err
 }

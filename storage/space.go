@@ -27,15 +27,15 @@ func (l *Log) AdmitTemporary(t *task.T, n int64) error { return l.folder.AdmitTe
 // the ballast again if there is space.
 func (d *Dir) ReleaseBallast(t *task.T) error { return d.space.ReleaseBallast(t) }
 
-// reclaim does nothing unless the directory is full. Then it unlinks deleted data without waiting for
-// file.delete.delay.ms, and checks whether producers can resume.
+// reclaim frees space in a full directory: it unlinks deleted data without waiting for file.delete.delay.ms,
+// and checks whether producers can resume. It does nothing if the directory is not full.
 func (d *Dir) reclaim(t *task.T) {
 	if !d.Full() {
 		return
 	}
 	for _, l := range d.Logs() {
 		if o := l.Offsets(); o.LogStart == o.LogEnd && l.Size() > 0 && l.topic != MetadataTopic {
-			_ = l.dropDeletedSegments(t) // a failure takes the log offline
+			_ = l.dropDeletedSegments(t) // the error can be ignored, because it has taken the log offline
 		}
 	}
 	d.trash.UnlinkDue(t, clock.Never)

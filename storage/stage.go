@@ -28,8 +28,8 @@ type stage struct {
 }
 
 // Stage is like Append for a client's batches, but the caller must call SyncTo if AppendInfo.MustSync is set.
-// Until then the batches may be in memory only, between LogEndOffset and NextOffset, and SyncTo returns the
-// error of their write. The client must retry after producer.ErrUnconfirmed.
+// Until then the batches may be in memory only, between LogEndOffset and NextOffset. If writing them fails
+// later, SyncTo returns that error. If Stage returns producer.ErrUnconfirmed, the client must retry.
 func (l *Log) Stage(t *task.T, leaderEpoch int32, batches []byte) (AppendInfo, error) {
 	return l.append(t, leaderEpoch, batches, Client, true)
 }

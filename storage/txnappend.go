@@ -41,7 +41,7 @@ func (w *writer) admitTxn(leaderEpoch int32, h *record.Header, check producer.Tx
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	if leaderEpoch < max(w.epochs.Latest(), w.fence) {
-		return nil // appendLeader refuses it, with an error that clients retry
+		return nil // appendLeader will refuse the stale leader epoch, with an error that clients retry
 	}
 	return w.producers.AdmitTxn(h, check)
 }

@@ -24,7 +24,7 @@ type file struct {
 	syncs SyncMeter
 
 	wroteAt   atomic.Int64 // the time of the last write, in Unix seconds
-	freshFrom atomic.Int64 // the file offset of the first write in the second wroteAt
+	freshFrom atomic.Int64 // the file offset of the first write whose time, in Unix seconds, equals wroteAt
 
 	mu     sync.Mutex
 	users  int  // calls in progress

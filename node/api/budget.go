@@ -15,7 +15,7 @@ import (
 type budget struct {
 	mu        task.Mutex
 	total     int64
-	wantedMax int64 // limits the bytes that all queued requests ask for, because each keeps its frame in memory; negative means no limit
+	wantedMax int64 // limit on all.wanted, or negative for none; needed because each waiting request keeps its frame in memory
 	all       demand
 	owners    map[string]demand
 	freed     task.Signal

@@ -143,7 +143,7 @@ func (c *Config) ListenerSecurity(listener string) Security {
 	s := securityDefaults()
 	c.overlaySecurity(s, "")
 	if c.Protocol(listener) == SASLSSL {
-		s["ssl.client.auth"] = "none" // only the prefixed setting applies (KIP-684)
+		s["ssl.client.auth"] = "none" // for SASL_SSL, the setting applies only with a listener prefix (KIP-684)
 	}
 	c.overlaySecurity(s, "listener.name."+listener+".")
 	return s

@@ -45,7 +45,7 @@ func (s *State) heartbeat(r *kmsg.BrokerHeartbeatRequest, in Input) Decision {
 	x := s.renewSession(b, r, in.Now)
 	s.noteImpairment(x, r, in.Now)
 	reports, supported := logreport.Read(r)
-	if !supported && !x.noReports { // unclean elections may have waited for its reports
+	if !supported && !x.noReports { // this broker sends no log reports, so retry the unclean elections that may be waiting for them
 		s.timers.uncleanAt = in.Now
 	}
 	x.noReports = !supported

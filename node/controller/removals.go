@@ -42,11 +42,13 @@ func (s *State) recordRemovals(r *kmsg.AlterPartitionRequest) Decision {
 	return Decision{Records: records, Response: resp}
 }
 
-// checkRemoval validates broker's request e to remove records from p. It requires the current leader epoch, so
-// that every later leader reads the resulting metadata record before it leads.
+// checkRemoval validates e, a broker's request to remove records from p. The request must have the current
+// leader epoch. Any later election then follows the removal in the metadata log, so every later leader knows
+// of the removal before it leads.
 //
-// A removal.Expiry also requires all replicas to be in the ISR. A replica can then lack the expired offsets
-// only after a later restart, election or assignment, and by then it has read the metadata record.
+// A removal.Expiry also requires all replicas to be in the ISR, so that all have the expired offsets now. A
+// replica can lack those offsets only after a later restart, election or assignment, and by then it has read
+// the removal from the metadata log.
 func checkRemoval(broker int32, p *meta.Partition, e removal.Entry) *kerr.Error {
 	switch {
 	case p == nil:

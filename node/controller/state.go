@@ -81,7 +81,7 @@ type Decision struct {
 	Records  []meta.Record
 	Response kmsg.Response
 	// KRaftVersion, if above Input.KRaftVersion, is a level that the quorum must adopt first (or only validate,
-	// with ValidateOnly). The caller then decides the command again with that level. If the quorum rejects it, the
+	// with ValidateOnly). The caller then calls Decide again with that level. If the quorum rejects the level, the
 	// caller appends nothing and responds with [Refused].
 	KRaftVersion int16
 }

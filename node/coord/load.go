@@ -18,9 +18,9 @@ const (
 	loadBackoffMax = 10 * time.Second
 )
 
-// load replays the partition up to its log end offset. The shard's replies then wait until the high watermark
-// reaches that offset. A record that does not decode is reported and skipped, so that it does not make the
-// whole partition unavailable.
+// load rebuilds the coordinator's state for one partition (a shard) by replaying the log up to its end offset.
+// Replies then wait until the high watermark reaches that offset. A record that does not decode is reported
+// and skipped, so that it does not make the whole partition unavailable.
 func (s *shard[C, K]) load(t *task.T) error {
 	for s.awaitRepair(t, nil) {
 		if s.ending(t) {
@@ -64,8 +64,9 @@ func (s *shard[C, K]) awaitRepair(t *task.T, err error) bool {
 	return true
 }
 
-// read reads from the log, and retries errors while this broker leads the partition. A read error does not
-// take the log offline, so no other broker would take over from a shard that gave up.
+// read reads from the log, and retries errors while this broker leads the partition. Giving up would leave the
+// partition without a coordinator: a read error does not take the log offline, so this broker stays the
+// leader.
 func (s *shard[C, K]) read(t *task.T, offset int64) ([]byte, error) {
 	backoff := retry.Backoff{Min: loadBackoffMin, Max: loadBackoffMax}
 	for pause := backoff.Next(0); ; pause = backoff.Next(pause) {

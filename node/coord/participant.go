@@ -11,8 +11,8 @@ import (
 // TxnWrite describes a write to __consumer_offsets on behalf of a transaction.
 type TxnWrite struct {
 	Partition int32
-	// LeaderEpoch is the partition's leader epoch at the time when the field Check was computed. A shard of
-	// another epoch rejects the write.
+	// LeaderEpoch is the partition's leader epoch at the time when the field Check was computed. The coordinator
+	// rejects the write if it leads the partition in another epoch.
 	LeaderEpoch int32
 	Producer    txn.Producer
 	Check       producer.TxnCheck
@@ -32,7 +32,8 @@ func (c *Coordinator) WriteMarker(t *task.T, w TxnWrite, marker record.EndTxnMar
 	return code
 }
 
-// writeMarker runs in the shard's task, so the core sees markers and records in the log's order.
+// writeMarker appends a transaction marker. It runs in the one task that appends to this partition, so the
+// coordinator's state machine sees markers and records in the log's order.
 func (s *shard[C, K]) writeMarker(t *task.T, k ticket, o *op[C]) error {
 	p := o.txn.Producer
 	base, err := s.appendTxn(t, record.AppendEndTxnBatch(nil, p.ID, p.Epoch, *o.marker, t.UnixMilli()), o.txn)

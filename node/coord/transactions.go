@@ -28,7 +28,8 @@ func partitionIn(topic *meta.Topic, id string) int32 {
 // TxnEnv holds the dependencies of a TxnCoordinator.
 type TxnEnv struct {
 	RT task.Runtime
-	// Tasks is the task group that the shards run in; stopping it stops them.
+	// Tasks is the task group in which the shards run. A shard serves one partition of __transaction_state.
+	// Stopping the group stops all shards.
 	Tasks  *task.Group
 	Events event.Sink
 	// Config returns the newest settings.
@@ -95,7 +96,8 @@ func (c *TxnCoordinator) All(t *task.T, cmd txn.Command) (msgs []any, code int16
 	return c.doAll(t, func(ticket) txn.Command { return cmd })
 }
 
-// TxnShardEvent wraps an event of the host, such as ShardLoaded, for the transaction coordinator.
+// TxnShardEvent wraps an event that all coordinators share, such as ShardLoaded, and changes the prefix of its
+// name from "group" to "txn".
 type TxnShardEvent struct{ event.Event }
 
 // Name implements event.Event.

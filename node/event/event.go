@@ -1,6 +1,6 @@
 // Package event defines the typed events of a node. In production they become structured log lines. The
-// simulator writes them to its trace, and uses them to see which situations a run has reached. Its checks of
-// stored state do not rely on events, and read the simulated disk instead.
+// simulator writes the events to its trace, and uses them to see which situations a run has reached. To check
+// stored state, the simulator reads the simulated disk instead of relying on events.
 package event
 
 // Sink receives events. Emit must not wait, and must not call back into the node.

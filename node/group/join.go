@@ -219,8 +219,8 @@ func (g *group) check(id string, instance *string) int16 {
 	return codeNone
 }
 
-// replaceStatic replaces a static member with its restarted incarnation. A stable group does not rebalance
-// unless its protocol would change.
+// replaceStatic handles the JoinGroup of a static member that has restarted: its member id changes from oldID
+// to newID. A stable group does not rebalance unless the group's protocol would change.
 func (s *Shard) replaceStatic(g *group, c Join, ps []protocol, oldID, newID string) {
 	oldLeader := g.leader
 	m := s.rename(g, *c.Req.InstanceID, oldID, newID)

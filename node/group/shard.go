@@ -30,7 +30,7 @@ type Shard struct {
 	withShareState map[string]*hostedShare
 	expiry         expiryPass
 	fx             Effects
-	// deadlines holds the running timers of hosted groups and their members.
+	// deadlines holds the running timers of consumer, share and streams groups and of their members.
 	deadlines map[TimerKey]clock.Instant
 	bytes     int64         // estimated memory
 	warnAt    clock.Instant // the earliest time for the next MemoryExhausted
@@ -213,8 +213,8 @@ func (s *Shard) end() Effects {
 	return fx
 }
 
-// propose stages records for the host to append. It may be called at most once for each Effects that the shard
-// returns.
+// propose stages records for the shard's caller to append. It may be called at most once for each Effects that
+// the shard returns.
 func (s *Shard) propose(st stage) {
 	if s.staged != nil {
 		panic("group: a step proposes twice")
@@ -224,7 +224,7 @@ func (s *Shard) propose(st stage) {
 
 func (s *Shard) reply(t Ticket, msg any) { s.fx.Replies = append(s.fx.Replies, Reply{t, msg}) }
 
-// act has the host start an action once all that is written so far is committed.
+// act asks the shard's caller to start an action once all that is written so far is committed.
 func (s *Shard) act(a Action) { s.fx.Actions = append(s.fx.Actions, a) }
 
 func (s *Shard) emit(e event.Event) { s.fx.Events = append(s.fx.Events, e) }
@@ -302,7 +302,7 @@ func (s *Shard) expired(k TimerKey) {
 		s.expireMember(h, k)
 		return
 	}
-	delete(s.deadlines, k) // a deadline for an assignment without a member can remain after its group is deleted or becomes classic
+	delete(s.deadlines, k) // a timer can outlive its group, if it was set for an assignment whose member record is lost
 	if g == nil {
 		return
 	}

@@ -1,7 +1,8 @@
 package group
 
-// This file connects share groups (KIP-932) to the shard. Package sharegroup makes the decisions, and this
-// file stages the resulting membership records for the log.
+// This file connects share groups (KIP-932) to the [Shard], which holds the groups of one partition of
+// __consumer_offsets. Package sharegroup makes the decisions, and this file proposes the resulting membership
+// records for the log.
 
 import (
 	"github.com/twmb/franz-go/pkg/kmsg"

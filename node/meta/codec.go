@@ -16,7 +16,7 @@ var (
 	ErrCorruptRecord = errors.New("corrupt metadata record")
 )
 
-// UUID is the 16-byte ID of a topic, directory or incarnation.
+// UUID is a 16-byte ID, such as that of a topic, a directory or a broker process.
 type UUID = [16]byte
 
 // FrameVersion is the version of the frame around every metadata record.

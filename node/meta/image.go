@@ -62,8 +62,8 @@ func Empty() *Image {
 type Topic struct {
 	Name string
 	ID   UUID
-	// Partitions are indexed by partition id. An element is nil only while a snapshot that
-	// lists them in another order is being replayed.
+	// Partitions are indexed by partition id. An element is nil only during the replay of a snapshot that does not
+	// list the partitions in the order of their ids.
 	Partitions []*Partition
 }
 
@@ -98,7 +98,7 @@ type Broker struct {
 	InControlledShutdown bool
 	LogDirs              []UUID
 	IsMigratingZkBroker  bool
-	CordonedLogDirs      []UUID // take no new replicas (KIP-1066); nil until the broker reports them
+	CordonedLogDirs      []UUID // directories that take no new replicas (KIP-1066); nil until the broker reports them
 }
 
 // Active reports whether the broker may lead: it is neither fenced nor shutting down.

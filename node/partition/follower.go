@@ -135,8 +135,9 @@ func AfterOffsets(local Replica, leaderStart, leaderEnd int64) Decision {
 }
 
 // AfterMisfit decides what a follower does with fetched batches that do not begin at its log end. The first
-// batch covers the offsets [first, last]. After DeleteRecords, the leader's log may start inside that batch.
-// If the follower's log is empty, or holds only deleted records, it then restarts at the batch's base offset.
+// batch covers the offsets [first, last]. After DeleteRecords, the leader's log may start inside that batch,
+// and so the follower's log may end inside it. If the follower's log is also empty, or holds only deleted
+// records, the log restarts at offset `first`. Otherwise the follower retries later.
 func AfterMisfit(local Replica, leaderStart, first, last int64) Decision {
 	nothing := local.LogEnd == local.LogStart || local.LogEnd <= leaderStart
 	if nothing && first < local.LogEnd && local.LogEnd <= last {

@@ -37,9 +37,9 @@ type Broker struct {
 	State State
 }
 
-// MissingRacks returns the open brokers without a rack, if another open broker has one. That is usually an
-// oversight, and a costly one: brokers without a rack count as one more rack, so a plan with Options.Balance
-// would copy many replicas just to spread partitions over it and the real racks.
+// MissingRacks returns the [Open] brokers without a rack, provided that some Open broker has a rack. Such a
+// mix is usually a costly oversight. Brokers without a rack count as one more rack, so a plan with
+// Options.Balance would copy many replicas just to spread partitions onto that imaginary rack.
 func MissingRacks(brokers []Broker) (ids []int32) {
 	someHaveOne := false
 	for _, b := range brokers {
@@ -104,8 +104,8 @@ func (m Move) Removed() []int32 { return without(m.Replicas, m.Target) }
 type Plan struct {
 	// Moves has one entry for each partition that changes, in the order in which they were passed to Compute.
 	Moves []Move
-	// Short lists the partitions for which too few brokers remain to reach the replication factor. They keep
-	// replicas on leaving brokers rather than lose them.
+	// Short lists the partitions for which too few brokers remain to reach the replication factor. These
+	// partitions keep their replicas on leaving brokers, so that they do not end up with fewer copies.
 	Short []Partition
 }
 

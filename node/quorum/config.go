@@ -42,8 +42,8 @@ type Env struct {
 	DiskCalls *watchdog.DiskCalls
 	// TagFetch, if set, may add tagged fields to each Fetch request. It must not wait.
 	TagFetch func(*kmsg.Tags)
-	// DataDirs, if set, lists the log directories that do not hold the metadata log. The Host keeps a file in each
-	// that records which metadata is committed.
+	// DataDirs, if set, lists the log directories that do not hold the metadata log. In each of them the Host
+	// keeps a file that records which metadata is committed.
 	DataDirs func() []*storage.Dir
 }
 

@@ -31,14 +31,14 @@ type downloader struct {
 	inbox          *inbox
 	limit          *sharedLimit
 	requestTimeout time.Duration
-	onActive       func(bool) // called under mu with whether there is a target
+	onActive       func(bool) // called with mu held; the argument says whether there is a target
 
 	changed *task.Signal  // raised when target changes
 	mu      *task.Mutex   // guards target
 	target  *raft.Install // compared by pointer, so that a repeated target is a new download
 }
 
-// download is the result of fetching a snapshot. Its field part is the path of the temporary file, which is
+// download is the result of fetching a snapshot. download.part is the path of the temporary file, which is
 // complete, verified and durable unless err is set.
 type download struct {
 	target   *raft.Install

@@ -157,7 +157,7 @@ func (e BadAnswer) Fields(f *event.Fields) {
 	f.Err(e.Err)
 }
 
-// Noted reports a decision of the Raft core, identified by Note.Kind.
+// Noted reports a decision of the Raft state machine, raft.Core. Note.Kind says which decision.
 type Noted struct {
 	NodeID int32
 	Note   raft.Note

@@ -34,8 +34,8 @@ const (
 	generationTag = 0x5eed
 )
 
-// generationError means that a member of this cluster rejected a request because that member has applied a
-// recovery plan that is not this node's.
+// generationError means that another member of this cluster rejected a request, because that member and this
+// node differ in which recovery plan they have applied.
 type generationError struct{ generation int32 }
 
 func (e generationError) Error() string {

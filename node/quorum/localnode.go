@@ -19,13 +19,18 @@ type localNode struct {
 	listener  string // Config.Listener
 	endpoints []raft.Endpoint
 	features  meta.Levels
-	// lastRecovery comes from the snapshot that was last loaded or installed. It is nil without a snapshot.
+	// lastRecovery is the latest quorum recovery (see PlanRecovery), according to the snapshot that was last
+	// loaded or installed. It is nil without a snapshot.
 	lastRecovery task.Published[meta.Recovery]
 }
 
-// resolveEndpoints returns the endpoints that this node advertises to the quorum, normally n.endpoints. It
-// uses this node's entry in the latest voter set instead if n.endpoints is empty, or if their host names were
-// guessed and the entry has the same ports. If guessed is set, it also stores the result in n.endpoints.
+// resolveEndpoints returns the endpoints that this node advertises to the quorum, normally n.endpoints. The
+// argument `guessed` says that the host names in n.endpoints were guessed rather than configured. This node's
+// entry in the latest voter set is used instead in two cases:
+//   - n.endpoints is empty;
+//   - the host names were guessed, and the entry has the same listeners and ports.
+//
+// If `guessed` is set, the result also replaces n.endpoints.
 func (n *localNode) resolveEndpoints(guessed bool, sets []raft.VoterSet) []raft.Endpoint {
 	endpoints := n.endpoints
 	if (len(endpoints) == 0 || guessed) && len(sets) > 0 {

@@ -45,8 +45,8 @@ type peerFilter struct {
 
 	mu       task.Mutex // guards the fields below
 	registry clones.Registry
-	ticket   ticket   // from the last Fetch response
-	diverged []string // the addresses whose last response had a contradicting history
+	ticket   ticket   // issued by the last Fetch response and echoed in requests; see processInfo.ticket
+	diverged []string // the addresses whose last response showed committed metadata that contradicts this node's
 }
 
 func (f *peerFilter) init(t *task.T, env *Env, fetchTimeout time.Duration) {
@@ -122,7 +122,7 @@ func (f *peerFilter) classify(t *task.T, from *processInfo) (objection, ticket) 
 	f.mu.Unlock()
 	next, own := ticket{f.process, number}, key == f.voterKey(f.self.key)
 	switch {
-	case from.registered && !own: // a registered broker may be replacing a hung process; the controller rejects the old one
+	case from.registered && !own: // accept a broker that has registered: it may be replacing a hung process, which the controller now rejects
 	case verdict == clones.Clone, own && p.Ticket > 0 && p.Started > f.started:
 		return provenClone, next
 	case verdict == clones.Hold, own:
@@ -131,9 +131,10 @@ func (f *peerFilter) classify(t *task.T, from *processInfo) (objection, ticket) 
 	return noObjection, next
 }
 
-// refresh updates the history in a Fetch response's tags, since the history may have grown during the long
-// poll. It attaches a summary, or the whole history if all is true, as it is for a replica that needs a
-// snapshot.
+// refresh updates the lineage.History, which identifies this node's committed metadata, in a Fetch response's
+// tags. More metadata may have been committed during the long poll. If `all` is true, as for a replica that
+// needs a snapshot, refresh attaches the whole history. Otherwise it attaches only the first and the last
+// span.
 func (f *peerFilter) refresh(resp *kmsg.Tags, all bool) {
 	if self, ok := processOf(resp); ok {
 		if self.history = f.history.current(); !all {
@@ -211,7 +212,7 @@ func (f *peerFilter) checkOwnAddress(t *task.T) {
 		client.Close()
 	})
 	self, until := f.ownInfo(t), t.Now().Add(f.requestTimeout)
-	for responses := 0; responses < 2; { // the second request echoes the ticket from the first response
+	for responses := 0; responses < 2; { // a clone is proven only once a request echoes the processInfo.ticket of an earlier response
 		req := f.codec.fetchRequest(raft.Fetch{Replica: f.self.key, HighWatermark: -1}, 1)
 		self.attach(tagsOf(req))
 		resp, err := f.dialer.do(t, client, addr, req, until)

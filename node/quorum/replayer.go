@@ -95,7 +95,8 @@ func (r *replayer) resetTo(id raft.SnapshotID, s *metadir.Snapshot, image *meta.
 // returns nil if the image must not be published yet.
 //
 // The first image waits until the replay reaches the high watermark and all records that this node knew to be
-// committed. An image older than one published before a restart would make live replicas look like strays.
+// committed. Otherwise the image could be older than one published before a restart. It would then lack the
+// newest partitions, and the broker would take their logs for strays.
 func (r *replayer) beforePublish(delta *meta.Delta) (*meta.Delta, error) {
 	if r.published {
 		if delta.Features {
@@ -121,9 +122,10 @@ func (r *replayer) beforePublish(delta *meta.Delta) (*meta.Delta, error) {
 	return delta, nil
 }
 
-// afterPublish is called after delta was published. While Env.HeldBack is true, it adds the delta's deleted
-// topics to r.deleted and returns false. Otherwise it clears r.deleted, allows a snapshot unless a metadata
-// transaction is open, and returns true.
+// afterPublish is called after delta was published. If a listener is still putting off its deltas
+// (Env.HeldBack), afterPublish saves the deleted topics in r.deleted, so that the listener cannot miss them,
+// and returns false. Otherwise it clears r.deleted, allows a snapshot unless a metadata transaction is open,
+// and returns true.
 func (r *replayer) afterPublish(delta *meta.Delta) bool {
 	if r.heldBack != nil && r.heldBack() {
 		r.deleted = append(r.deleted, delta.Deleted...)

@@ -19,8 +19,10 @@ type server struct {
 // fetchMaxBytes limits the size of a leader's response. A single batch that is larger is still sent whole.
 const fetchMaxBytes = 8 << 20
 
-// checkRequest returns the top-level error code for a member's request, or 0. It rejects requests from another
-// cluster or generation, for another partition, or from a process that the peerFilter rejects.
+// checkRequest returns the top-level error code for a member's request, or 0. It rejects a request:
+//   - from another cluster, or from a member that has not applied the same quorum recovery;
+//   - for a partition other than the metadata log;
+//   - from a process that the peerFilter rejects.
 func (s *server) checkRequest(t *task.T, clusterID *string, isMetadata bool, req, resp *kmsg.Tags) int16 {
 	if code := s.self.checkGeneration(clusterID, resp); code != 0 {
 		return code

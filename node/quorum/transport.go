@@ -15,8 +15,9 @@ import (
 // senderIdle is how long an idle sender is kept.
 const senderIdle = time.Minute
 
-// transport sends the core's requests without blocking the Raft loop, and posts their outcomes to the inbox.
-// It runs one sender per member, and one more for Fetch requests. Only the loop calls send, fetch and close.
+// transport sends the requests of raft.Core without blocking the Raft loop, and posts their outcomes to the
+// inbox. It runs one sender per member, and one more for Fetch requests. Only the loop calls send, fetch and
+// close.
 type transport struct {
 	rt        task.Runtime
 	exchanger *exchanger

@@ -9,15 +9,15 @@ import (
 )
 
 // view is this node's knowledge of the other members: the leader, the voters, and which addresses respond. The
-// Raft loop copies the leader and the voters from the core, and the senders record their requests. Any task
-// may read the view without waiting for the loop.
+// Raft loop copies the leader and the voters from raft.Core. The tasks that send requests record which
+// addresses respond. Any task may read the view without waiting for the loop.
 type view struct {
 	self         *localNode
 	bootstrap    []string // Config.Bootstrap
 	fetchTimeout time.Duration
 	leaderMoved  func() // Env.LeaderMoved
 
-	logStatus   task.Int64 // the core's latest logStatus
+	logStatus   task.Int64 // the latest logStatus of raft.Core
 	downloading task.Int64 // 1 while a leader's snapshot is being downloaded
 
 	mu          *task.Mutex // shared with inbox, termState and publisher; guards the fields below

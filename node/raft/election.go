@@ -146,7 +146,7 @@ func (c *Core) grantsPreVote() bool {
 }
 
 // grantsVote votes for candidate and returns true, unless the epoch has a leader or this node has voted for
-// another.
+// another candidate.
 func (c *Core) grantsVote(candidate ReplicaKey, s *step) bool {
 	if c.state.LeaderID != None || c.role == Leader {
 		return false

@@ -8,10 +8,10 @@ import (
 )
 
 // This file converts a static quorum to a dynamic one (kraft.version 0 to 1, KIP-853). Each static voter sends
-// its directory ID, endpoints and supported versions to every new leader. The leader keeps them in memory,
-// because level 0 has no record for them. When the level is raised, it appends the level and the voter set in
-// one batch, so no log has only one of the two. The old and the new set have the same majorities, so nodes may
-// safely disagree on which applies.
+// its directory ID, endpoints and supported versions to every new leader. The leader keeps these details in
+// memory, because level 0 has no record for them. When the level is raised, the leader appends the level and
+// the voter set in one batch, so no log has only one of the two. The static and the dynamic voter set contain
+// the same nodes, so it is safe for some nodes to use one set while others still use the other.
 
 // onStaticVoter handles UpdateVoter in a static quorum, by keeping the voter's entry in memory.
 func (c *Core) onStaticVoter(id uint64, m UpdateVoter, s *step) {
@@ -90,8 +90,9 @@ func (c *Core) reportedVoter(v Voter) (out Voter, why string) {
 	return out, ""
 }
 
-// rekeyReplicas moves the progress of static voters to their new keys, which include directory IDs. It drops
-// progress that was made with another directory than the one in the new voter set.
+// rekeyReplicas moves the leader's replication progress for each static voter to the voter's new key, which
+// includes a directory ID. The progress is dropped if the voter fetched with a different directory ID than the
+// new voter set lists.
 func (c *Core) rekeyReplicas() {
 	for i := range c.lead.replicas {
 		r := &c.lead.replicas[i]

@@ -46,9 +46,9 @@ func newBacklog(rt task.Runtime, self int32) *backlog {
 
 func (b *backlog) batchSize() int { return task.Knob(b.rt, "backlog-batch", 1, backlogBatch) }
 
-// postpone returns those of the given assignments that must be applied now. If they include more than
-// b.batchSize() new replicas, it queues those instead. It also leaves out replicas that were queued earlier,
-// which get the newest metadata when their logs are created.
+// postpone returns the assignments in work that must be applied now. If work has more than b.batchSize() new
+// replicas, postpone queues all the new replicas instead of returning them. It also leaves out replicas that
+// were queued earlier, because those get the newest metadata when their logs are created.
 func (b *backlog) postpone(work []assignment) []assignment {
 	assignedHere := func(a assignment) bool { return slices.Contains(a.state().Replicas, b.self) }
 	// Internal topics are never postponed: the coordinators need their logs while handling this same metadata

@@ -96,7 +96,8 @@ func (p *Partition) cutDiverged(t *task.T, d partition.Decision) error {
 	_, epoch := p.Leader()
 	this := truncation{d, epoch}
 	if d.Step == partition.Truncate && d.Offset < p.log.HighWatermark() && this == p.lastTruncation {
-		// Fail rather than repeat the truncation, which would set aside another copy of the same records each time.
+		// Fail rather than repeat the truncation. Each repetition would save another copy of the removed records for
+		// the operator.
 		return fmt.Errorf("%w: the leader sends records from offset %d on, and then denies them; stop it, remove the partition's leader-epoch-checkpoint and start it",
 			storage.ErrCorrupt, d.Offset)
 	}

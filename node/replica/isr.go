@@ -121,8 +121,9 @@ type proposed struct {
 	proposal partition.Proposal
 }
 
-// union appends to the first list those partitions of the second that it lacks. A partition that was listed
-// twice could put two proposals into one request, if newer metadata arrived between them.
+// union appends to `batch` the partitions of `more` that `batch` lacks. Duplicates must be avoided: if the
+// metadata changed while the request was being built, a partition that was listed twice could put two
+// proposals into the request.
 func union(batch, more []*Partition) []*Partition {
 	listed := make(map[*Partition]bool, len(batch))
 	for _, p := range batch {

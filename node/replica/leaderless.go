@@ -6,7 +6,7 @@ import "seedlog/node/internal/rpc/logreport"
 // replica with the best log. Only the heartbeat task uses it.
 type logReporter struct {
 	catalog    *catalog
-	unreported []Key // the leaderless partitions that the current pass has yet to report
+	unreported []Key // the leaderless partitions still to report; refilled once empty
 }
 
 // next implements Manager.LogReports.

@@ -10,8 +10,8 @@ import (
 	"seedlog/storage"
 )
 
-// maintenance runs the background work on hosted logs: checkpoints, producer expiry, cleanup, scrubbing,
-// repair and tiering. It has no lock, and each job has its own tasks.
+// maintenance runs the background work on hosted logs: checkpoints, producer expiry, cleanup, scrubbing
+// (rereading logs to find damage), repair and tiering. It has no lock, and each job has its own tasks.
 type maintenance struct {
 	env        *brokerEnv
 	partitions func() []*Partition

@@ -32,8 +32,8 @@ type Env struct {
 	// BrokerEpoch is the epoch of this broker's registration.
 	BrokerEpoch func() int64
 	// Incarnation is the ID with which this broker process registers. The broker leads no partition until the
-	// metadata has that registration: older metadata may name this broker as leader although it has since lost the
-	// leadership or the tail of its log. Zero disables the check.
+	// metadata has that registration. Older metadata may still name the broker as leader, although the broker has
+	// since lost the leadership or the tail of its log. Zero disables the check.
 	Incarnation meta.UUID
 	// Placed, if set, is called when a replica's log directory, as returned by Manager.PlaceOf, should be reported
 	// to the controller. It must not wait. The task that sends the report calls Manager.PlaceTold when the
@@ -171,9 +171,9 @@ func (m *Manager) PlaceOf(k Key) (id meta.UUID, ok bool) { return m.moves.dirToR
 // PlaceTold records that the controller has acknowledged id as the replica's directory.
 func (m *Manager) PlaceTold(k Key, id meta.UUID) { m.moves.dirReported(k, id) }
 
-// LogReports describes the logs of up to the given number of leaderless replicas, so that the controller can
-// elect the replica with the best log. Successive calls cycle through all such replicas, and the boolean
-// result is true until a cycle ends. Only the heartbeat task may call it.
+// LogReports describes the logs of up to `most` replicas whose partitions have no leader, so that the
+// controller can elect the replica with the best log. Successive calls cycle through all such replicas, and
+// `more` is true until a cycle ends. Only the heartbeat task may call LogReports.
 func (m *Manager) LogReports(most int) (reports []logreport.Report, more bool) {
 	return m.reporter.next(most)
 }

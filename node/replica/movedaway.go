@@ -8,8 +8,8 @@ import (
 
 // movedAway reports whether a finished reassignment has moved partition k off the given broker, so that a log
 // found at startup is safe to delete. lastEpoch is the log's latest leader epoch. If in doubt, movedAway
-// returns false and the log is kept as a stray. Unlike the log of a running follower, it has not been compared
-// with the leader's, and may hold records that no other replica has.
+// returns false and the log is kept as a stray. The reason is that a log found at startup has not been
+// compared with the leader's, and may hold records that no other replica has.
 func movedAway(image *meta.Image, k Key, broker, lastEpoch int32) bool {
 	p := image.Partition(k.Topic, k.Partition)
 	switch {

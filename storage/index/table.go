@@ -23,7 +23,7 @@ type Table struct {
 	crc     uint32  // of all entries
 }
 
-// Init sets up an empty table for entries of the size.
+// Init sets up an empty table for entries of entrySize bytes.
 func (x *Table) Init(entrySize int) {
 	*x = Table{size: entrySize, perPage: PageSize / entrySize}
 }
@@ -40,7 +40,7 @@ func (x *Table) PageBytes() int { return x.perPage * x.size }
 // Append adds an entry. key is kept if the entry starts a page.
 func (x *Table) Append(entry []byte, key int64) {
 	x.push(entry, key)
-	x.crc = crc32.Update(x.crc, castagnoli, x.tail[len(x.tail)-len(entry):]) // passing entry would move it to the heap
+	x.crc = crc32.Update(x.crc, castagnoli, x.tail[len(x.tail)-len(entry):]) // reads the copy in x.tail, because passing `entry` would make it escape to the heap
 }
 
 // CRC is the CRC-32C of all entries.

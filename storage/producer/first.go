@@ -3,10 +3,10 @@ package producer
 import "fmt"
 
 // A producer that the log does not know may have expired, so its first batch may have any sequence. But a
-// batch above sequence 0 may also have overtaken an earlier batch that was refused or sent to another broker.
-// Accepting it would make the earlier batch out of order forever (KAFKA-15591). So a leader refuses each such
-// batch once. Clients retry their oldest batch first, and the leader accepts the retry with the lowest
-// sequence that it has refused.
+// batch with sequence 5, say, may also have overtaken the batch with sequence 0, which was refused or sent to
+// another broker. Accepting 5 would make 0 out of order forever (KAFKA-15591). So a leader refuses each first
+// batch above sequence 0 once. Clients retry their oldest batch first, and the leader accepts a retry unless
+// it has refused a lower sequence.
 
 // refusalsMax bounds the producers whose refusals one log remembers.
 const refusalsMax = 1 << 14
@@ -60,10 +60,12 @@ func (s *State) CheckFirst(a *Append, leaderEpoch int32, askRetry bool) error {
 }
 
 // MayFollowCompacted reports whether compaction may explain a sequence gap before the given batch. Another
-// replica may have expired the producer, and compacted its last batches away before this replica copied them.
-// That is possible only if the producer's last known timestamp is at or before idleMs, and this replica has
-// skipped compacted offsets since the producer's last known batch. The timestamp alone is not enough, because
-// clients choose it.
+// replica may have expired the producer, and compacted the producer's last batches away before this replica
+// copied them. That requires both of the following:
+//   - The producer's last known timestamp is at or before idleMs.
+//   - This replica has skipped compacted offsets since the producer's last known batch.
+//
+// The timestamp alone is not enough, because clients choose it.
 func (s *State) MayFollowCompacted(a *Append, idleMs int64) bool {
 	e := s.entries[a.ProducerID]
 	return e != nil && e.span != s.span && e.TxnFirstOffset == None && e.LastTimestamp <= idleMs &&

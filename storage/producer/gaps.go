@@ -1,9 +1,10 @@
 package producer
 
-// A pipelined batch has a sequence gap if its predecessor was rejected or sent to the previous leader. The
-// client will retry the predecessor. But librdkafka reacts to OUT_OF_ORDER_SEQUENCE_NUMBER by bumping its
-// epoch and resending the unacknowledged batches of all partitions, which duplicates those already stored. So
-// a leader reports such a gap only once a retry shows that the client has no earlier batch.
+// A pipelined batch has a sequence gap if its predecessor was rejected or sent to the previous leader. Such a
+// gap closes when the client retries the predecessor. Answering OUT_OF_ORDER_SEQUENCE_NUMBER would do harm:
+// librdkafka then bumps its epoch and resends the unacknowledged batches of all partitions, which duplicates
+// those already stored. So the leader first answers with a retriable error. It reports the gap only if the
+// client resends the batch without sending an earlier one first.
 
 // gaps holds the lowest and the most recent base sequence that were rejected for a gap. It is reset when the
 // producer sends an earlier batch.
@@ -33,8 +34,9 @@ func (s *State) DeferGap(a *Append, leaderEpoch int32, epochStart int64) bool {
 	return true
 }
 
-// forgetRefusals updates a producer's recorded refusals after one of its batches was appended. Refusals of
-// later sequences stay, because the batch may come from a delayed request.
+// forgetRefusals updates the range of a producer's refused sequences after batch a was appended. If a later
+// sequence was refused, that refusal is kept: a may come from a delayed request, and the client has yet to
+// retry the later batch.
 func (s *State) forgetRefusals(a *Append) {
 	r, ok := s.refusals[a.ProducerID]
 	switch {

@@ -84,8 +84,7 @@ type Decompressor struct {
 	record []byte // where a record that straddles windows is put together
 }
 
-// Decoders is a free list of decompressors, which only compressed batches need. It is not safe for concurrent
-// use.
+// Decoders is a free list of decompressors. It is not safe for concurrent use.
 type Decoders struct {
 	// Keep limits the number of idle decompressors in the list; 0 means 4.
 	Keep int

@@ -27,7 +27,7 @@ func zstdWindow(src []byte) (bytes int, reduced bool) {
 	if h.SingleSegment {
 		declared = h.FrameContentSize
 	}
-	if declared <= SmallWindowBytes || declared > LargeWindowBytes { // the decoder rejects the latter
+	if declared <= SmallWindowBytes || declared > LargeWindowBytes { // the decoder will reject a window above LargeWindowBytes
 		return SmallWindowBytes, false
 	}
 	if !h.SingleSegment && fitsSmallWindow(src[h.HeaderSize:]) {

@@ -41,7 +41,8 @@ type watcher struct {
 	// awaitStore holds the elected leaders that are still waiting for the object store. The value is the server's
 	// boot count.
 	awaitStore map[file]int
-	// reports counts the partial failures that each process still reports.
+	// reports counts the partial failures, such as a stalled disk or an unreachable peer, that each process still
+	// reports.
 	reports map[process]int
 }
 

@@ -16,7 +16,7 @@ import (
 // copyReads is the number of attempts to read a block before it is treated as unreadable.
 const copyReads = 6
 
-// setAside is a folder that receives the tail of a log during a truncation.
+// setAside is a folder in which a truncation saves the tail of a log instead of deleting it.
 type setAside struct {
 	path  string
 	above int64 // segments with a higher base offset are moved there
@@ -48,7 +48,7 @@ func (f *Folder) BeginSetAside(t *task.T, to string, topicID [16]byte, s *segmen
 	}
 	if err != nil {
 		for _, made := range []string{log, to + "/" + checkpoint.PartitionMetadataFile, to} {
-			_ = f.Disk().Remove(t, made) // the log still has the records
+			_ = f.Disk().Remove(t, made) // removing the incomplete copy is safe, because the log still has the records
 		}
 		return 0, err
 	}

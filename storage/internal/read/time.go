@@ -100,7 +100,7 @@ func SearchRecords(f *folder.Folder, b *segment.Batch, whole []byte, from, ts in
 				break
 			}
 		}
-		if err = it.Err(); err != nil && b.Codec() != record.None { // see record.ValidateHeader
+		if err = it.Err(); err != nil && b.Codec() != record.None { // a compressed batch may have been appended without decoding its records (see record.ValidateHeader)
 			if r := record.StandIn(&b.Header, from); r.Offset <= b.LastOffset() && r.Timestamp >= ts {
 				out = TimeOffset{r.Timestamp, r.Offset, b.LeaderEpoch}
 			}

@@ -18,9 +18,11 @@ func (p *loading) markNew(t *task.T) error {
 	return nil
 }
 
-// inferRecoveryPoint sets the recovery point after the last intact batch, so that earlier damage counts as
-// corruption. Invalid bytes after that batch also count as corruption, unless they look like an unfinished
-// write and no other file shows that the log was longer.
+// inferRecoveryPoint chooses a recovery point for a log that has no checkpointed one. Recovery treats invalid
+// bytes below that point as corruption, and those above it as an unfinished write. The point is normally the
+// end of the last intact batch. It is set higher if invalid bytes follow that cannot be an unfinished write:
+// they have the length of a whole batch, the shutdown was clean, or another file shows that the log was
+// longer.
 func (p *loading) inferRecoveryPoint(t *task.T) error {
 	s := p.Segments[len(p.Segments)-1]
 	tail, err := s.FindTail(t)

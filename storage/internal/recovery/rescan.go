@@ -15,8 +15,8 @@ import (
 	"seedlog/storage/producer"
 )
 
-// rescan verifies a durable segment whose indexes do not match a summary. It rewrites incomplete indexes, and
-// syncs all the segment's files.
+// rescan verifies segment i, which is durable but whose index files are not confirmed by a stored segment
+// summary. It rewrites incomplete indexes, and syncs all the segment's files.
 func (p *loading) rescan(t *task.T, i int) error {
 	s := p.Segments[i]
 	shadow, x := s.Shadow(t), segment.ExtentOf(p.Segments, i)
@@ -135,7 +135,7 @@ func (p *loading) findAborted(t *task.T, i int, visit func(sc *segment.Scanner, 
 			return nil
 		})
 	})
-	state.Expire(math.MaxInt64/2, 0) // keeps the producers with an open transaction
+	state.Expire(math.MaxInt64/2, 0) // forgets every producer except those with an open transaction
 	p.replayed = state
 	return aborted, err
 }

@@ -19,8 +19,8 @@ var ErrNoCopy = errors.New("no replica has an intact copy")
 // errSpansHoleEnd comes with ErrNoCopy if a peer's batch begins in a hole and ends after it.
 var errSpansHoleEnd = errors.New("another replica's batch extends past the damaged offsets")
 
-// Repair fills the holes that Survey found with batches from the peers. It repairs what it can, and
-// returns ErrNoCopy for the rest.
+// Repair fills the holes (damaged or missing parts of segments) that Survey found, using batches from the
+// peers. It repairs what it can, and returns ErrNoCopy for the rest.
 func (r Repairer) Repair(t *task.T, peers []Peer) error {
 	var failed error
 	for _, s := range r.folder.Segments() {
@@ -42,7 +42,7 @@ func (r Repairer) repairSegment(t *task.T, s *segment.Segment, peers []Peer) err
 	var failed error
 	for _, h := range x.Holes {
 		p, err := planPatch(t, &x, h, r.log.Snapshot().LogStart, peers)
-		if errors.Is(err, ErrNoCopy) && h.Missing { // the epochs may be lost or old
+		if errors.Is(err, ErrNoCopy) && h.Missing { // the local leader epochs that the copy must match may be lost or outdated too
 			if p, err = planPatch(t, &x, h, r.log.Snapshot().LogStart, r.peersByNextBatch(t, h, peers)); errors.Is(err, ErrNoCopy) && x.Epochs.Len() == 0 {
 				err = fmt.Errorf("%w: %w", err, errEpochsLost)
 			}
@@ -78,7 +78,7 @@ func (r Repairer) repairSegment(t *task.T, s *segment.Segment, peers []Peer) err
 		return err
 	}
 	if r.log.Snapshot().Unloaded {
-		s.ForgetHoles() // the next survey must list the new file
+		s.ForgetHoles() // so that the next Survey reads the new file
 	}
 	for _, p := range patches {
 		r.host.Repaired(p.Range, p.bytes)
@@ -95,7 +95,8 @@ func (r Repairer) overwrite(t *task.T, s *segment.Segment, cuts int64, p *patch)
 	}
 	w := files.Chunk{At: p.Pos}
 	flush := func() error {
-		// Wait for other syncs. The kernel reports a write error only once, so a concurrent sync could miss it.
+		// Wait for other syncs. The kernel reports a write error to only one sync, so of two concurrent syncs one
+		// could wrongly succeed.
 		if online {
 			if err := r.host.SyncIdle(t); err != nil {
 				return err
@@ -225,7 +226,7 @@ func patched(t *task.T, x *segment.Extent, patches []*patch, aborted []index.Txn
 
 // RepairBelow repairs the hole that contains offset, but only the part below offset. It is for a log that
 // diverges from the peers at offset. The next Survey finds the rest of the hole. RepairBelow returns false and
-// no error if the peers have the batches, but they cannot be written over the damaged bytes in place.
+// no error if the peers' batches are available but cannot be written over the damaged bytes in place.
 func (r Repairer) RepairBelow(t *task.T, offset int64, peers []Peer) (repaired bool, err error) {
 	s, h := segment.HoleOf(r.folder.Segments(), offset)
 	if s == nil {

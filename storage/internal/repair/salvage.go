@@ -20,8 +20,9 @@ type Salvaged struct {
 	Cause           error
 }
 
-// Salvage copies s to a backup file, and then removes the damaged batches that a survey has found in s. The
-// log must be unloaded (offline after a failed recovery), and must use the given Rereader as its disk.
+// Salvage copies s to a backup file, and then removes the damaged batches that a survey (a scan for damage)
+// has found in s. The log must be unloaded (offline after a failed recovery), and must use the given Rereader
+// as its disk.
 func (r Repairer) Salvage(t *task.T, s *segment.Segment, recoveryPoint int64, dryRun bool, reader *Rereader) (done []Salvaged, err error) {
 	x, err := r.folder.Extent(s)
 	if err != nil || len(x.Holes) == 0 {
@@ -62,12 +63,13 @@ func (r Repairer) Salvage(t *task.T, s *segment.Segment, recoveryPoint int64, dr
 		return done, nil
 	}
 	err = r.replaceUnloaded(t, s, patches)
-	reader.failed = nil // the failed reads were of the replaced file
+	reader.failed = nil // forget the failed reads, because the file that they concern has been replaced
 	return done, err
 }
 
-// restamp returns the batches of a hole with corrected offsets and leader epochs, if their CRCs are
-// right and they fill its offsets exactly. Otherwise it returns nil.
+// restamp tries to repair h, a damaged part of a segment, by correcting the base offsets and leader epochs of
+// its batches. The CRC does not cover those fields. It returns the corrected batches if their CRCs are right
+// and they fill h's offset range exactly, and otherwise nil.
 func restamp(t *task.T, x *segment.Extent, h segment.Hole) (batches []byte, err error) {
 	if h.Missing {
 		return nil, nil
@@ -77,8 +79,9 @@ func restamp(t *task.T, x *segment.Extent, h segment.Hole) (batches []byte, err 
 		if batches = restampFrom(t, x, &sc, h, h.From); batches != nil {
 			return nil
 		}
-		// The hole may begin with an intact batch that follows a compaction gap: the survey includes such a batch if
-		// the next batch is too damaged to confirm its offset. So try again from that batch's own offset.
+		// The first batch of h may be intact, and start above h.From because compaction left a gap. The scan for
+		// damage includes such a batch in h if the next batch is too damaged to confirm the jump in offsets. So try
+		// again, numbering from the first batch's own offset.
 		if first, _, err := readUnstamped(t, &sc, h.Pos, h.End); err == nil && h.From < first.BaseOffset && first.BaseOffset < h.To && first.End() < h.End && !h.Open {
 			batches = restampFrom(t, x, &sc, h, first.BaseOffset)
 		}

@@ -10,7 +10,8 @@ import (
 )
 
 // Load reads the indexes of a sealed segment. It rebuilds missing or damaged ones from the .log, and reports
-// whether it did. It writes no files, because readers call it without the Gate.
+// whether it did. It writes no files, because readers call it without holding the log's Gate, the lock that
+// serializes writers.
 func (s *Segment) Load(t *task.T, intervalBytes int32) (rebuilt bool, err error) {
 	s.mu.Lock()
 	loaded, stored := s.offsets.loaded && s.times.loaded, s.summary
@@ -20,7 +21,7 @@ func (s *Segment) Load(t *task.T, intervalBytes int32) (rebuilt bool, err error)
 	}
 	offsets, times, err := s.readTables(t)
 	if last, _ := lastTime(&times); err == nil && stored.Bytes > 0 && last.Timestamp != stored.maxTs {
-		err = index.ErrDamaged // retention would use a wrong timestamp
+		err = index.ErrDamaged // the index has the wrong largest timestamp, which would mislead retention
 	}
 	if errors.Is(err, index.ErrDamaged) || errors.Is(err, disk.ErrNotExist) {
 		shadow, err := s.Rebuild(t, intervalBytes)
@@ -122,7 +123,8 @@ func (s *Segment) CompleteIndexes(t *task.T, shadow *Segment, before func() erro
 	if err != nil && !errors.Is(err, index.ErrDamaged) && !errors.Is(err, disk.ErrNotExist) {
 		return false, err
 	}
-	// A torn last entry may still be in ascending order, so compare it with the rebuilt entry.
+	// readTables checks that the entries ascend, but a torn last entry may pass that check. So compare the last
+	// entry with the rebuilt one.
 	last, _ := lastTime(&times)
 	want, _ := lastTime(&shadow.times.Table)
 	replaced = err != nil || offsets.Len() < shadow.offsets.Len() || times.Len() < shadow.times.Len() || last != want

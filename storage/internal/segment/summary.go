@@ -10,8 +10,8 @@ import (
 )
 
 // Summary describes a segment and its indexes once they are durable. In Kafka's files, a lost .txnindex looks
-// like a segment without aborts, and a truncated index like a complete one. A summary lets recovery
-// distinguish them without reading the segment.
+// like a segment without aborts, and a truncated index like a complete one. A summary records the index sizes,
+// so recovery can detect both losses without reading the segment.
 type Summary struct {
 	ID
 	indexSizes

@@ -100,7 +100,7 @@ func hasLongName(q *wire.FetchRequest) bool {
 	return slices.ContainsFunc(q.Parts, func(p wire.FetchPart) bool { return len(p.Name) > wire.TopicNameMax })
 }
 
-// Release ends a request's use of its session. targets are those of the request's last read.
+// Release ends a request's use of its session. `targets` lists the partitions that the request read last.
 func (c *Cache) Release(s *Session, targets []Target) {
 	s.finish(targets)
 	c.release(s)
@@ -139,7 +139,8 @@ func (c *Cache) newID() int32 {
 	}
 }
 
-// remove evicts a session. A request that is using the session is woken, and closes it on release.
+// remove evicts a session. If a request is using the session, that request is woken, and Release later closes
+// the session.
 func (c *Cache) remove(s *Session) {
 	c.byID.Delete(s.id)
 	c.list = slices.DeleteFunc(c.list, func(o *Session) bool { return o == s })

@@ -5,9 +5,12 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// shortTextBytes is how many bytes of each string a Layout leaves out of its count. Package api reserves less
-// memory for the counted bytes than for the rest of a request. The first few bytes must not get that discount:
-// they suffice to make a name distinct, and each distinct name adds a result to the response.
+// shortTextBytes is how many bytes of each string a Layout leaves out of its count.
+//
+// Package api reserves memory for each byte of a request before decoding it. The string bytes that a Layout
+// counts are charged at a lower rate, because a longer name costs little. A name's first few bytes pay the
+// full rate: they suffice to make the name distinct, and each distinct name adds a whole result to the
+// response.
 const shortTextBytes = 4
 
 // A Layout locates the strings of a request without decoding it. It reads one field and returns the number of
@@ -70,8 +73,8 @@ func changedIn(first int16, before, after Layout) Layout {
 
 func addedIn(first int16, field Layout) Layout { return changedIn(first, inOrder(), field) }
 
-// LayoutOf returns the Layout of an API's requests, which ends after their list of topic or group names. It
-// returns nil for APIs whose requests do not grow with the number of topics or groups.
+// LayoutOf returns the Layout of an API's requests. The Layout covers the fields up to and including the list
+// of topic or group names. It is nil for APIs whose requests do not grow with the number of topics or groups.
 func LayoutOf(key kmsg.Key) Layout {
 	i8, i16, i32, i64, uuid := fixedField(1), fixedField(2), fixedField(4), fixedField(8), fixedField(16)
 	text, texts, ids := textField, arrayOf(textField), arrayOf(i32)

@@ -25,8 +25,8 @@ func (w *Watchdog) probeWhileNeeded(t *task.T, client *peer.Client, broker int32
 	}
 }
 
-// probe checks that another broker responds, by asking for its metadata offset. If its metadata is newer than
-// the local image, probe also asks it whether the local broker has been fenced.
+// probe checks that another broker responds, by asking for that peer's metadata offset. If the peer's metadata
+// is newer than the local image, probe also asks the peer whether the local broker has been fenced.
 func (w *Watchdog) probe(t *task.T, client *peer.Client, broker int32) outcome {
 	image, until := w.env.Image(), t.Now().Add(w.env.Timeout)
 	b := image.Broker(broker)
@@ -46,7 +46,7 @@ func (w *Watchdog) probe(t *task.T, client *peer.Client, broker int32) outcome {
 	if resp, err = client.Do(t, endpoint.Addr(), kmsg.NewPtrDescribeClusterRequest(), until); err != nil {
 		return answered
 	}
-	cluster := resp.(*kmsg.DescribeClusterResponse) // it lists the unfenced brokers
+	cluster := resp.(*kmsg.DescribeClusterResponse) // the response lists only the unfenced brokers
 	if cluster.ErrorCode != 0 || slices.ContainsFunc(cluster.Brokers, func(b kmsg.DescribeClusterResponseBroker) bool { return b.NodeID == w.env.Self }) {
 		return answered
 	}

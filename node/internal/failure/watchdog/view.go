@@ -79,8 +79,8 @@ func (v *view) ended(broker int32, o outcome) {
 }
 
 // controllerAnswered records that the controller accepted a heartbeat. If the controller had been unreachable,
-// the links to other brokers may be recovering too. So it caps their link.silent, which gives them time to
-// respond before they are reported.
+// the links to other brokers may be recovering too. So each link.silent is capped, which gives those brokers
+// time to respond before they are reported as unreachable.
 func (v *view) controllerAnswered() {
 	if v.missesController() {
 		for _, p := range v.peers {

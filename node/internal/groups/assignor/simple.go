@@ -102,7 +102,9 @@ func (p *pool) fill(limit int) {
 	next := 0
 	for _, part := range p.partitions {
 		for tried := 0; p.open[part] > 0 && tried < len(p.members); tried++ {
-			// Checking held[0] is enough to avoid a duplicate: if partitions are shared, no member gets more than two.
+			// Checking held[0] is enough to avoid giving a member the same partition twice. A partition is given out more
+			// than once only if members outnumber partitions. The limit is then at most 2, so `held` has at most one
+			// entry.
 			if held := p.held[next]; len(held) < limit && (len(held) == 0 || held[0] != part) {
 				p.give(next, part)
 			}

@@ -29,7 +29,8 @@ type Group struct {
 	// checked is 1 + the offset of the metadata image against which Change.refresh last found nothing to update,
 	// or 0 if a check is needed.
 	checked int64
-	// viewers is keyed by regular expression. It is not persisted.
+	// viewers maps each regular expression to the member whose ACLs decide which topics match. It is not
+	// persisted.
 	viewers map[string]viewer
 }
 

@@ -13,7 +13,7 @@ import (
 // ClassicMember is a member of a classic group that becomes a consumer group.
 type ClassicMember struct {
 	ID           string
-	Subscription Subscription // its topics and rack come from its protocols
+	Subscription Subscription // the topics and rack are taken from the member's JoinGroup protocols
 	Assignment   []byte
 }
 
@@ -51,8 +51,8 @@ func (c *Change) Create(generation int32, members []ClassicMember) *membership.E
 		claims = append(claims, claim{m.ID, sub.Generation, owned})
 	}
 	// During a rebalance, a member with a cooperative assignor keeps consuming the partitions that its
-	// subscription lists as owned, although no assignment shows them. It owns them until it rejoins without them.
-	// If two members list a partition, the one with the newer generation gets it.
+	// subscription lists as owned, although no assignment shows them. So add those partitions to the member's
+	// assignment. If two members list a partition, the one with the newer generation gets it.
 	slices.SortStableFunc(claims, func(a, b claim) int { return cmp.Compare(b.generation, a.generation) })
 	for _, claim := range claims {
 		m := c.Currents[claim.member]

@@ -60,8 +60,8 @@ func (g *Group[M, K]) Identify(id string, instance *string) *Error {
 }
 
 // checkEpoch returns an error unless the given epoch is the member's current one. The member may have missed
-// one response, so its previous epoch is accepted too, provided that it reports what it owns (owned != nil)
-// and that is a subset of its current assignment.
+// one response, so its previous epoch is accepted too. In that case the request must report what the member
+// owns (owned != nil), and `owned` must be a subset of the member's current assignment.
 func (g *Group[M, K]) checkEpoch(id string, epoch int32, owned Set[K]) *Error {
 	m := g.Currents[id]
 	foreign := func(k K) bool { return !m.Assigned.Has(k) }

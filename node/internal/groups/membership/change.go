@@ -134,7 +134,7 @@ func (c *Change[M, K]) drop(id string) {
 	c.Outcome.Removed = append(c.Outcome.Removed, id)
 }
 
-// Replace transfers a static member's records and assignment to its successor.
+// Replace transfers a static member's records and assignment from the member ID `old` to the member ID `id`.
 func (c *Change[M, K]) Replace(old, id string) {
 	schema := c.g.schema
 	member, target, m := c.g.Members[old], c.g.records[Key{schema.Target, old}], c.g.Currents[old]
@@ -147,7 +147,7 @@ func (c *Change[M, K]) Replace(old, id string) {
 	c.Put(schema.Member, id, member)
 	c.put(Record{Key{schema.Target, id}, target})
 	c.PutCurrent(id, m)
-	if merged { // the successor was a member already, and its former target has no owner now
+	if merged { // `id` was a member already, so its former target must be reassigned
 		c.raiseEpoch()
 	}
 }

@@ -144,9 +144,9 @@ func (g *Group[M, K]) Bytes() int64 { return g.bytes }
 // Size is the number of members.
 func (g *Group[M, K]) Size() int { return len(g.Members) }
 
-// Epoch returns the group epoch. If its record is lost (see Orphans), it returns the highest epoch in the
-// other records. Restarting from 0 instead could reuse an epoch, and a member would ignore a new target
-// assignment that has the epoch of its old one.
+// Epoch returns the group epoch. If the record that holds the group epoch is lost (see Orphans), Epoch returns
+// the highest epoch in the other records. Restarting from 0 instead could reuse an epoch, and a member would
+// ignore a new target assignment that has the epoch of its old one.
 func (g *Group[M, K]) Epoch() int32 {
 	if g.HasEpoch() {
 		return max(g.epoch, g.TargetEpoch.AssignmentEpoch)
@@ -154,9 +154,9 @@ func (g *Group[M, K]) Epoch() int32 {
 	return g.NewestMemberEpoch()
 }
 
-// NewestMemberEpoch returns the highest epoch that a member can have. That is the assignment epoch or, if its
-// record is lost, the highest stored member epoch. The former epoch of a static member that has left does not
-// matter, because its successor starts at epoch 0.
+// NewestMemberEpoch returns the highest epoch that a member can have, which is the assignment epoch. If the
+// record of the assignment epoch is lost, it returns the highest stored member epoch. A static member that has
+// left is stored with epoch -2. Its earlier epoch is not needed, because its successor starts at epoch 0.
 func (g *Group[M, K]) NewestMemberEpoch() int32 {
 	epoch := g.TargetEpoch.AssignmentEpoch
 	if epoch == 0 {

@@ -23,8 +23,8 @@ func (e copyEpochs) EndOffsetForEpoch(epoch int32) (int32, int64) {
 }
 
 // admit returns storage.ErrFull unless the uncopied part of the log fits into the target directory. If that
-// directory is so full that it rejects producers, and the move is not yet announced to the controller, admit
-// also empties the future log to free its space.
+// directory is so full that it rejects producers, admit also empties the future log to free space. It does not
+// do so once the new directory has been reported to the controller.
 func (x *move) admit(t *task.T, source storage.Standing) error {
 	d, copied := x.target.Dir, x.future.Size()
 	err := d.AdmitCopy(t, max(x.r.log.Size()-copied, 0))

@@ -1,5 +1,6 @@
-// Package scrubber reads all logs of a broker again and again at a limited rate, so that damage is found
-// while other replicas can still repair it. A log records its own damage, and package repairer acts on it.
+// Package scrubber reads all logs of a broker again and again at a limited rate, so that damage is found while
+// other replicas can still repair it. The scrubber only reads: each log records the damage that the reads
+// find, and package repairer repairs it.
 package scrubber
 
 import (
@@ -16,9 +17,10 @@ const (
 	// chunk is how much of a log is verified in one turn. Logs take turns, so that a large one
 	// does not delay the small ones.
 	chunk = 1 << 20
-	// minCharge is the minimum number of bytes charged for a turn, to account for its seek.
+	// minCharge is the least that a turn counts against the rate limit, in bytes. Even a tiny read costs a seek.
 	minCharge = 32 << 10
-	// pollMax bounds the interval at which the scrubber polls for new partitions and settings; but see pollPerLog.
+	// pollMax is the longest interval between polls for new partitions and settings, unless pollPerLog times the
+	// number of logs is longer.
 	pollMax = 5 * time.Second
 	// pollPerLog lengthens the poll interval on a broker with many logs, because each poll visits all of them.
 	pollPerLog = time.Millisecond
@@ -29,7 +31,7 @@ type Env struct {
 	// Config returns the broker's newest settings.
 	Config func() *config.Config
 	Logs   iter.Seq[*storage.Log]
-	// Scrubbed is called after a pass over a log that is not empty.
+	// Scrubbed is called each time a non-empty log has been verified from start to end.
 	Scrubbed func(log *storage.Log, bytes int64)
 }
 
@@ -42,10 +44,10 @@ type scrubber struct {
 
 type entry struct {
 	position
-	round int64 // the last round that listed the log
+	round int64 // the number of the last call of scrubber.round that found the log in Env.Logs
 }
 
-// position is the scrubber's place in one log.
+// position is the progress of a pass, which is one verification of a log from start to end.
 type position struct {
 	next, end int64 // the offset range that this pass has yet to verify
 	bytes     int64
@@ -110,7 +112,7 @@ func (s *scrubber) turn(t *task.T, log *storage.Log, at *position) (worked bool)
 	}
 	next, bytes := log.Scrub(t, at.next, chunk, &s.buf)
 	at.next, at.bytes = next, at.bytes+bytes
-	for began := t.Now(); ; { // the rate may change meanwhile
+	for began := t.Now(); ; { // sleep in steps, because the configured rate may change during the wait
 		rate := s.Config().ScrubBytesPerSecond
 		until := began.Add(time.Duration(max(bytes, minCharge) * int64(time.Second) / max(rate, 1)))
 		if t.Now() >= until || !t.Sleep(min(until, t.Now().Add(pollMax))) {

@@ -1,9 +1,9 @@
 // Package producersync copies producer state between replicas, for producers whose batches have been deleted.
 //
 // The request is a ListOffsets with a tagged field in each partition: the topic ID, and the int64 offset of
-// the requester's first segment. Any replica responds with the same field, which holds a
-// [producer.State.Encode], or is empty if the requester should retry. Kafka and earlier releases ignore the
-// field, and the requester then continues without the state.
+// the requester's first segment. The other replica, which need not be the leader, responds with the same tag.
+// There the field holds the output of [producer.State.Encode], or is empty if the requester should retry.
+// Kafka and earlier releases ignore the field, and the requester then continues without the state.
 package producersync
 
 import (

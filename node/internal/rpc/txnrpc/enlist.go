@@ -85,8 +85,9 @@ func (tx *Transaction) clientCode(code int16) int16 {
 }
 
 // addPartitions sends AddPartitionsToTxn to the coordinator, and returns a function that gives each
-// partition's error code. It sends nothing to a coordinator whose epoch is below minEpoch, because that
-// coordinator might not know that the transaction has ended.
+// partition's error code. minEpoch is the highest coordinator epoch in the producer's last markers on these
+// partitions. A coordinator with a lower epoch gets no request: it has been replaced, and might not know that
+// those markers have ended the transaction.
 func (b *Broker) addPartitions(t *task.T, add txn.Add, minEpoch int32) func(txn.Partition) int16 {
 	image := b.env.Image()
 	state := image.Topic(coord.TxnTopic).Partition(coord.TxnPartition(image, add.ID))

@@ -1,8 +1,8 @@
 package authn
 
 // Nodes connect to each other with the key and trust stores of the inter-broker listener and of the first
-// controller listener. A node cannot see the other nodes' stores. As in Kafka, it therefore tests its own in a
-// TLS handshake in which it is both client and server.
+// controller listener. A node cannot see the other nodes' stores. As in Kafka, it therefore tests its own
+// stores in a TLS handshake in which it is both client and server.
 
 import (
 	"errors"
@@ -85,15 +85,16 @@ func (r peerRole) checkReplacement(old, next net.TLS) error {
 }
 
 // checkRequest applies Kafka's rule for a config request that replaces key or trust stores. The new stores
-// must work with the old ones, which the other nodes still use. Changes to the files themselves are not
-// checked this way, because a rotation replaces the files on all nodes and must not get stuck.
+// must work with the old ones, which the other nodes still use. The rule does not apply when a store's file
+// changes on disk. A certificate rotation replaces the files on all nodes, and would never finish if each node
+// refused its new files.
 func (l *listener) checkRequest(old, next *state) error {
 	if old.server.TLS == next.server.TLS {
 		return nil
 	}
 	from, to := old.server.TLS, next.server.TLS
 	if !l.role.connects || !l.served || connect(from, from, "") != nil {
-		return nil // an expired certificate must be replaceable
+		return nil // old stores that no longer work, as after their certificate has expired, must be replaceable
 	}
 	for _, err := range []error{connect(from, to, ""), connect(to, from, "")} {
 		if err != nil {

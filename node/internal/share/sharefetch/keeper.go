@@ -21,8 +21,9 @@ const (
 	backoffMin   = 20 * time.Millisecond
 	backoffMax   = 2 * time.Second
 	// trustTime is how long after a call to the share coordinator the keeper may write the state without rereading
-	// it first. It must be far below the session timeout: once a silent member has timed out, its group can be
-	// deleted and recreated with the same state epoch, which would not fence a stale write.
+	// it first. trustTime must be far below the session timeout. Once the last member has timed out, the group can
+	// be deleted and recreated with the same state epoch. The coordinator would then accept a write that is based
+	// on the old group's state.
 	trustTime = 10 * time.Second
 )
 
@@ -241,9 +242,9 @@ func (k *keeper) read(t *task.T) {
 }
 
 // replacedBy reports whether s, read from the share coordinator, differs from the state that the keeper last
-// stored. A deleted and recreated group can have the same state epoch and start offset, so it also compares
-// the sharestate.Stamp. A Kafka coordinator writes no stamps, so it also checks whether s lacks ranges that
-// the keeper has stored.
+// stored. The state epoch and start offset are not enough, because a deleted and recreated group can have the
+// same ones. So replacedBy also compares the sharestate.Stamp. Kafka's coordinator stores no stamps, so
+// replacedBy also checks whether s lacks ranges that the keeper has stored.
 func (k *keeper) replacedBy(s sharestate.State) bool {
 	return s.Stamp != k.stamp || s.StateEpoch != k.stateEpoch || s.StartOffset != k.storedStart || k.storedEnd > max(s.StartOffset, endOf(s.Batches))
 }
@@ -256,7 +257,8 @@ func endOf(batches []sharestate.Batch) int64 {
 	return batches[len(batches)-1].Last + 1
 }
 
-// load replaces the window with one built from the state that the share coordinator returned. mu is held.
+// load rebuilds k.window, the delivery state in memory, from the state that the share coordinator returned. mu
+// is held.
 func (k *keeper) load(state sharestate.State) {
 	k.discard(notLeader())
 	ranges := make([]delivery.Range, len(state.Batches))

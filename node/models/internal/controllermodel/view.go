@@ -56,7 +56,8 @@ func within(list, others []int32) []int32   { return without(list, without(list,
 func containsAll(list, others []int32) bool { return len(without(others, list...)) == 0 }
 
 // awaitsLogReports reports whether any leaderless partition has an empty ISR and ELR, although its last known
-// leader is available. The controller then waits for the replicas' log reports.
+// leader is available. Before it elects a leader for such a partition, the controller waits for the replicas
+// to describe their logs in broker heartbeats.
 func (v view) awaitsLogReports() bool {
 	for t := range v.image.Topics() {
 		for _, p := range t.Partitions {

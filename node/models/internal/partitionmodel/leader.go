@@ -97,7 +97,7 @@ func (l *leader) fetched(id int32, offset int64) {
 		f.caughtUpAt = max(f.caughtUpAt, f.fetchedAt)
 	}
 	f.offset, f.brokerEpoch, f.leaderEnd, f.fetchedAt = offset, x.BrokerEpoch, x.LeaderEnd, x.Now
-	if l.m.t.OneIn(8, "late fetch of the previous process") { // it must change nothing
+	if l.m.t.OneIn(8, "late fetch of the previous process") { // a fetch with an old broker epoch must change nothing
 		x.BrokerEpoch, x.Offset = x.BrokerEpoch-1, x.LeaderEnd
 		l.core.FollowerFetched(x)
 	}

@@ -1,5 +1,6 @@
-// Package tieringmodel checks the plans of tiered storage on random logs and manifests. The record at offset o has
-// one byte and the timestamp o.
+// Package tieringmodel checks what package plan decides to upload to tiered storage and to delete. It uses
+// random logs and random manifests (lists of remote segments). The record at offset o has one byte and the
+// timestamp o.
 package tieringmodel
 
 import (

@@ -22,7 +22,7 @@ var Model = model.Model{
 	},
 }
 
-// partitions are those that transactions use, in order.
+// partitions lists the partitions that the transactions use, sorted by topic and index.
 var partitions = []txn.Partition{{Topic: "a"}, {Topic: "a", Index: 1}, {Topic: "b"}, {Topic: "b", Index: 2}}
 
 func listed(set map[txn.Partition]bool) []txn.Partition {

@@ -10,7 +10,8 @@ import (
 	"seedlog/storage"
 )
 
-// HistoryDir is a log directory, which holds one copy of HistoryFile.
+// HistoryDir is a log directory. It holds one copy of HistoryFile, which records the metadata that the node
+// knows to be committed.
 type HistoryDir struct {
 	Disk disk.Disk
 	Path string

@@ -110,7 +110,7 @@ func awaitRebalance(s *script.Script, t *task.T, p *client.Plain, member string,
 }
 
 // rebalances checks that joining and leaving each start a rebalance. A member that heartbeats but does not
-// rejoin delays it by at most its rebalance timeout.
+// rejoin delays the rebalance by at most the rebalance timeout.
 func rebalances(r *harness.Run) {
 	r.Set("group.min.session.timeout.ms", "100")
 	r.Set("group.initial.rebalance.delay.ms", "0")
@@ -301,8 +301,8 @@ func subscribe(s *script.Script, t *task.T, p *client.Plain, m *subscriber) {
 	t.Sleep(t.Now().Add(100 * time.Millisecond))
 }
 
-// completeRebalance waits until all members are in one generation, and then syncs them. The first must be the
-// leader, and must receive each member's metadata for the chosen protocol.
+// completeRebalance waits until all members are in one generation, and then sends their SyncGroup requests.
+// members[0] must be the leader, and must receive each member's metadata for the chosen protocol.
 func completeRebalance(s *script.Script, t *task.T, p *client.Plain, protocol string, members ...*subscriber) bool {
 	says := map[string]string{}
 	for _, m := range members {

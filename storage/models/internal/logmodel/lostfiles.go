@@ -18,7 +18,7 @@ import (
 	"seedlog/storage/record"
 )
 
-// LostFiles is the model of a log that loses derived files.
+// LostFiles is the model of a log that loses files which can be rebuilt from its batches, such as indexes.
 var LostFiles = model.Model{
 	Name: "lost-files", Doc: "losing indexes, snapshots and checkpoints changes nothing that a log serves", Run: runLostFiles, Cases: 2,
 }
@@ -211,8 +211,8 @@ func (k *keyedModel) playLoss(r lossRound) {
 		after := observeLog(t, l)
 		expect("log start", after.start, before.start)
 		expect("newest timestamp", after.newestMs, before.newestMs)
-		// Once all batches of a transaction are deleted, only the producer snapshots know it, so losing them loses the
-		// transaction.
+		// Once all batches of an open transaction are deleted, only the producer snapshots record the transaction. If
+		// the snapshots are lost too, the log forgets the transaction, and the last stable offset may rise.
 		if after.stable != before.stable && (before.stable > before.start || after.stable < before.stable) {
 			failf("the last stable offset went from %d to %d", before.stable, after.stable)
 		}
