@@ -55,8 +55,9 @@ func (q *Quorum) Changed(leader int32, offset int64) {
 }
 
 // Raised checks I35 for the batch, just appended by leader at offset, that makes a static quorum dynamic by
-// raising kraft.version to 1. The batch must begin with the kraft.version record, and then list the configured
-// voters with their actual directory ids. Both must be in one batch so that no truncation separates them.
+// raising kraft.version to 1. The batch must begin with the kraft.version record, followed by a record of the
+// configured voters with their actual directory ids. The two records must be in one batch so that no
+// truncation separates them.
 func (q *Quorum) Raised(leader int32, offset int64) {
 	l := &q.logs[leader-1]
 	at := countBelow(l.batches, offset)
@@ -150,7 +151,7 @@ func (q *Quorum) checkElection(before []logfile.Batch, b *logfile.Batch, start i
 		slices.Sort(list)
 		return list
 	}
-	r.take(6) // the version, and the leader
+	r.take(6) // skip the record's version and the leader's ID
 	named, granting := ids(), ids()
 	want := q.initial
 	if start > 0 {

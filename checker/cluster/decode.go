@@ -352,7 +352,7 @@ func (r *reader) token(removed bool) any {
 		r.string() // the owner
 		r.string() // the requester
 		r.skipArray(func() { r.string() })
-		r.take(3 * 8) // its times
+		r.take(3 * 8) // the issue, maximum and expiry timestamps
 	}
 	id, _ := r.string()
 	return keyedRecord{"delegation token " + id, whole, removed}

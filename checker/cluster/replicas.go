@@ -15,8 +15,8 @@ type Entry struct {
 	CRC        uint32 // covers everything but the offset and the epoch
 }
 
-// Replicas tracks the partition logs of all machines. It derives each partition's committed log and permitted
-// losses.
+// Replicas tracks the partition logs of all machines. From them it derives each partition's committed log, and
+// which records the injected faults were allowed to destroy.
 type Replicas struct {
 	State *State
 	v     *checker.Verdict
@@ -38,8 +38,9 @@ type replicated struct {
 	began        map[int32]term // by epoch
 	unjudged     []leaderStart  // new leaders whose epochs the committed metadata has not reached
 	checkedEpoch int32          // the newest leader epoch whose start was checked
-	lineage      []epochStart   // the epochs of the newest leader's log, its own included
-	// superseded holds the lineage of each leader that began after its epoch had ended.
+	lineage      []epochStart   // the leader epochs in the newest leader's log, including the epoch that it leads
+	// superseded holds the leader epochs in the log of each leader that began to lead only after its epoch had
+	// ended.
 	superseded [][]epochStart
 	// cuts counts how often a new leader of the partition lacked committed records.
 	cuts int
@@ -261,7 +262,8 @@ func (r *Replicas) CheckReplicas(pending func(topic ID, index int32) bool, usabl
 		if m == nil {
 			continue
 		}
-		// The records that a new leader lost are known only once Losses has checked that leader or a later one.
+		// Skip the partition while its metadata is changing, or while Replicas.Losses has yet to check a new leader.
+		// Until then it is not known which records that leader has lost.
 		if pending(p.id, m.Index) || m.outsiderEpoch > p.checkedEpoch || len(p.unjudged) > 0 {
 			r.v.Count(checker.Electable, 1)
 			r.v.Excuse(checker.Electable, checker.PendingChange)
@@ -296,7 +298,8 @@ func (p *replicated) crashed(node int32) bool {
 	return slices.ContainsFunc(p.lossy, func(c crash) bool { return c.node == node && c.lost })
 }
 
-// heal forgets the crashes of replicas that hold what is committed and are in the ISR again.
+// heal removes from p.lossy the crashed replicas that are in the ISR again and hold all committed records, and
+// those that are no longer assigned to the partition.
 func (p *replicated) heal(s *State, m *Partition) {
 	p.lossy = slices.DeleteFunc(p.lossy, func(c crash) bool {
 		return !slices.Contains(m.Replicas, c.node) || p.rejoined(s, m, c) && p.log(c.node).end() >= p.reported
@@ -314,9 +317,9 @@ func (p *replicated) rejoined(s *State, m *Partition, c crash) bool {
 	return m.Leader != c.node && m.joined[c.node] > b.Epoch || p.checkedEpoch > c.checkedEpoch && p.began[p.checkedEpoch].node == c.node
 }
 
-// extend extends the committed log from an ISR member that has enough records. While an unclean election is
-// still unchecked, it uses the previous leader, because the new one may have different records at those
-// offsets.
+// extend extends p.committed up to p.reported, with batches from an ISR member that has them. After an unclean
+// election that [Replicas.Losses] has not checked yet, the batches come from the previous leader, because the
+// new leader may have different records at those offsets.
 func (p *replicated) extend(m *Partition) {
 	from := end(p.committed)
 	if m == nil || from >= p.reported {
@@ -363,8 +366,8 @@ func (p *replicated) checkReplica(v *checker.Verdict, node int32, invariant stri
 		if e.Last >= end(p.committed) {
 			return
 		}
-		// Look up the committed batch at the log start if that is inside e. After an unclean election, the deleted
-		// offsets of e may belong to a different batch in the committed log.
+		// If the replica's log start lies inside batch e, compare e with the committed batch at the log start, not at
+		// e.Base. After an unclean election, e's deleted offsets may belong to a different batch in the committed log.
 		j := position(p.committed, max(e.Base, l.floor))
 		if c := p.committed[j]; c != e && c.Base <= e.Last {
 			v.Failf(checker.ReplicasMatch, p.name, "node %d has batch %d-%d of epoch %d where the committed log has %d-%d of epoch %d", node, e.Base, e.Last, e.Epoch, c.Base, c.Last, c.Epoch)
@@ -462,10 +465,12 @@ func (l *replica) firstOffset() int64 {
 // above returns the batches that end at or above an offset.
 func (l *replica) above(offset int64) []Entry { return l.entries[position(l.entries, offset):] }
 
-// Synced checks I4 for a partition whose topic syncs records before it acknowledges them. The callback
-// durable(node) reports whether node has synced all offsets < below, and must return true for every ISR
-// member. Synced skips members that lost records in a crash and have not rejoined. It checks nothing while the
-// partition has an uncommitted metadata change, or a new leader that [Replicas.Losses] has not checked.
+// Synced checks I4 of docs/invariants.md for a partition whose topic syncs records before it acknowledges
+// them. The callback durable(node) reports whether node has synced all offsets < below. It is a violation if
+// the answer is false for an ISR member, unless that member lost records in a crash and has not rejoined.
+//
+// Synced checks nothing while the partition has an uncommitted metadata change, or a new leader that
+// [Replicas.Losses] has not checked.
 func (r *Replicas) Synced(m *Partition, below int64, pending func(topic ID, index int32) bool, durable func(node int32) bool) {
 	p := r.parts[m.Name()]
 	if p == nil || p.id != m.ID || below > p.reported {

@@ -1,9 +1,9 @@
 // Package contract checks the durability guarantees of docs/durability.md against the results that
 // applications got from their client library.
 //
-// Unlike the other checkers, it reads no disk, is not told of injected faults, and excuses no violation. A run
-// that records a history must therefore inject only faults under which the guarantees hold. Simulated and real
-// clients both record their calls as [Op] values.
+// Unlike the other checkers, it reads no disk and is not told of injected faults, so it cannot tolerate a
+// violation that a fault explains. A run that records a history must therefore inject only faults under which
+// the guarantees hold. Simulated and real clients both record their calls as [Op] values.
 package contract
 
 import (
@@ -38,8 +38,9 @@ const (
 	CommitTxn Kind = "commit-txn"
 	// AbortTxn aborts the transaction Txn. It also uses OK.
 	AbortTxn Kind = "abort-txn"
-	// Fatal is an Error after which the client cannot go on. If the error says that a producer was
-	// fenced, the operation has its TransactionalID and Timeout, and Call is the start of its last transaction.
+	// Fatal is an Error after which the client cannot go on. If the error says that a producer was fenced, the
+	// operation also has the producer's TransactionalID and transaction Timeout, and Call is the time at which the
+	// producer's last transaction began.
 	Fatal Kind = "fatal"
 	// Healed marks the end of the faults. Afterwards each partition must accept a record, each group a
 	// commit, and each transactional ID a transaction.

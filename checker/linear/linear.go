@@ -108,7 +108,7 @@ func stepTopic(s topicState, op TopicOp) (bool, any) {
 	return s.exists && s.id == op.ID && s.partitions == op.Partitions, s
 }
 
-// CheckTopics judges a history of topic operations.
+// CheckTopics checks that a history of topic operations is linearizable.
 func CheckTopics(ops []TopicOp) checker.Verdict {
 	v := topicsProblem(ops).check()
 	for _, o := range ops {
@@ -151,15 +151,15 @@ func (o OffsetOp) String() string {
 	return fmt.Sprintf("%s by client %d: %s, outcome unknown: %v", o.key(), o.Client, label(o, nil), o.Unknown)
 }
 
-// CheckOffsets judges a history of committed offsets: each (group, topic, partition) is a
-// register. Refused commits are not part of the history: they had no effect.
+// CheckOffsets checks that a history of committed offsets is linearizable, treating each (group, topic,
+// partition) as a register. The history must not include refused commits, which had no effect.
 func CheckOffsets(ops []OffsetOp) checker.Verdict {
 	v := offsetsProblem(ops).check()
 	for _, o := range ops {
 		if !o.Unknown && o.fallback == nil {
 			v.Count(checker.OffsetOrder, 1)
 		}
-		if o.excused || o.fallback != nil { // a loss counts as one excused read, because the read after it has several valid results
+		if o.excused || o.fallback != nil { // the statistics count a loss as one unchecked read, because the read after it has several valid results
 			v.Excuse(checker.OffsetOrder, checker.LossWindow)
 		}
 	}

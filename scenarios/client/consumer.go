@@ -243,7 +243,8 @@ func (c *Consumer) handleResponse(t *task.T, src *source, resp *kmsg.FetchRespon
 	for _, topic := range resp.Topics {
 		for i := range topic.Partitions {
 			if p := c.find(topic.Topic, topic.TopicID, topic.Partitions[i].Partition); p != nil && p.from == src && !p.unset {
-				// A partition with an unset position was not requested. It is left in the session from the previous request.
+				// The condition above skips a partition whose position is unset. The request did not name such a partition,
+				// but the fetch session may still have it from an earlier request.
 				if err := c.handlePartition(t, src, p, &topic.Partitions[i]); err != nil {
 					return err
 				}
@@ -284,9 +285,10 @@ func (c *Consumer) checkProgress(src *source, resp *kmsg.FetchResponse) {
 }
 
 // checkEmptyResponse reports a violation for a response that has no records although the high watermark is
-// above the fetch offset. There are two exceptions. Compaction may have removed all records in between. Or the
-// log lost records to a fault that permits it: the old high watermark may then be inside a new batch, which is
-// not sent until the high watermark advances.
+// above the fetch offset. There are two exceptions:
+//   - Compaction has removed all records between the two offsets.
+//   - A fault was allowed to destroy records of the log. The old high watermark may then lie inside a new
+//     batch, which is not sent until the high watermark advances.
 func (c *Consumer) checkEmptyResponse(p *position) {
 	const format = "client %d fetched from offset %d, below the high watermark %d, but the response has no records"
 	if past := c.Rec.CompactedPast; past != nil && past(c.Rec.Name(p.log), p.fetchOffset, p.sessionHigh) && c.Rec.Excuse(checker.Polls, checker.WatermarkInGap) {

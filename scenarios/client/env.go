@@ -63,7 +63,8 @@ type Env struct {
 	GiveUp func(partition int) bool
 	// Enough reports whether the fault phase is over, after which the client starts no new operations.
 	Enough func() bool
-	// Prompt, if set, reports whether the run is free of long delays, such as slow disks, pauses and held tasks.
+	// Prompt, if set, reports whether the run is free of long delays, such as slow disks, paused processes and
+	// tasks that the scheduler holds back.
 	Prompt func() bool
 	// OnRequest, if set, is called for requests that are not part of the Recorder's history.
 	OnRequest func(Request)

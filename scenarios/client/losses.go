@@ -33,9 +33,9 @@ func (r *Recorder) lossesOfGroup(group string) checker.Losses {
 	return nil
 }
 
-// excusable is a violation that does not count if a permitted data loss explains it. That is decided only at
-// the end of the run, because a client may notice the loss before it is recorded. excused makes the decision,
-// and is called with the recorder locked.
+// excusable is a violation that does not count if it is explained by a fault that was allowed to lose data.
+// That is decided only at the end of the run, because a client may notice a loss before the loss is recorded.
+// The function in the field "excused" makes the decision, and is called with the recorder locked.
 type excusable struct {
 	violation checker.Violation
 	check     checker.Check
@@ -52,8 +52,8 @@ func (r *Recorder) failUnless(e excusable, invariant, where, format string, args
 	r.excusable = append(r.excusable, e)
 }
 
-// Unless reports a violation of the invariant. The violation is dropped if, by the end of the run, the log has
-// had a permitted data loss with history.Cut.Offset < below.
+// Unless reports a violation of the invariant. The violation is dropped if, by the end of the run, a fault
+// that was allowed to lose data has cut the given log at an offset < below (see history.Cut).
 func (r *Recorder) Unless(log int, below int64, invariant, format string, args ...any) {
 	r.unlessCut(log, func(c history.Cut) bool { return c.Offset < below }, invariant, format, args...)
 }

@@ -14,7 +14,7 @@ var (
 	errNotWritable = errors.New("file is open for reading only")
 )
 
-// file is a handle of one incarnation.
+// file is an open file of one simulated process.
 type file struct {
 	m        *Mount
 	n        *inode
@@ -103,7 +103,7 @@ func (f *file) WriteAt(t *task.T, p []byte, off int64) (int, error) {
 	f.reportReuse(f.n.writeFailed, "written")
 	first := f.splitWrite(c, len(p), off)
 	n, err := f.write(p[:first], off)
-	if first < len(p) && err == nil { // the task is parked, or killed, between two pages
+	if first < len(p) && err == nil { // pause between two pages of the write; the process may be killed here
 		if gone := f.m.leave(t, c, f.path); gone != nil {
 			return n, gone
 		}
@@ -117,7 +117,7 @@ func (f *file) WriteAt(t *task.T, p []byte, off int64) (int, error) {
 		f.n.writeFailed = f.m
 	}
 	if err == nil && off == 0 && int64(n) == f.n.size {
-		f.n.syncFailed = nil // the whole file is dirty again
+		f.n.syncFailed = nil // the whole file was rewritten, so an earlier failed sync no longer matters
 	}
 	return n, err
 }
@@ -264,8 +264,8 @@ func (f *file) finishSync(t *task.T, c call, name string, forgets bool, err erro
 	return err
 }
 
-// reportReuse calls the OnReuse function if the mount that earlier got an error on this file, passed as the
-// first argument, belongs to the current process.
+// reportReuse calls the Disk.OnReuse callback if a process uses a file again after getting an error on it. The
+// first argument is the Mount of the process that got the error, or nil.
 func (f *file) reportReuse(failed *Mount, what string) {
 	if failed == f.m && f.m.d.onReuse != nil {
 		f.m.d.onReuse(f.path, what)
@@ -301,7 +301,8 @@ func (f *file) syncFault() (forgets bool, err error) {
 	return false, d.lacksSpace(SyncFull, f.path)
 }
 
-// forget marks what is unsynced as clean, and may drop it from the page cache.
+// forget imitates Linux after a failed fsync: it marks the unsynced data as clean without writing it, and may
+// drop that data from the page cache.
 func (f *file) forget() {
 	d := f.m.d
 	if d.onForget != nil {

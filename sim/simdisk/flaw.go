@@ -77,8 +77,8 @@ func (d *Disk) HadFlaws(dir string) (had bool) {
 	return had
 }
 
-// Accesses counts the reads of a file, or returns -1 while it is being sent. Bytes that are in use
-// stay in the page cache, where damage on the device does not reach them.
+// Accesses counts the reads of a file, or returns -1 while the file is being sent. Callers use it to add flaws
+// only to idle files: a file in use would be in the page cache, where damage on the device does not reach it.
 func (d *Disk) Accesses(name string) int64 {
 	n := d.resolve(name)
 	for _, m := range d.mounts {

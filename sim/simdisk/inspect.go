@@ -49,7 +49,8 @@ func (n *inode) bytes(size int64, pick func(*sector) *block) []byte {
 	return b
 }
 
-// Seen is how far a watcher has read a file that is mostly appended to.
+// Seen is a reader's position in a file, for [Disk.Appended]. It also identifies the version of the file that
+// was read.
 type Seen struct {
 	inode, rewrites uint64
 	Size            int64

@@ -6,7 +6,7 @@ import (
 	"seedlog/sim/trace"
 )
 
-// limits are the ways to run out of room other than the capacity. Zero is no limit.
+// limits holds the disk's limits other than its capacity in bytes. A value of zero means no limit.
 type limits struct {
 	inodes                  int64
 	quotaBytes, quotaInodes int64
@@ -84,7 +84,7 @@ func (d *Disk) mayCreate(path string) error {
 	return d.lacksSpace(NameFull, path)
 }
 
-// lacksSpace returns disk.ErrNoSpace if the fault strikes the call.
+// lacksSpace returns disk.ErrNoSpace if the injected fault f fires for this call on path.
 func (d *Disk) lacksSpace(f Fault, path string) error {
 	if !d.fires(f, path) {
 		return nil

@@ -18,9 +18,9 @@ type pipe struct {
 	pieces  []piece // pieces[first:] are in flight
 	first   int
 	last    clock.Instant // when the last piece is due
-	resends clock.Instant // when the sender tries again after a cut
+	resends clock.Instant // when the sender retransmits after the link was blocked
 	due     bool          // a delivery is scheduled
-	waiting bool          // in l.held
+	waiting bool          // the link is blocked, and this pipe waits in l.held
 	stalled bool
 	stuck   bool // stalled with something to deliver
 }
@@ -45,7 +45,7 @@ type piece struct {
 	evictions int
 }
 
-// size returns the number of unread bytes, which count against the window.
+// size returns the number of unread bytes, which count against the TCP window.
 func (p *pipe) size() int { return len(p.buf) - p.head }
 
 // grow extends p.buf by n bytes and returns the new part.
@@ -167,8 +167,9 @@ func evictions(f disk.File) int {
 	return 0
 }
 
-// reread may read a piece of a file range again, because a real socket refers to cached pages that may have
-// changed since. Truncated bytes keep their old values, as do pages that were evicted after a failed sync.
+// reread sometimes replaces the bytes of a piece that was sent from a file with the file's current bytes. That
+// imitates sendfile, where the socket refers to cached pages that may change before delivery. Bytes keep their
+// old values if they were truncated, or if their page was evicted after a failed sync.
 func (p *pipe) reread(pc piece) {
 	n := p.l.n
 	cache, ok := pc.file.(pageCache)
@@ -203,7 +204,7 @@ func (p *pipe) loseTail() {
 	n := p.l.n
 	left := len(p.pieces) - p.first
 	keep := 0
-	if left > 0 && !p.waiting { // pieces held at a blocked link would need a retransmission
+	if left > 0 && !p.waiting { // pieces that wait at a blocked link are all lost, because nobody will retransmit them
 		keep = n.faults.IntN(left + 1)
 	}
 	if left > 0 {

@@ -1,7 +1,7 @@
 package simnet
 
-// Watch registers a function that is called with all bytes sent on any connection, in order. It receives them
-// in Write.Head, and must not wait.
+// Watch registers fn to be called with all bytes sent on any connection, in order. The bytes are in
+// Write.Head. fn must not wait.
 func (n *Net) Watch(fn func(Write)) { n.watch = fn }
 
 func (e *end) sent(b []byte) {

@@ -5,11 +5,12 @@ import "strconv"
 // Event kinds. A kind's number is hashed, so renumbering changes the hash of every seed. Add new kinds at the
 // end of their group.
 const (
-	// Scheduler events. a, b and c are the event's three words; a is the task unless noted.
+	// Scheduler events. Each event carries three numbers, a, b and c. Unless noted, a identifies the task. An
+	// incarnation is one run of a process, from boot to exit.
 	Note   Kind = iota // free text from the scenario
 	Seed               // a: the seed
 	Start              // a: task; text: its name
-	Pick               // a: task; b: the draw that chose it; c: simulated time
+	Pick               // a: task; b: the random number that chose it; c: simulated time
 	End                // a task returned
 	Call               // a: sequence number of a callback that ran; c: simulated time
 	Kill               // a: incarnation; text: its name
@@ -20,7 +21,7 @@ const (
 	Draw               // a: stream; b: the number drawn
 	Stream             // a: stream; text: its name
 	Hold               // a: task held back; b: nanoseconds
-	Policy             // a: policy; b: its victim or change point
+	Policy             // a: scheduling policy; b: the task that the policy starves or demotes, or 0
 )
 
 // Network events.

@@ -166,5 +166,5 @@ func (a *Apps) createAgain(t *task.T, env *client.Env) {
 	a.recreated = topic
 }
 
-// Judge checks the history.
+// Judge checks the applications' recorded operations against the guarantees of docs/durability.md.
 func (a *Apps) Judge() checker.Verdict { return contract.Check(a.history.Ops()) }

@@ -16,8 +16,8 @@ import (
 )
 
 const (
-	// settleTime is longer than the scheduler holds a task back, and than a controller's longest pause between
-	// attempts to dial a broker.
+	// settleTime is how long a drill waits for earlier disturbances to pass. It exceeds both the scheduler's
+	// longest delay of a task, and a controller's longest pause between attempts to dial a broker.
 	settleTime = 6 * time.Second
 	// detectionSlack is added to the time in which a failure must be noticed.
 	detectionSlack = 300 * time.Millisecond
@@ -49,7 +49,8 @@ type drill struct {
 	rng *rand.Rand
 }
 
-// drawn returns true with probability 1/odds, unless the shrinking of a failed run has removed the drill.
+// drawn returns true with probability 1/odds. It always returns false if the drill was disabled in order to
+// reduce a failed run to a smaller one.
 func (d drill) drawn(odds int) bool {
 	return d.rng.IntN(odds) == 0 && d.Gate(harness.FaultPart, "drill").Pass()
 }
@@ -170,14 +171,15 @@ func (d drill) controllerReplaced(old *harness.Server, fast bool) bool {
 		d.within(checker.ClusterTimes, checker.QuorumAvailable, "the quorum replaces "+old.Name, d.replacementTime(), func() bool { return d.Cluster.Controller() != old })
 }
 
-// replacementTime bounds the election of a new controller, with several split votes.
+// replacementTime returns the time limit for electing a new controller. It allows for several split votes.
 func (d drill) replacementTime() time.Duration {
 	c := d.Config
 	return millis(c.ControllerFetchTimeoutMs) + 5*(2*millis(c.ControllerElectionTimeoutMs)+millis(c.ControllerElectionBackoffMs))
 }
 
-// fenced requires that the controller fences a broker in time. Right after an election, a rival that has
-// collected pre-votes may force another one, whose winner restarts all sessions.
+// fenced requires that the controller fences the broker s in time. If afterElection is set, it allows for a
+// second controller election, which a rival that has already collected pre-votes may force. The winner of that
+// election restarts all broker sessions, which delays the fencing.
 func (d drill) fenced(s *harness.Server, fast, afterElection bool) {
 	session := millis(d.Config.BrokerSessionTimeoutMs)
 	limit, deposed, elected := session, false, false
@@ -202,7 +204,8 @@ func (d drill) fenced(s *harness.Server, fast, afterElection bool) {
 	}
 }
 
-// laggingFollower cuts a follower off from its leader, while both still reach the controller (R3).
+// laggingFollower cuts a follower off from its leader, while both still reach the controller. The follower
+// must leave the ISR in time (R3 in docs/invariants.md).
 func (d drill) laggingFollower() {
 	topic := &client.Topic{Name: "lag-drill", Partitions: 3, Replication: 3}
 	var err error

@@ -48,7 +48,7 @@ func (p *Plan) killSeveral(rng *rand.Rand) (fired, effective bool) {
 }
 
 // powerLossOfSeveral cuts the power of several machines at once. In a run that must lose no committed record,
-// it picks only machines whose replicas are not needed.
+// it skips a machine unless all of that machine's partitions have enough intact replicas elsewhere.
 func (p *Plan) powerLossOfSeveral(rng *rand.Rand) (fired, effective bool) {
 	n, before, after := 0, int64(0), int64(0)
 	for _, s := range p.some(rng) {

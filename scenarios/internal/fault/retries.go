@@ -35,7 +35,7 @@ const CoordinatorTimeout = 7 * time.Second
 // original.
 func (p *Plan) delayRequests(rng *rand.Rand) (fired, effective bool) {
 	for _, key := range []kmsg.Key{kmsg.Produce, kmsg.EndTxn, kmsg.WriteTxnMarkers, kmsg.AddPartitionsToTxn, kmsg.TxnOffsetCommit, kmsg.DeleteRecords, kmsg.AlterPartition} {
-		if p.Run.Rand("late "+key.Name()).IntN(2) > 0 && key != kmsg.WriteTxnMarkers { // the same kinds for the whole run
+		if p.Run.Rand("late "+key.Name()).IntN(2) > 0 && key != kmsg.WriteTxnMarkers { // the choice depends only on the seed, so a run always delays the same kinds
 			continue
 		}
 		p.on(func(s signal) bool { return s.source == fromNetwork && !s.message.response && s.message.key == key }, func(s signal) {
@@ -46,10 +46,10 @@ func (p *Plan) delayRequests(rng *rand.Rand) (fired, effective bool) {
 			p.disturb(s.message, s.machine, s.peer, simnet.Fate{Delay: delay}, 0)
 			p.Run.CountFault("late-requests", true)
 			switch sender, way := p.Run.ServerNamed(s.machine), rng.IntN(4); {
-			case sender == nil, way == 0, delay > CoordinatorTimeout: // the sender retries
+			case sender == nil, way == 0, delay > CoordinatorTimeout: // no further fault is needed, because the sender will retry
 			case way == 1:
 				p.After(soon(rng), func() { p.strike(sender, rng) })
-			case p.Run.ServerNamed(s.peer) != nil: // the receiver takes over the sender's work
+			case p.Run.ServerNamed(s.peer) != nil: // move leaderships to the receiver, so that it takes over the sender's work
 				p.After(soon(rng), func() { p.promote(p.Run.ServerNamed(s.peer)) })
 			}
 		})

@@ -94,8 +94,9 @@ func fileType(file string) string { return strings.Trim(path.Base(file), "012345
 // triggerLife is how long a fault waits for its signal.
 const triggerLife = 15 * time.Second
 
-// Plan.on calls fire for the next signal that match accepts within triggerLife. fire runs inside the task that
-// caused the signal, so it must use [Plan.After] to act on a node or to wait for another signal.
+// Plan.on calls fire for the next signal that match accepts within triggerLife. The callback runs inside the
+// task that caused the signal, in the middle of that task's work. To act on a node or to wait for another
+// signal, the callback must therefore schedule that step with [Plan.After].
 func (p *Plan) on(match func(signal) bool, fire func(signal)) {
 	p.watch()
 	until := p.Run.World.Now().Add(triggerLife)

@@ -16,8 +16,8 @@ import (
 
 // Committer tests the committed offset of partition 0 with random operations: commits, transactions,
 // deletions, joins and rebalances. It works through a series of groups that no other client uses, and abandons
-// a group after a write with an unknown outcome. The remaining groups are read again later, after failovers
-// and compaction.
+// a group after a write with an unknown outcome. The groups that were not abandoned are read again later,
+// after failovers and compaction.
 type Committer struct {
 	// Topic has at least two partitions.
 	Topic *client.Topic
@@ -34,9 +34,9 @@ type offsetHistory struct {
 	spans [][2]int64
 }
 
-// Check verifies each group's operations. It stops at the first permitted data loss that may have removed an
-// offset that an operation wrote or read. lossesOf returns the losses of the partitions that store a group's
-// offsets and its transactional id.
+// Check verifies each group's operations. Some faults are allowed to lose data. If such a loss may have
+// removed an offset that was written or read, the group's later operations are not checked. lossesOf returns
+// the losses of the partitions that store a group's offsets and its transactional id.
 func (c *Committer) Check(lossesOf func(group string) checker.Losses) (v checker.Verdict) {
 	for _, h := range c.histories {
 		judged := len(h.Ops)
@@ -184,7 +184,7 @@ func (s *session) delete(t *task.T) bool {
 	if s.producer == nil && s.oneIn(2) {
 		req = &kmsg.DeleteGroupsRequest{Version: s.version(0, 3), Groups: []string{s.key}}
 	}
-	switch _, code := s.read(t, s.c.Topic, req); code { // a deletion that finds nothing writes nothing, so it may see stale state like a read
+	switch _, code := s.read(t, s.c.Topic, req); code { // sent like a read, because a deletion that finds nothing writes nothing, and so may see stale state
 	case 0:
 		return s.record(groups.Delete, 0)
 	case kerr.GroupIDNotFound.Code, kerr.NonEmptyGroup.Code, kerr.GroupSubscribedToTopic.Code:

@@ -18,9 +18,9 @@ import (
 	"seedlog/storage"
 )
 
-// BlackBox takes the place of oracle.Monitor in a run that is checked only through what its applications
-// observe. It checks nothing itself. It tracks the state that an operator could see, so that faults make only
-// one node at a time lose data.
+// BlackBox is for runs that are checked only through what their applications observe. It replaces
+// oracle.Monitor, which inspects the disks, and checks nothing itself. It tracks the state that an operator
+// could see, so that faults make only one node at a time lose data.
 type BlackBox struct {
 	r *Run
 	// Image is the newest metadata that a node has published.
@@ -106,8 +106,9 @@ func (b *BlackBox) Damage(s *Server) {
 }
 
 // Clone runs a second node with the settings of s on machine m, for at most d. If s is only a broker, the
-// clone may take its place. If s is a voter, the clone must never start to vote, because Raft is unsafe with
-// two voters of one identity. It is therefore killed before its attempt to contact s can time out.
+// clone may take the place of s. If s is a voter, the clone must never vote, because Raft is unsafe with two
+// voters of one identity. A clone first tries to contact s, and would start to vote if that timed out. So the
+// clone of a voter is killed before that timeout.
 func (b *BlackBox) Clone(s *Server, m *sim.Machine, d time.Duration) {
 	settings := s.allSettings()
 	settings["listeners"] = strings.ReplaceAll(settings["listeners"], s.Name, m.Name)

@@ -54,7 +54,8 @@ func (b Branches) List() (list []Branch, err error) {
 
 const (
 	latestBranch = 24 * time.Hour
-	// The safety phase goes on after its last branch until one of these limits is reached.
+	// After a run's last branch, the workloads and faults continue until this much time or this many trace events
+	// have passed.
 	branchLength = 4 * time.Second
 	branchEvents = 100_000
 )
@@ -65,8 +66,8 @@ func (r *Run) Branches() []Branch {
 	return list
 }
 
-// startWindows passes r.Options.Schedule and the run's branches to the scheduler. extended reports whether the
-// safety phase must continue, because the last branch is recent or still to come.
+// startWindows passes r.Options.Schedule and the run's branches to the scheduler. The returned function
+// reports whether the workloads and faults must continue, because the last branch is recent or still to come.
 func (r *Run) startWindows() (extended func() bool) {
 	var points []sched.Branch
 	for _, b := range r.Branches() {

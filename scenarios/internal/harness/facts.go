@@ -45,5 +45,6 @@ func (r *Run) assertionFailed(machine, invariant, text string) {
 	}
 }
 
-// Losses counts the events so far that were permitted to lose committed records.
+// Losses counts the events so far, such as power losses, in which the brokers were allowed to lose committed
+// records.
 func (r *Run) Losses() int64 { return int64(r.Rec.PowerLosses()) + r.World.Probes()["lawful-loss"] }

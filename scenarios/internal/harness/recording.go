@@ -19,7 +19,7 @@ import (
 type recording struct {
 	timeline.Timeline
 	r *Run
-	// stamps is the time of each event number of the clients' history.
+	// stamps holds the simulated time of each event in the clients' history, indexed by event number.
 	stamps     []time.Duration
 	links      []string
 	diskKinds  []simdisk.Fault
@@ -53,7 +53,7 @@ func (c *recording) add(e timeline.Entry) {
 	now := time.Duration(c.r.World.Now())
 	if e.Kind == timeline.Fault {
 		if e == c.lastFault && now < c.lastFaultAt+time.Second {
-			return // a burst of one fault is one entry
+			return // repeats of the same fault within a second share one entry
 		}
 		c.lastFault, c.lastFaultAt = e, now
 	}
@@ -111,7 +111,7 @@ func (c *recording) sample() {
 		return
 	}
 	failed := r.Aborted() || !r.Verdict.OK()
-	// Replicas are costly to read, so that happens at most once in a simulated millisecond.
+	// Reading the replicas is expensive, so they are sampled at most once per simulated millisecond.
 	due := failed || now/time.Millisecond != c.End/time.Millisecond
 	previous := c.End
 	c.End = now

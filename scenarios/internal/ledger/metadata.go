@@ -14,9 +14,9 @@ import (
 	"seedlog/scenarios/internal/oracle"
 )
 
-// Metadata is the history of the metadata quorum. It treats a batch as committed as soon as a majority of the
-// voters has synced that batch, or a later one, while in the epoch of the synced batch. No node can learn of
-// the commit any earlier.
+// Metadata is the history of the metadata quorum, as observed on the nodes' disks. A batch of epoch E counts
+// as committed once a majority of the voters has synced it while in epoch E. That also commits all batches
+// before it. No node can learn of the commit any earlier.
 type Metadata struct {
 	Log *Log
 	// Versions holds the state after each committed batch. The first is the empty one.
@@ -45,7 +45,8 @@ type Version struct {
 	Voters []cluster.Voter
 	// Batch is nil in the first version.
 	Batch *Batch
-	// Event is the number of trace events when it was committed, and Time the simulated time.
+	// Event is the trace event number at which the batch was committed, and Time is the simulated time of the
+	// commit.
 	Event uint64
 	Time  clock.Instant
 }
@@ -123,7 +124,7 @@ func (m *Metadata) Election(s *harness.Server) Election {
 	}
 	e := Election{Leader: -1, Voted: -1, text: text, since: m.l.r.World.Trace.Count()}
 	if json.Unmarshal(text, &e) == nil && e.Leader == s.ID {
-		e.Voted = s.ID // a sole voter stores only that it leads
+		e.Voted = s.ID // a sole voter stores that it leads, but not that it voted for itself
 	}
 	if e.Voted >= 0 {
 		for _, key := range keysOf(s, e.Epoch) {
@@ -157,7 +158,7 @@ func (m *Metadata) Voted(voter cluster.Voter, epoch, candidate int32) bool {
 func (m *Metadata) appended(b *Batch) {
 	for _, v := range slices.Backward(m.Versions[1:]) {
 		if v.Batch.Last+1 == b.Base && b.Epoch >= m.Latest().Epoch {
-			b.Prev = v.Batch // the leader may have that previous batch only in a snapshot
+			b.Prev = v.Batch // take the predecessor from the committed history, because the leader may have it only in a snapshot
 		}
 		if v.Batch.Last < b.Base {
 			break

@@ -15,8 +15,8 @@ import (
 	"seedlog/scenarios/client"
 )
 
-// writeMangled sends a batch with a valid CRC and damaged records. It may be accepted only if a consumer can
-// read it.
+// writeMangled sends a batch with a valid CRC and damaged records. The broker may accept the batch only if a
+// consumer can still decode it.
 func (w *extremeWriter) writeMangled() {
 	spec := anonymous
 	spec.Codec = client.Codec(w.Rand.IntN(5))

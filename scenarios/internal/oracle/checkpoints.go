@@ -14,8 +14,9 @@ import (
 	"seedlog/scenarios/client"
 )
 
-// checkCrashState checks I16 after a crash, before recovery changes the files. Each checkpoint is intact, in
-// its old or its new version. Everything below a recovery point is durable, including derived files.
+// checkCrashState checks I16 of docs/invariants.md after a crash, before recovery changes the files. Each
+// checkpoint must be intact, in its old or its new version. Everything below a recovery point must be durable,
+// including indexes and snapshots.
 func (g *Recovery) checkCrashState() {
 	for _, dir := range g.LogDirs {
 		for _, name := range []string{"recovery-point-offset-checkpoint", "log-start-offset-checkpoint", "replication-offset-checkpoint"} {
@@ -141,8 +142,9 @@ func (g *Recovery) logBytes(dir string) (sum int64) {
 }
 
 // BeforeCrash checks the clean-shutdown marker just before a crash (I15). A running process must have durably
-// removed the marker before it changed the directory's logs. Sizes are compared before the crash, because a
-// power loss may also undo an earlier process's truncation.
+// removed the marker before it changed the directory's logs. A change is detected by comparing the logs' total
+// size with that at startup. The comparison cannot wait until after the crash, because a power loss may itself
+// change the size by undoing an earlier process's truncation.
 func (g *Recovery) BeforeCrash(power bool) {
 	if g.s.StopAsked() {
 		return

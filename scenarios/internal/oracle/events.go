@@ -10,8 +10,8 @@ import (
 	"seedlog/storage"
 )
 
-// HandleEvent updates the oracle's state for one of the node's events, and runs the checks that the event
-// triggers.
+// HandleEvent updates what the checks know about the node after one of its events, and runs the checks that
+// the event triggers.
 func (s *Node) HandleEvent(e event.Event) {
 	switch e.Name() {
 	case "node-state":
@@ -45,10 +45,10 @@ func (s *Node) HandleEvent(e event.Event) {
 		s.TimesFull++
 	case "dir-offline", "partition-failed":
 		if e, ok := e.(event.PartitionFailed); ok && errors.Is(e.Err, storage.ErrFull) {
-			break // the node must create the log by itself when space returns
+			break // no restart is needed, because the node must create the log by itself when space returns
 		}
 		if e, ok := e.(event.PartitionFailed); ok && errors.Is(e.Err, storage.ErrCorrupt) && s.Disk.HadFlaws("/") {
-			break // the node must repair and reload the log by itself
+			break // no restart is needed, because the node must repair and reload the log by itself
 		}
 		if c := s.r.Monitor; c != nil && !s.serves {
 			c.markUnclean(s)
@@ -63,7 +63,7 @@ func (s *Node) HandleEvent(e event.Event) {
 			s.Recovery.checkCorrupt(e)
 		}
 	case "log-truncated":
-		// The log rebuilds its producer state.
+		// After this event the log rebuilds its producer state, and so may forget producers.
 		if e, ok := e.(event.Storage); ok && e.Topic != quorum.ClusterMetadata {
 			s.r.Rec.Reload(s.Addr(), fmt.Sprintf("%s-%d", e.Topic, e.Partition))
 			s.mayExpireProducers(fmt.Sprintf("%s-%d", e.Topic, e.Partition), e.Offset)
@@ -98,7 +98,7 @@ func (s *Node) opened(e event.Storage) {
 	}
 	folder := fmt.Sprintf("%s/%s-%d", e.Dir, e.Topic, e.Partition)
 	delete(s.Recovery.rebuilding, folder)
-	if _, named := s.Recovery.TopicID(folder); named && e.Kind == "log-created" { // not a future replica
+	if _, named := s.Recovery.TopicID(folder); named && e.Kind == "log-created" { // if only a future replica was created, this folder has no topic ID
 		delete(s.movedTo, Base(folder))
 	}
 	if e.Topic != quorum.ClusterMetadata {

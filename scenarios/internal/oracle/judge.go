@@ -15,7 +15,8 @@ import (
 	"seedlog/scenarios/internal/disklog"
 )
 
-// Files is a broker's disk as the judge reads it: the simulated one, or real directories.
+// Files gives a [Judge] read access to a broker's disk, which is either simulated or a set of real
+// directories.
 type Files interface {
 	// List returns a directory's entries sorted by name, or nil if it does not exist.
 	List(path string) []disk.Info
@@ -28,7 +29,8 @@ type Judge struct {
 	Files   Files
 	LogDirs []string
 	Rec     *client.Recorder
-	// Dead marks the logs whose only replica was destroyed by a permitted loss.
+	// Dead holds the logs whose only replica was destroyed by a fault that is allowed to lose data. The keys are
+	// log numbers (see client.Recorder.Partition).
 	Dead map[int]bool
 	// Interval is index.interval.bytes, for the topics in which it never changed.
 	Interval map[string]int64
@@ -39,7 +41,7 @@ type Judge struct {
 	// Expired, if set, decides for each producer whether it may have expired, which is more exact than
 	// ProducersExpire. It is [store.Options.Expired] with an added partition argument.
 	Expired func(partition string, lastMs, after, upTo int64) bool
-	// Deprecated: StartsKept has no effect. Every acknowledged deletion must hold.
+	// Deprecated: StartsKept has no effect. The Judge always requires that acknowledged deletions stay in force.
 	StartsKept bool
 	// If Final is set, Reader is the ID of the client that read every log at the end of the run.
 	Reader int
@@ -54,7 +56,7 @@ type Judge struct {
 
 const MetadataDir = "__cluster_metadata-0"
 
-// ForeignPrefix begins the names of files and folders that a run puts beside those of the node.
+// ForeignPrefix begins the names of the files and folders that a scenario plants among the node's own.
 const ForeignPrefix = "foreign"
 
 // Dirs lists the partition directories of every log directory, in order.
@@ -156,7 +158,7 @@ func (j *Judge) ReadCheckpoint(path string) map[string]int64 {
 // Recovered returns the expected result of recovering a partition directory.
 func (j *Judge) Recovered(path string) store.Recovered {
 	_, clean := j.Files.ReadFile(Parent(path) + "/.kafka_cleanshutdown")
-	// Derived files are not checked here, because the broker rebuilds them after a crash.
+	// Indexes and snapshots are not checked here, because the broker rebuilds them after a crash.
 	point := j.ReadCheckpoint(Parent(path) + "/recovery-point-offset-checkpoint")[Base(path)]
 	start := j.ReadCheckpoint(Parent(path) + "/log-start-offset-checkpoint")[Base(path)]
 	return j.ParseLogs(path).Recover(point, start, clean)

@@ -19,9 +19,10 @@ type leaderRecord struct {
 
 const metadataTopic = "__cluster_metadata"
 
-// checkLeaderEpochs checks I9 across a single broker's restarts: the epochs of LeaderChange records strictly
-// increase. It runs before and after each start, because a snapshot removes old records. In a cluster such a
-// record may be truncated and replaced by an older one, so checker/cluster checks I9 there.
+// checkLeaderEpochs checks that the epochs of LeaderChange records strictly increase across a single broker's
+// restarts (I9 in docs/invariants.md). It runs before and after each start, because a snapshot removes old
+// records. It does nothing in a cluster, where such a record may be truncated and replaced by an older one;
+// checker/cluster checks I9 there.
 func (g *Recovery) checkLeaderEpochs() {
 	if g.r.Monitor != nil {
 		return
@@ -42,16 +43,17 @@ func (g *Recovery) checkLeaderEpochs() {
 	}
 }
 
-// leaderChange reports whether a control batch holds a LeaderChange record. The key is a version and a type.
+// leaderChange reports whether a control batch holds a LeaderChange record. A control record's key is an int16
+// version and an int16 type, and LeaderChange is type 2.
 func leaderChange(b *logfile.Batch) bool {
 	records, err := b.Records()
 	return err == nil && len(records) > 0 && len(records[0].Key) == 4 && binary.BigEndian.Uint16(records[0].Key[2:]) == 2
 }
 
-// checkSnapshot checks I35: if the metadata log at path begins at start > 0, it must have an intact snapshot
-// that ends between start and the log end. If the log is empty, the snapshot may also end above it. That
-// happens while a snapshot replaces the log, whose segments are emptied and removed one by one. read returns
-// either a file's current or its durable content.
+// checkSnapshot checks I35 of docs/invariants.md. If the metadata log at path begins at start > 0, it must
+// have an intact snapshot that ends between start and the log end. If the log is empty, the snapshot may also
+// end above the log end. That happens while a snapshot replaces the log, whose segments are emptied and
+// removed one by one. The callback returns either the current or the durable content of a file.
 func (g *Recovery) checkSnapshot(path string, start int64, read func(name string) ([]byte, bool)) {
 	if start == 0 {
 		return

@@ -24,12 +24,12 @@ type Node struct {
 	ID       int32
 	Recovery *Recovery
 	Config   *config.Config
-	// Segments holds the parsed segment files of the disk for all checks.
+	// Segments caches the parsed segment files of the disk. All checks share it.
 	Segments *disklog.Reader
-	// forgets is how many failed syncs had dropped data when the process started.
+	// forgets is the number of failed syncs that had dropped data on this disk by the time the process started.
 	forgets int64
-	// recoveredFrom holds, for each folder, the number of failed syncs that had dropped data before the start of
-	// the last process to recover that folder's log.
+	// recoveredFrom maps a partition's folder to the number of failed syncs that no longer affect it. Those syncs
+	// dropped data before the start of the last process that recovered the folder's log.
 	recoveredFrom map[string]int
 	// born is the event number at which the process started. A request sent before that may have been answered by
 	// an earlier process.
@@ -70,7 +70,7 @@ func (r *Oracle) AddNode(m *sim.Machine) *Node {
 	s.Disk.OnForget(func() {
 		s.Recovery.witnessLogs()
 		if c := r.Monitor; c != nil {
-			c.scanNode(int(s.ID-1), s) // the data about to be dropped may be acknowledged in a response in flight
+			c.scanNode(int(s.ID-1), s) // scan the logs first, because a response in flight may acknowledge the data that is about to be dropped
 		}
 	})
 	return s
@@ -123,8 +123,8 @@ func (s *Node) Crash(power bool) {
 	s.Recovery.crashed(power, stopped)
 }
 
-// dropped reports whether a failed sync has dropped data during the current process, which then takes the
-// directory offline.
+// dropped reports whether a failed sync has dropped data since the current process started. The process takes
+// the log directory offline after such a sync.
 func (s *Node) dropped() bool { return s.Disk.Count(simdisk.SyncForgets).Fired > s.forgets }
 
 // diskFailed reports whether an error is the disk's.
@@ -149,8 +149,8 @@ func (s *Node) DiskLostData() bool {
 	return s.Disk.Count(simdisk.SyncForgets).Fired > 0 || len(s.Disk.Damages()) > 0
 }
 
-// Spoiled reports whether a failed sync dropped writes to a file or to the files of a folder, or a
-// fault changed their bytes. A partition's folder may have been renamed or moved since.
+// Spoiled reports whether a failed sync dropped writes to the file or folder at path, or a fault changed its
+// bytes. A partition's folder is recognized even if it was renamed or moved after the damage.
 func (s *Node) Spoiled(path string) bool { return s.spoiledSince(path, 0) }
 
 // spoiledSince is like Spoiled, but ignores the given number of earliest failed syncs.
@@ -162,9 +162,9 @@ func (s *Node) spoiledSince(path string, syncs int) bool {
 	return slices.ContainsFunc(s.Disk.Forgotten()[syncs:], of) || slices.ContainsFunc(s.Disk.Damages(), func(d simdisk.Damage) bool { return of(d.Path) })
 }
 
-// Intact reports whether check c can be applied to the file or folder at path, because it is not
-// [Node.Spoiled]. It ignores dropped writes to a partition's folder once a later process has recovered that
-// log. It also records in the run's statistics whether c was applied or skipped.
+// Intact reports whether the file or folder at path is free of injected damage (see [Node.Spoiled]), so that
+// check c can be applied to it. Dropped writes no longer count as damage once a later process has recovered
+// the partition's log. Intact also records in the run's statistics whether c was applied or skipped.
 func (s *Node) Intact(c checker.Check, path string) bool {
 	s.r.Count(c, 1)
 	return !(s.spoiledSince(path, min(s.recoveredFrom[path], len(s.Disk.Forgotten()))) && s.r.Excuse(c, checker.DroppedWrites))

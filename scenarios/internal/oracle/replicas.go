@@ -41,9 +41,9 @@ func (g *Monitor) checkSynced(name string, below int64) {
 	})
 }
 
-// durableBelow reports whether the replica's batch just below an offset would survive a power loss. A moving
-// replica is briefly in two directories, and either suffices. It reads the disk, because the replica may have
-// moved since the last scan.
+// durableBelow reports whether the replica's batch just below the given offset would survive a power loss. A
+// moving replica is briefly in two directories, and a durable copy in either suffices. The function reads the
+// disk, because the replica may have moved since the Monitor last scanned it.
 func durableBelow(s *Node, name string, below int64) bool {
 	there := false
 	for _, dir := range s.Recovery.LogDirs {
@@ -61,7 +61,7 @@ func durableBelow(s *Node, name string, below int64) bool {
 // folderDurableBelow is like durableBelow, for one folder.
 func folderDurableBelow(s *Node, path string, below int64) bool {
 	if below <= s.r.archives[Base(path)].End() {
-		return true // the file may be in the middle of a swap, which was checked to be durable
+		return true // compaction may be replacing this segment, and another check covers the replacement's durability
 	}
 	for _, f := range slices.Backward(disklog.SegmentFiles(s.Disk, path)) {
 		if f.Base >= below {
@@ -73,8 +73,8 @@ func folderDurableBelow(s *Node, path string, below int64) bool {
 	return true // the log starts above the offset
 }
 
-// processLog identifies one log in one boot of a node. id is the topic id, or zero in keys built from node
-// events, which lack it.
+// processLog identifies one log between a start of a node and its exit. id is the topic id. It is zero in keys
+// that are built from node events, because events carry no topic id.
 type processLog struct {
 	node  int32
 	boots int
@@ -98,7 +98,7 @@ func (g *Monitor) polled(p history.Poll) {
 		}
 		name := g.r.Rec.Name(p.Partition)
 		if p.Invoke < max(s.born, s.deletedAt[name]) {
-			return // the response may be of an earlier process or replica
+			return // the response may come from an earlier process, or from a replica that was since deleted
 		}
 		told := client.Told{Log: p.Partition, Below: p.HighWatermark, By: p.Node}
 		if c, ok := g.cuts[p.Partition]; ok && (p.Invoke < c.at || p.LeaderEpoch < c.epoch || g.stranded(name, c, told)) {
@@ -177,10 +177,13 @@ func (s *Node) ReportedHighWatermark(topic *client.Topic, highWatermark int64, a
 	}
 }
 
-// checkStray checks I32 when a broker sets a log aside as stray. That is a violation if the replica has been
-// assigned to the broker since before the broker started, however far its metadata lags (KAFKA-13127). The
-// broker may not know of a later assignment yet, because the quorum's leader learns of commits after the
-// monitor does. Setting such a log aside is safe, since nothing relies on a new replica before it has fetched.
+// checkStray checks I32 when a broker takes a log out of service as a stray. That is a violation if the
+// replica has been assigned to the broker since before the broker started, however far the broker's metadata
+// lags (KAFKA-13127).
+//
+// A later assignment is exempt. The Monitor sees commits on the disks before any node learns of them, so the
+// broker may not know of that assignment yet. Treating the log as a stray is then safe, since nothing relies
+// on a new replica before it has fetched.
 func (g *Monitor) checkStray(s *Node, e event.LogStray) {
 	g.Refresh()
 	p := g.Quorum.State.Named(e.Log)

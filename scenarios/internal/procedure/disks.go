@@ -38,8 +38,8 @@ func (o *Operator) format(s *harness.Server, empty func()) {
 	}
 }
 
-// hasForeignFiles reports whether a folder has files that a fault has placed there as another program's. Those
-// must not be deleted.
+// hasForeignFiles reports whether a folder has files that the scenario planted to imitate another program.
+// Such files must not be deleted.
 func hasForeignFiles(s *harness.Server, folder string) (found bool) {
 	s.Disk.Walk(func(path string, _ int64) {
 		found = found || strings.HasPrefix(path, folder+"/") && strings.Contains(path, oracle.ForeignPrefix)
@@ -124,7 +124,7 @@ func mayMove(r *harness.Run, s *harness.Server, folder string) bool {
 	}
 	start := s.Recovery.ReadCheckpoint(oracle.Parent(folder) + "/log-start-offset-checkpoint")[name]
 	if start > 0 && r.IsTiered(oracle.TopicOfFolder(folder)) {
-		return false // a tiered log may start below its first segment
+		return false // a tiered log may start below its first segment, and only the old directory's checkpoint says where
 	}
 	return len(log.Segments) > 0 && start <= log.Segments[0].Base &&
 		!s.DiskLostData() && !s.Disk.HadFlaws(folder) && !hasForeignFiles(s, folder) && !s.SpaceLimited && !s.Recovery.Rebuilding(folder)

@@ -17,8 +17,8 @@ import (
 
 // controllerState is what the checks of the controller's responses remember.
 type controllerState struct {
-	// attempts holds the trace event at which each request with a request number was first sent. The controller
-	// answers a retry with its response to that first attempt.
+	// attempts holds the trace event at which a broker first sent each numbered request (see control.Attempt). The
+	// controller answers a retry with its cached response, so a retry is checked as of the first sending.
 	attempts map[attempt]uint64
 	// clean holds the broker epochs that a clean-shutdown marker has named.
 	clean map[int64]bool
@@ -64,9 +64,9 @@ func (m *message) requireState(check checker.Check, subject any, shows func(*led
 	m.require(check, checker.MetadataMatchesLog, subject, err)
 }
 
-// deposed reports whether a deposed controller could have given the response. For that, shows(v) must be true
-// for the last metadata version v of an earlier quorum epoch, whose leader was still in that epoch when the
-// request was sent.
+// deposed reports whether the response could have come from a controller that did not yet know that it had
+// been replaced. For that, shows(v) must be true for the last metadata version v of an earlier quorum epoch.
+// The leader of that epoch must also still have been in it when the request was sent.
 func (m *message) deposed(shows func(*ledger.Version) bool) bool {
 	all := m.l.Metadata.Versions
 	for i := len(all) - 2; i > 0; i-- {

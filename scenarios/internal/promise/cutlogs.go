@@ -9,7 +9,8 @@ import (
 	"seedlog/scenarios/internal/ledger"
 )
 
-// cut records that a new leader of a coordinator's log started below the highest offset written so far.
+// cut records that a new leader of a coordinator's partition began with a log that ended below the highest
+// offset written so far. The records above the leader's log end are lost.
 type cut struct {
 	offset int64
 	// written are the batches that had been written when the leader started.
@@ -28,7 +29,8 @@ func (w *watcher) watchCuts() {
 	})
 }
 
-// unlessCut returns err, or nil if wasCut holds for id, which is a group or transactional id.
+// unlessCut returns err, unless id has lost its records in the way that wasCut describes. It then counts a
+// tolerated violation and returns nil. id is a group ID or a transactional ID.
 func (w *watcher) unlessCut(check checker.Check, log *ledger.Log, id string, err error) error {
 	if err != nil && w.wasCut(log, id) && w.r.Verdict.Excuse(check, checker.CutCompactedLog) {
 		return nil
@@ -37,8 +39,8 @@ func (w *watcher) unlessCut(check checker.Check, log *ledger.Log, id string, err
 }
 
 // wasCut reports whether a group or transactional id has lost both its old and its new records: compaction
-// removed the old ones, and a later leader lacked the committed ones that replaced them. Its coordinator may
-// then load neither.
+// removed the old ones, and a later leader lacked the committed ones that replaced them. The coordinator then
+// cannot be expected to load either the old or the new state.
 func (w *watcher) wasCut(log *ledger.Log, id string) bool {
 	removed := func(b *ledger.Batch) bool {
 		for offset := b.Base; offset <= b.Last; offset++ {

@@ -92,7 +92,8 @@ func (w *watcher) judge(check checker.Check, invariant string, s *harness.Server
 	}
 }
 
-// committed is Batch.Committed, except that replicas need not copy records that are deleted already.
+// committed returns an error unless b is committed (see ledger.Batch.Committed). A batch below the log start
+// always passes, because replicas need not copy records that are already deleted.
 func (w *watcher) committed(check checker.Check, b *ledger.Batch) error {
 	err := b.Committed()
 	if err != nil && b.Last < b.Log.Start && w.r.Verdict.Excuse(check, checker.DeletedBeforeCopied) {

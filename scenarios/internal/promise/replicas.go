@@ -16,12 +16,13 @@ import (
 // replicaState is what the checks of replicas remember.
 type replicaState struct {
 	roles map[replicaKey]role
-	// required holds, for each leader epoch, the last batch that a follower needs in order to join the ISR. That
-	// is the leader's last batch from before the epoch, or a later one that was acknowledged.
+	// required holds, for each leader epoch, the newest batch that a follower must have in order to join the ISR.
+	// At first that is the leader's last batch from before the epoch. Later it is the newest batch acknowledged in
+	// the epoch.
 	required map[termKey]*ledger.Batch
 	// deleted holds the highest low watermark that a DeleteRecords response had in a leader epoch.
 	deleted map[termKey]int64
-	// starts holds the highest log start offset that has been durable.
+	// starts holds each replica's highest log start offset that has been durable.
 	starts map[replicaKey]int64
 }
 
@@ -76,7 +77,7 @@ func continues(b, after *ledger.Batch) error {
 		return nil
 	}
 	before := b.Prev
-	for before != nil && before.Last > after.Last { // compaction may have removed some
+	for before != nil && before.Last > after.Last { // skip the predecessors that compaction may have removed from the node's file
 		before = before.Prev
 	}
 	if before != after || b.Epoch < after.Epoch {
@@ -118,7 +119,8 @@ func (w *watcher) began(s *harness.Server, topic string, index int32, now role, 
 	}
 }
 
-// acknowledged is like committed, and also records that followers need the batch to join the ISR.
+// acknowledged checks that the acknowledged batch b is committed (see watcher.committed). It also records that
+// a follower needs b in order to join the ISR.
 func (w *watcher) acknowledged(check checker.Check, b *ledger.Batch) error {
 	key := termKey{b.Log, b.Epoch}
 	if old := w.replicas.required[key]; old == nil || old.Last < b.Last {
@@ -150,7 +152,8 @@ func (w *watcher) checkJoins(v *ledger.Version) {
 	})
 }
 
-// eachChange calls fn for the partitions that a version has changed, except new ones.
+// eachChange calls fn for each existing partition that v, a version of the metadata, has changed. New
+// partitions are skipped.
 func eachChange(v *ledger.Version, fn func(id meta.UUID, index int32, was, now *meta.Partition)) {
 	for i := range v.Delta.Topics {
 		if d := &v.Delta.Topics[i]; d.Old != nil && d.New != nil {
@@ -166,7 +169,8 @@ func eachChange(v *ledger.Version, fn func(id meta.UUID, index int32, was, now *
 // dropped reports whether compaction or a repair was seen to remove a whole batch.
 func (w *watcher) dropped(b *ledger.Batch) bool { return w.r.Archive(b.Log.String()).Dropped(&b.Batch) }
 
-// truncated checks R5: a follower removes only batches that its leader does not have.
+// truncated checks that a follower removes only batches that its leader does not have (R5 in
+// docs/invariants.md).
 func (w *watcher) truncated(s *harness.Server, e replica.LogDiverged) {
 	log, _ := w.l.On(s, e.Topic, e.Partition)
 	if log == nil || e.To >= e.From || e.To <= log.Start {

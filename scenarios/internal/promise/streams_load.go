@@ -21,9 +21,9 @@ const (
 	streamsLoadRecords = 400
 )
 
-// overtakenLoads is a check that replays the records of the run's streams groups as if compaction kept running
-// ahead of a loading coordinator. It splits the log into stretches, and loads only each key's last record in
-// each stretch (KAFKA-19862). Random runs rarely produce that timing by themselves.
+// overtakenLoads checks that streams groups load correctly if compaction removes records just ahead of the
+// loading coordinator (KAFKA-19862). Random runs rarely produce that timing, so the check imitates it: it
+// splits the run's log into stretches, and loads only each key's last record in each stretch.
 type overtakenLoads struct{ l *ledger.Ledger }
 
 // Start implements harness.Check.
@@ -71,8 +71,8 @@ func streamsRecords(log *ledger.Log) (records []logfile.Record) {
 	return records
 }
 
-// loadOvertaken splits records into runs of length stretch, and loads each key's last record in each run into
-// a new shard. It returns the resulting state, or the error, as text.
+// loadOvertaken splits records into stretches of the given length, and loads each key's last record in each
+// stretch into a new group coordinator. It returns the resulting state, or the error, as text.
 func loadOvertaken(records []logfile.Record, stretch int) string {
 	shard := group.NewShard(group.DefaultConfig(), nil)
 	for i, r := range records {

@@ -56,8 +56,8 @@ func scheduleAudits(r *harness.Run) {
 	var audit func()
 	audit = func() {
 		for _, s := range r.Servers {
-			// Delay the audit after the node has run out of file descriptors. A task that sleeps until it gets one is
-			// still in the middle of a disk call.
+			// Delay the audit after the node has run out of file descriptors. An audit needs an idle node, and a task that
+			// sleeps until it gets a descriptor looks idle but is in the middle of a disk call.
 			if n := s.Disk.Count(simdisk.TooManyFiles); n != refused[s] {
 				refused[s], busyUntil[s] = n, r.World.Now().Add(time.Second)
 			}

@@ -39,8 +39,8 @@ type adminGroup struct {
 	epochs      [3]int32
 	// starts has the last confirmed start offset of each partition, or noState.
 	starts []int64
-	// setAt has the event at which each partition's last confirmed alteration began. Initially it is the group's
-	// first use.
+	// setAt holds, for each partition, the trace event number at which its last confirmed alteration began. Until
+	// there is one, it holds the number at which the group was first used.
 	setAt []int64
 	// doubtful holds, for each partition, the start offsets of requests with an unknown outcome, which may still
 	// take effect at any time.
@@ -233,7 +233,8 @@ func (a *Admin) describe(t *task.T, g *adminGroup) (starts []int64) {
 }
 
 // allows reports whether start is a possible start offset of the partition. When a member joins, a partition
-// without state is initialized at -1, or at 0 if the group already knows its topic.
+// without state is initialized at -1, or at 0 if the group already knows the partition's topic. So 0 is
+// allowed whenever the partition may have had no state.
 func (g *adminGroup) allows(partition int, start int64) bool {
 	possible := append([]int64{g.starts[partition]}, g.doubtful[partition]...)
 	return slices.Contains(possible, start) || start == 0 && slices.Contains(possible, noState)
@@ -244,12 +245,14 @@ type Result struct {
 	Group string
 	// Failure is empty if the group passed.
 	Failure string
-	// Wrong lists the partitions with a wrong start offset, which a permitted loss may explain.
+	// Wrong lists the partitions with a wrong start offset. The caller decides whether a fault that was allowed to
+	// lose data explains them.
 	Wrong []Wrong
 }
 
-// Wrong is a partition with a wrong start offset. Only a loss of state stored at or after the event number
-// Wrong.Since can explain that.
+// Wrong is a partition with a wrong start offset. Since is the trace event number at which the request that
+// set the expected offset began. A data loss explains the wrong offset only if it destroyed state that was
+// stored at or after that event.
 type Wrong struct {
 	Partition int32
 	Since     int64

@@ -23,7 +23,7 @@ const Keys = 6
 // any of its requests may still be in flight.
 type Producer struct {
 	*Client
-	TxnID   string // also the consumer group
+	TxnID   string // the transactional ID, which is also used as the consumer group ID
 	V2      bool
 	Timeout time.Duration
 	Txns    int // the number of transactions left to attempt

@@ -22,10 +22,10 @@ func All() []Workload {
 	tiered := &tiers{cleanup: cleanups}
 	moved := new(moves)
 	return []Workload{
-		checkOnly(moved.settle), // first: the other checks need all reassignments to have ended
-		damages,                 // early: the checks of the others need repaired logs
-		cleanups,                // before the others, so that they use its topic
-		tiered,                  // also before the others, so that they use its topic
+		checkOnly(moved.settle), // first, because the other checks need all reassignments to have ended
+		damages,                 // early, because its Check waits for repairs, and the other checks need repaired logs
+		cleanups,                // early, so that the later workloads also use the topic that it creates
+		tiered,                  // early for the same reason
 		new(credentials),
 		setupOnly(drawStandard),
 		setupOnly(drawOperators),
@@ -44,8 +44,8 @@ func All() []Workload {
 		setupOnly(drawExtremes),
 		&procedures{damage: damages, transactions: txns, groups: groups},
 		new(autoJoin),
-		new(longIdle),          // late: it expires data that the other checks need
-		setupOnly(moved.setup), // last: no replica moves while the others prepare their topics
+		new(longIdle),          // late, because it expires data that the other checks need
+		setupOnly(moved.setup), // last, so that no replica moves while the other workloads prepare their topics
 		checkOnly(tiered.settle),
 		checkOnly(removeSetAside),
 		checkOnly(requireNothingStuck),

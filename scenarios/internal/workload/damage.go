@@ -135,7 +135,7 @@ func (d *damage) inflict(s *harness.Server, path string) {
 	}
 	site := &damageSite{kind: "bit-rot", server: s, boots: s.Boots, partition: oracle.Base(oracle.Parent(path))}
 	at := d.rng.Int64N(end)
-	if d.rng.IntN(2) == 0 { // the fields that the CRC does not cover
+	if d.rng.IntN(2) == 0 { // aim at the first 17 bytes of a batch, which the CRC does not cover
 		at = batches[d.rng.IntN(len(batches))].Pos + d.rng.Int64N(17)
 	}
 	content := []byte{data[at] ^ 1<<d.rng.IntN(8)}
@@ -158,7 +158,7 @@ func (d *damage) inflict(s *harness.Server, path string) {
 		return o.server == s && o.epoch == site.epoch && o.Path() == path && (o.index == site.index-1 || o.index == site.index+1)
 	}
 	if site.epoch != 0 && slices.ContainsFunc(d.sites, agrees) {
-		return // recovery trusts consecutive batches with the same epoch over the epoch cache
+		return // two consecutive batches would get the same wrong epoch, which recovery would trust over the epoch cache
 	}
 	site.Flaw = s.Disk.AddFlaw(path, at, content)
 	d.sites = append(d.sites, site)
@@ -203,8 +203,9 @@ func ascendingBatches(data []byte) ([]logfile.Batch, int64) {
 }
 
 // locate sets site.from and site.to to the range of offsets that would be damaged by copying content over
-// data[at:]. It returns false if no batch changes, or if no node could detect the damage: a batch is replaced
-// by another valid one, or its base offset changes where the log may have an offset gap.
+// data[at:]. It returns false if no batch changes. It also returns false for two kinds of damage that no node
+// could detect: a batch is replaced by another valid one, or a base offset changes where the log may have an
+// offset gap.
 func (site *damageSite) locate(batches []logfile.Batch, data []byte, at int64, content []byte) bool {
 	changed := slices.Concat(data[:at], content, data[at+int64(len(content)):])
 	for i, b := range batches {
@@ -213,7 +214,7 @@ func (site *damageSite) locate(batches []logfile.Batch, data []byte, at int64, c
 		}
 		if valid, _, _ := logfile.Scan(changed[b.Pos:]); len(valid) > 0 {
 			dense := i > 0 && batches[i-1].Last+1 == b.Base && (i+1 == len(batches) || batches[i+1].Base == b.Last+1)
-			dense = dense && (i+1 < len(batches) || valid[0].Base != b.Base+1) // a recovery point may be one below the end
+			dense = dense && (i+1 < len(batches) || valid[0].Base != b.Base+1) // raising the last batch's offset by 1 can go unnoticed, because a valid recovery point may be 1 below the log end
 			if len(content) > 1 || valid[0].Base != b.Base && !dense {
 				return false
 			}
@@ -257,7 +258,7 @@ func (d *damage) observe(s *harness.Server, e event.Event) {
 		d.unloaded[s.Where(fmt.Sprintf("%s/%s-%d", stored.Dir, stored.Topic, stored.Partition))] = stored.Kind == "log-corrupt"
 	}
 	for _, site := range d.sites {
-		if site.server == s && site.boots != s.Boots { // the first event of a start, before any recovery
+		if site.server == s && site.boots != s.Boots { // this is the node's first event since it restarted, so log recovery has not begun
 			site.boots = s.Boots
 			if dir := site.folder(); dir != "" {
 				point := s.Recovery.ReadCheckpoint(oracle.Parent(dir) + "/recovery-point-offset-checkpoint")[site.partition]

@@ -24,7 +24,8 @@ const (
 	shareStateTopic   = meta.ShareStateTopic
 	deadLetterTopic   = "dlq.queue"
 	deadLetterSetting = "errors.deadletterqueue.group.enable"
-	// drainWithin is how long one member has to finish all records after the faults.
+	// drainWithin is how long a single member may take to consume all remaining records after the faults have
+	// ended.
 	drainWithin = 2 * time.Minute
 )
 
@@ -37,7 +38,7 @@ type shares struct {
 	losses       shareLosses
 	// lateLetters is set if the dead-letter topic is not enabled until a broker has failed to write to it.
 	lateLetters bool
-	drainedFrom int64 // the event at which the final drain began
+	drainedFrom int64 // the trace event number at which a last member began to consume the remaining records
 }
 
 func (w *shares) Configure(r *harness.Run) {

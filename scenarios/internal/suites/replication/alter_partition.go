@@ -15,7 +15,7 @@ import (
 )
 
 // fencedReplica checks that a fenced or stopping broker does not join the ISR, even if caught up (KIP-841).
-// The leader must not propose it, and the controller must not accept it.
+// The leader must not propose such an ISR, and the controller must not accept one.
 func fencedReplica(r *harness.Run) {
 	r.Set("replica.lag.time.max.ms", "3000")
 	script.Cluster(r, script.SixNodes(1), func(s *script.Script) {
@@ -67,7 +67,7 @@ func staleReplica(r *harness.Run) {
 		s.Must(now[2] > old[2] && now[0] == old[0], checker.EpochsMonotonic, "the broker epochs went from %v to %v, want a higher epoch only for the restarted broker", old, now)
 		s.ExpectCode(s.ProposeISR(topic, ids, old), kerr.IneligibleReplica, "an ISR with the epoch of an earlier incarnation")
 		s.Must(len(s.Partition(topic).ISR) == 2, checker.ValidISR, "the ISR is %v, want 2 members", s.Partition(topic).ISR)
-		// The leader refuses a late fetch from the earlier incarnation.
+		// The leader must refuse a delayed fetch that carries node 6's broker epoch from before the restart.
 		s.ClientAt(4, "fetch", func(t *task.T, p *client.Plain) {
 			got, err := p.FetchAs(t, topic, 0, 10, s.Partition(topic).LeaderEpoch, 6, old[2])
 			if s.NoError(err, "fetch") {

@@ -110,9 +110,9 @@ func shutdownOfTwoControllers(r *harness.Run) {
 	})
 }
 
-// registrations checks the rules of KIP-631. A live broker's id cannot be taken over, and requests from an
-// earlier incarnation are rejected. A silent broker is fenced when its session expires, and an unregistered
-// one is in no ISR.
+// registrations checks the rules of KIP-631. A live broker's id cannot be taken over, and requests from the
+// broker's previous process are rejected. A silent broker is fenced when its session expires, and an
+// unregistered broker is in no ISR.
 func registrations(r *harness.Run) {
 	script.Cluster(r, script.SixNodes(1), func(s *script.Script) {
 		topic := s.ReplicatedTopic("registered", []int32{4, 5, 6}, [2]string{"min.insync.replicas", "2"})
@@ -161,8 +161,9 @@ func registrations(r *harness.Run) {
 }
 
 // lateRegistration delays the registration request of a broker process that is then killed. The request
-// arrives after the broker's next process has stopped cleanly. The broker has lost no records and must stay an
-// eligible leader, because the other two replicas then lose power.
+// arrives after the broker's next process has stopped cleanly. The controller must not take it as a sign of an
+// unclean shutdown, and must keep the broker in the ELR. The other two replicas then lose power, so that only
+// this broker has all records.
 func lateRegistration(r *harness.Run) {
 	script.Cluster(r, script.SixNodes(1), func(s *script.Script) {
 		topic := s.ReplicatedTopic("late", []int32{5, 6, 4}, [2]string{"min.insync.replicas", "3"})

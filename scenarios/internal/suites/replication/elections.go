@@ -28,7 +28,7 @@ func unclean(r *harness.Run, allowed string) {
 		topic := s.ReplicatedTopic("unclean", []int32{4, 5, 6}, [2]string{"unclean.leader.election.enable", allowed})
 		s.Produce(4, topic, -1, 10, nil)
 		s.Disconnect(4, 5, 6)
-		s.Produce(4, topic, 1, 1, nil) // a caught-up follower would stay in the ISR without fetching
+		s.Produce(4, topic, 1, 1, nil) // makes the followers lag; caught-up followers would stay in the ISR even without fetching
 		s.AwaitISR(topic, 1)
 		s.Produce(4, topic, -1, 9, nil)
 		s.Kill(4)
@@ -73,7 +73,7 @@ func preferredLeader(r *harness.Run) {
 // controlledShutdown checks that leadership moves before the node stops, and the partition is
 // unavailable for a second at most.
 func controlledShutdown(r *harness.Run) {
-	r.Set("controller.quorum.fetch.timeout.ms", "10000") // delays failover only if the quorum leader falls silent; one that shuts down resigns
+	r.Set("controller.quorum.fetch.timeout.ms", "10000") // This long timeout must not slow the failover, because a quorum leader resigns when it shuts down.
 	script.Cluster(r, script.SixNodes(1), func(s *script.Script) {
 		topic := s.ReplicatedTopic("shutdown", []int32{4, 5, 6})
 		s.Produce(4, topic, -1, 10, nil)

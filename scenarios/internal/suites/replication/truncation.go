@@ -70,8 +70,9 @@ func electPreferred(s *script.Script) {
 	})
 }
 
-// twoFailovers checks KIP-279 (KAFKA-6361). One leader writes at offsets where its successor has a longer run
-// of records from the previous epoch. Only the epochs show where the logs diverge.
+// twoFailovers checks KIP-279 (KAFKA-6361). Replica A has more records of the first epoch than replica B. B is
+// elected and writes its own records at those offsets, and then A is elected. Only the leader epochs show
+// where the two logs diverge.
 func twoFailovers(r *harness.Run) {
 	r.Set("replica.lag.time.max.ms", "60000")
 	script.Cluster(r, script.SixNodes(1), func(s *script.Script) {
@@ -144,13 +145,13 @@ func readAfterACut(r *harness.Run) {
 	})
 }
 
-// unknownEpoch checks KIP-279 for a follower that lacks the epoch which the leader returns. It must truncate
-// all its later epochs, although the returned end offset is beyond its own log end. Three leaders each append
-// different records to the same first ten.
+// unknownEpoch checks KIP-279 for a follower that has no records of the diverging epoch that the leader
+// returns. The follower must truncate all its later epochs, although the returned end offset is beyond its own
+// log end. To set this up, three successive leaders each append different records after the same first ten.
 func unknownEpoch(r *harness.Run) {
 	r.Set("replica.lag.time.max.ms", "60000")
 	script.Cluster(r, script.SixNodes(1), func(s *script.Script) {
-		topic := s.ReplicatedTopic("unknown", []int32{4, 5, 6}, [2]string{"min.insync.replicas", "3"}) // replicas that leave the ISR stay eligible
+		topic := s.ReplicatedTopic("unknown", []int32{4, 5, 6}, [2]string{"min.insync.replicas", "3"}) // with this setting, replicas that leave the ISR enter the ELR and can still be elected
 		s.Produce(4, topic, -1, 10, nil)
 		s.Stop(4)
 		s.AwaitLeader(topic, 5)
@@ -285,7 +286,7 @@ func fencedReaders(r *harness.Run) {
 		ask(leader, 10, before, before, kerr.FencedLeaderEpoch)
 		ask(leader, 10, now+1, before, kerr.UnknownLeaderEpoch)
 		ask(4, 10, now, before, kerr.UnknownLeaderEpoch)
-		ask(11-leader, 10, before, before, kerr.FencedLeaderEpoch) // followers also fence old epochs (KIP-392)
+		ask(11-leader, 10, before, before, kerr.FencedLeaderEpoch) // 11-leader is the follower, node 5 or 6; followers also fence old epochs (KIP-392)
 		got := ask(leader, 10, now, before, nil)
 		s.Must(got.DivergingEpoch < 0 && len(got.Batches) == 3, checker.ReadRecordsStay, "a fetch at the divergence point gets %d batches and the diverging epoch %d, want 3 batches and no divergence", len(got.Batches), got.DivergingEpoch)
 		got = ask(leader, 12, now, before, nil)

@@ -41,8 +41,8 @@ func selfRepair(r *harness.Run) {
 }
 
 // divergedDamage damages a range of a leader's log that covers both committed and unreplicated records. When
-// the node becomes a follower, it must repair the committed records, not truncate them. In half of the runs it
-// restarts first, so that its log is offline.
+// the node becomes a follower, it must repair the committed records, not truncate them. In half of the runs
+// the node restarts first, so that recovery finds the damage and leaves the log offline.
 func divergedDamage(r *harness.Run) {
 	restart := r.Rand("restart").IntN(2) == 0
 	script.Cluster(r, script.SixNodes(1), func(s *script.Script) {

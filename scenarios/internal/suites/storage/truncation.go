@@ -56,8 +56,8 @@ func cutMark(r *harness.Run) {
 }
 
 // markedLog calls the function lose, which must make a replica lose records, so that its checkpointed high
-// watermark is above its log end. That replica then leads and appends unreplicated records. After a restart it
-// must not serve them.
+// watermark is above its log end. That replica then leads and appends unreplicated records. After a restart,
+// the replica must not serve those records to consumers, although they are below the old high watermark.
 func markedLog(r *harness.Run, lose func(s *script.Script, topic *client.Topic) (leader, follower int32)) {
 	r.Set("replica.lag.time.max.ms", "60000")
 	r.Set("replica.high.watermark.checkpoint.interval.ms", "20000")
@@ -83,7 +83,7 @@ func markedLog(r *harness.Run, lose func(s *script.Script, topic *client.Topic) 
 // arrive more than once.
 func followerLog(r *harness.Run) {
 	rng := r.Rand("follower")
-	r.AddBroker(simdisk.Config{}, sched.ClockParams{}) // only its disk is used
+	r.AddBroker(simdisk.Config{}, sched.ClockParams{}) // the scenario uses only the broker's disk
 	disk := r.Broker.Disk
 	rt := r.World.Sched.NewRuntime("follower", sched.ClockParams{})
 	group := task.NewGroup(rt, "follower")
@@ -134,7 +134,7 @@ func followerLog(r *harness.Run) {
 // cutAtThePoint truncates a log at its recovery point, rolls a segment there and cuts the power. Everything
 // below the recovery point must survive.
 func cutAtThePoint(r *harness.Run) {
-	r.AddBroker(simdisk.Config{}, sched.ClockParams{}) // only its disk is used
+	r.AddBroker(simdisk.Config{}, sched.ClockParams{}) // the scenario uses only the broker's disk
 	disk := r.Broker.Disk
 	disk.SetPower(simdisk.Power{All: 1, None: 1})
 	for round := range 40 {
@@ -198,7 +198,7 @@ func feed(log *storage.Log, t *task.T, n int) (err error) {
 // as damaged.
 func unfinishedTruncation(r *harness.Run) {
 	rng := r.Rand("unfinished")
-	r.AddBroker(simdisk.Config{}, sched.ClockParams{}) // only its disk is used
+	r.AddBroker(simdisk.Config{}, sched.ClockParams{}) // the scenario uses only the broker's disk
 	for round := 0; round < 60 && !r.Aborted(); round++ {
 		x := &processes{Run: r, rng: rng, root: fmt.Sprint("/gone", round)}
 		x.run(harness.ReadyWithin, x.fill)
