@@ -206,7 +206,7 @@ func (e Exemption) Extent() Extent { return exemptions[e].extent }
 // Reason describes why the excused behavior is correct.
 func (e Exemption) Reason() string { return exemptions[e].reason }
 
-// Mutant names a patch in testdata/mutants that shows that e is not too broad: the bug that it injects must be
-// caught despite e. The bug violates an invariant of check c, but another check of the same invariant may
-// report it first.
+// Mutant names a patch in testdata/mutants that injects a bug. The bug must be caught despite e, which shows
+// that e is not too broad. The bug violates an invariant of check c, but another check of the same invariant
+// may report it first.
 func (e Exemption) Mutant() (name string, c Check) { return exemptions[e].mutant, exemptions[e].check }

@@ -34,8 +34,9 @@ func (ls Losses) Between(from, to int64) bool {
 	return slices.ContainsFunc(ls, func(l Loss) bool { return from <= l.Last && to >= l.At })
 }
 
-// Ledger derives which committed records each permitted loss removed, from the high watermarks that the
-// replicas set. A loss of only uncommitted records excuses no violation. The zero value is empty.
+// Ledger derives which committed records each permitted [Loss] removed, from the high watermarks that the
+// replicas set. It does not report a loss of only uncommitted records, so the checks make no allowance for
+// one. The zero value is empty.
 type Ledger struct{ logs map[string]*logLedger }
 
 type logLedger struct {

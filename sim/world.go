@@ -13,7 +13,7 @@ import (
 	"seedlog/sim/trace"
 )
 
-// World is the environment of one simulated run.
+// World is the environment of one simulated run: its scheduler, network, object store and machines.
 type World struct {
 	Seed  uint64
 	Sched *sched.Scheduler

@@ -12,9 +12,11 @@ func (s *State) Unclean(topic string) bool {
 	return v == "true" || !ok && s.DefaultUnclean || slices.Contains(s.AskedUnclean, topic)
 }
 
-// checkElection checks I3: a new leader comes from the ISR or the ELR. There are two exceptions: all ISR and
-// ELR members have just returned from a crash or lost their directory, or the topic allows unclean elections
-// and no member can lead. A leader elected under an exception must be marked as recovering (KIP-704).
+// checkElection checks I3: a new leader comes from the ISR or the ELR. There are two exceptions:
+//   - All ISR and ELR members have just returned from a crash or lost their directory.
+//   - The topic allows unclean elections, and no ISR or ELR member can lead.
+//
+// A leader elected under an exception must be marked as recovering (KIP-704).
 func (s *State) checkElection(was, p *Partition, at int64) {
 	if reassignmentEnded(was, p) && sameSet(p.Replicas, target(was)) {
 		return // completing a reassignment adds to the ISR and elects in one record
@@ -51,8 +53,9 @@ type uncleanElection struct {
 	at            int64
 }
 
-// mayLead returns the brokers that can lead p: they are unfenced, are not shutting down, and have the
-// replica's directory. They must also still be replicas, since cancelling a reassignment drops those it added.
+// mayLead returns those of the given brokers that can lead p: they are unfenced, are not shutting down, and
+// have the replica's directory. They must also still be replicas of p, since cancelling a reassignment removes
+// the replicas that the reassignment added.
 func (s *State) mayLead(p *Partition, brokers []int32) []int32 {
 	return slices.DeleteFunc(slices.Clone(brokers), func(id int32) bool {
 		b := s.Broker(id)

@@ -112,7 +112,7 @@ type State struct {
 	touched     []*Partition
 	fenced      bool           // a broker was fenced or unregistered in the present batch
 	registered  []int32        // brokers that registered in the present batch
-	restarted   []int32        // the registered brokers that have a new incarnation
+	restarted   []int32        // the brokers in `registered` whose incarnation ID has changed
 	finalized   []featureLevel // levels that changed in the present batch
 	elrEnds     bool           // the present batch disables ELR
 	loading     bool           // a snapshot is loading, and counts as one batch
@@ -137,8 +137,8 @@ func (s *State) load() {
 	*s = *fresh
 }
 
-// loaded checks the state after a snapshot. A snapshot shows no transitions, so ISR members count as having
-// joined earlier.
+// loaded checks the state after a snapshot. A snapshot does not show when replicas joined the ISR, so they
+// count as having joined before it.
 func (s *State) loaded(end int64) {
 	s.judge(end)
 	s.loading, s.beforeSnapshot = false, nil
@@ -146,7 +146,8 @@ func (s *State) loaded(end int64) {
 
 // skipEpochs handles the leader epochs of p that the checker skipped by loading a snapshot. The parameter
 // "now" is p's leader epoch in the snapshot. The skipped elections are unknown, so they are marked as possibly
-// unclean. Any lost records are found when [Replicas.Losses] checks the last of those leaders.
+// unclean. [Replicas.Losses] later finds any lost records by examining the log of the last leader elected in
+// those epochs.
 func (s *State) skipEpochs(p *Partition, now int32, leads bool) {
 	above := int32(-1)
 	if was := s.beforeSnapshot[partKey{p.ID, p.Index}]; was != nil {
@@ -218,7 +219,8 @@ func (s *State) TopicMinISR(topic string) int {
 }
 
 // crashesForLoss returns how many crashes it takes to lose committed records, which is the number of replicas
-// that are sure to have them. One suffices if ELR is off, or was off when the other replicas left the ISR.
+// that are sure to have them. A single crash suffices if ELR is off, or was still off when the ISR shrank to
+// one replica.
 func (s *State) crashesForLoss(p *Partition) int {
 	if !s.ELR() {
 		return 1
@@ -348,8 +350,8 @@ func (s *State) record(rec any, at int64) {
 	}
 }
 
-// enableELR resets maxElectable. Replicas that left an ISR before ELR was enabled are not eligible, even if
-// that ISR is too small.
+// enableELR resets maxElectable when ELR is enabled. Replicas that left an ISR before then are not added to
+// the ELR, even if the ISR is below min.insync.replicas.
 func (s *State) enableELR() {
 	for _, p := range s.Partitions {
 		p.maxElectable = 0

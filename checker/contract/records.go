@@ -143,7 +143,7 @@ func (l *log) checkRead(read *Op) {
 		if to < next {
 			l.fail(checker.ReadOnceInOrder, "%s went back from offset %d to %d at %v", read.Client, next, to, read.Return)
 		}
-		// A consumer whose position was deleted follows auto.offset.reset.
+		// Skip the check if the consumer's position may have been deleted: auto.offset.reset may then jump ahead.
 		if next >= start || read.Kind == FinalRead {
 			l.checkGap(read, max(next, start), to)
 		}

@@ -56,7 +56,7 @@ func (h *Offsets) Check() (v checker.Verdict) {
 
 func (m *offsetModel) apply(op Op) (problem string) {
 	switch op.Kind {
-	case Commit, CommitExpiring: // the later record wins over a pending one
+	case Commit, CommitExpiring: // a plain commit overrides an earlier offset whose transaction is still open
 		m.value, m.expiring, m.mayBeGone, m.staged = op.Offset, op.Kind == CommitExpiring, false, -1
 	case Delete:
 		m.value, m.staged = -1, -1
@@ -69,7 +69,7 @@ func (m *offsetModel) apply(op Op) (problem string) {
 		if m.staged >= 0 {
 			m.value, m.expiring, m.staged = m.staged, false, -1
 		}
-	case AbortTxn: // a timeout may have aborted the transaction before any read
+	case AbortTxn: // a stable read was legitimate after all, since a timeout may have aborted the transaction earlier
 		m.staged, m.readEarly = -1, false
 	case Subscribe, Unsubscribe:
 		m.subscribed = op.Kind == Subscribe

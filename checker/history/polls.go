@@ -142,8 +142,8 @@ func (j *judge) checkWatermarks() {
 }
 
 // mayRegress reports whether a poll is allowed to show a lower high watermark or log start offset than an
-// earlier poll, and records the exemption used. One of the two flags must be set: "lost" means that records
-// were lost between the polls, and "lags" that a leader change explains the lower value.
+// earlier poll, and records the exemption used. It returns true if either flag is set: `lost` means that
+// records were lost between the polls, and `lags` that a leader change explains the lower value.
 func (j *judge) mayRegress(lost, lags bool) bool {
 	return lost && j.v.Excuse(checker.Watermarks, checker.LostRecords) || lags && j.v.Excuse(checker.Watermarks, checker.NewLeaderLag)
 }

@@ -13,8 +13,8 @@ import (
 // Root is the prefix of all partitions' keys.
 const Root = "topics/"
 
-// Location identifies the remote log of a partition. Its generation counts how often tiering was disabled for
-// the topic, so enabling it again starts a new remote log.
+// Location identifies the remote log of a partition. Generation counts how often tiering was disabled for the
+// topic, so enabling tiering again starts a new remote log.
 type Location struct {
 	Topic      [16]byte
 	Generation int64

@@ -19,7 +19,7 @@ type Recorder struct {
 	topics      []linear.TopicOp
 	offsets     []linear.OffsetOp
 	verdict     checker.Verdict
-	tally       checker.Tally // not part of the verdict field, which Take may return several times
+	tally       checker.Tally // kept outside `verdict`, which Take may return several times, so that nothing is counted twice
 	ops         int
 	owners      map[string]string // the owner of each partition in each generation
 	assignments map[string][]byte // the assignments that group leaders sent, by generation and member
@@ -155,8 +155,8 @@ func (r *Recorder) settle(i int, o history.Outcome, offset int64, synced bool, b
 }
 
 // ledIn returns the newest epoch in which a broker had been leader when send i was invoked, or -1 if unknown.
-// The argument "by" is that broker's address. reelected reports whether it may have appended at offset in a
-// later epoch.
+// The argument "by" is that broker's address. reelected reports whether the broker may have appended at offset
+// in a later epoch.
 func (r *Recorder) ledIn(i int, by string, offset int64) (epoch int32, reelected bool) {
 	r.mu.Lock()
 	s := r.h.Sends[i]

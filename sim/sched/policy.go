@@ -38,8 +38,8 @@ func (s *Scheduler) highest() int {
 	return best
 }
 
-// changePoint gives p the lowest priority under the Priorities policy, and makes p the starved task under
-// Starve.
+// changePoint disadvantages task p from now on. Under the Priorities policy, p gets the lowest priority. Under
+// the Starve policy, p becomes the task that is starved.
 func (s *Scheduler) changePoint(p *proc, r uint64) {
 	switch s.cfg.Policy {
 	case Priorities:
@@ -62,8 +62,8 @@ func (s *Scheduler) ready(p *proc, why reason) {
 	s.enqueue(p)
 }
 
-// hold delays p by at least five microseconds. A delay four times as long is half as likely, so one in several
-// hundred lasts seconds.
+// hold delays p by a random time of at least five microseconds. A delay four times as long is half as likely,
+// so one delay in several hundred lasts seconds.
 func (s *Scheduler) hold(p *proc) {
 	r := p.streams.holds.Uint64()
 	scale := int64(5_000) << (2 * min(bits.TrailingZeros32(uint32(r)), 10))

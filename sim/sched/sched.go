@@ -11,7 +11,7 @@ import (
 	"seedlog/sim/trace"
 )
 
-// Scheduler runs the tasks and callbacks of one simulated world, and keeps its time.
+// Scheduler runs the tasks and callbacks of all machines in one simulation, and keeps the simulated time.
 type Scheduler struct {
 	seed uint64
 	cfg  Config
@@ -186,9 +186,9 @@ const (
 
 func (o Outcome) String() string { return [...]string{"met", "expired", "idle", "failed"}[o] }
 
-// Run runs the world until the condition holds or the deadline passes. The condition, which may be nil, is
-// evaluated between steps. Run reports a deadlock if tasks are waiting, nothing is scheduled and there is no
-// deadline.
+// Run runs the simulation until the condition holds or the deadline passes. The condition, which may be nil,
+// is evaluated between steps. Run reports a deadlock if tasks are waiting, nothing is scheduled and there is
+// no deadline.
 func (s *Scheduler) Run(until func() bool, deadline clock.Instant) Outcome {
 	out := Failed
 	s.onLoop(func() {
@@ -201,8 +201,8 @@ func (s *Scheduler) Run(until func() bool, deadline clock.Instant) Outcome {
 	return out
 }
 
-// onLoop runs fn on a separate goroutine and waits for it. A task that calls Goexit also ends the goroutine
-// that resumed it, which must not be the caller's.
+// onLoop runs fn on a separate goroutine and waits for it. This protects the caller's goroutine: tasks are
+// coroutines, so a task that calls runtime.Goexit also ends the goroutine that resumed the task.
 func (s *Scheduler) onLoop(fn func()) {
 	if s.running {
 		panic("sched: Run, Dump or Close called from inside the run")
@@ -227,7 +227,8 @@ func (s *Scheduler) onLoop(fn func()) {
 			finished = true
 		}()
 		<-done
-		// After a failure, the next round returns at once. After a Goexit in a killed task, it continues the run.
+		// A panic or Goexit has ended fn early, so call it again. If the run has failed, fn returns at once. If the
+		// cause was only a Goexit in a killed task, fn continues the run.
 	}
 }
 
@@ -253,8 +254,8 @@ func (s *Scheduler) loop(until func() bool, deadline clock.Instant) Outcome {
 			next = s.heap.slots[0].at
 		}
 		if until != nil && next == clock.Never && deadline != clock.Never {
-			// Evaluate the condition again, because it can have side effects. For example, one call can remove an exited
-			// process, and the next can restart it.
+			// Evaluate the condition again, because it can have side effects. For example, one call can notice that a
+			// process has exited, and the next call can restart that process.
 			if until() {
 				return Met
 			}
@@ -371,7 +372,7 @@ func (s *Scheduler) countStep() {
 	}
 }
 
-// Close ends the world: every task is unwound, and no goroutine is left.
+// Close ends the simulation: every task is unwound, and no goroutine is left.
 func (s *Scheduler) Close() {
 	s.closing = true
 	s.onLoop(func() {
@@ -386,7 +387,7 @@ func (s *Scheduler) Close() {
 	})
 }
 
-// reap unwinds the tasks of incarnations that a task has killed.
+// reap unwinds the tasks of the simulated processes that a task has killed.
 func (s *Scheduler) reap() {
 	for len(s.reaping) > 0 {
 		rt := s.reaping[0]
@@ -395,7 +396,7 @@ func (s *Scheduler) reap() {
 	}
 }
 
-// unwindAll ends every task of a dead incarnation, in the order in which they started.
+// unwindAll ends every task of rt, a killed process, in the order in which the tasks started.
 func (s *Scheduler) unwindAll(rt *Runtime) {
 	kept := s.runnable[:0]
 	for _, p := range s.runnable {

@@ -72,7 +72,7 @@ func (d *Disk) PowerLoss() {
 		used += n.held
 		d.note(trace.DiskCrash, n.id, uint64(fate), uint64(n.size))
 	})
-	d.used = used // the running count may include files that are now gone
+	d.used = used // replace the old total, which may include files that are now gone
 	if lost {
 		d.faults[PowerLost].effective++
 	}

@@ -13,8 +13,9 @@ import (
 )
 
 // resources checks why log directories go offline. A lack of file descriptors or an object store failure must
-// never be the cause. Nor must a full disk while the node can still free space by releasing its reserve (the
-// .ballast files), unless the failed call was a sync, writeback or close of a log's own files.
+// never be the cause. A full disk is an acceptable cause in only two cases:
+//   - The node has no reserve left to release (the .ballast files).
+//   - The failed call was a sync, writeback or close of a log's own files.
 type resources struct{}
 
 func (resources) Start(r *harness.Run) {

@@ -20,8 +20,8 @@ func mayWipe(r *harness.Run, s *harness.Server) bool {
 }
 
 // spares reports whether the metadata quorum can safely lose the disk of s. That holds if s is not an initial
-// voter. It also holds if every initial voter is caught up and votes with its current disk, since a delayed
-// request to change the voters then has no effect.
+// voter. Otherwise every initial voter must be caught up, and must be in the voter set with its current disk.
+// Any earlier disk replacement is then complete, so its delayed requests to change the voters have no effect.
 func (p *Plan) spares(s *harness.Server) bool {
 	q := p.Run.Monitor.Quorum
 	if !s.Voter {

@@ -21,8 +21,9 @@ const (
 	metadataLog = dataDir + "/" + oracle.MetadataDir
 )
 
-// mistakes returns the faults that imitate operator errors. Only runs with a harness.BlackBox use them,
-// because other runs inspect the disks and would report each as a bug.
+// mistakes returns the faults that imitate operator errors. They are used only in runs that judge the cluster
+// by what clients see (harness.BlackBox). Other runs inspect the disks, and would report the changed files as
+// a bug.
 func mistakes() (kinds []kind) {
 	for _, m := range []*mistake{
 		{name: "empty-volume", edit: func(v *volume) { clear(v.files) }},

@@ -8,8 +8,9 @@ import (
 	"seedlog/sim/sched"
 )
 
-// stallLocks picks one node and a few lock classes, and randomly delays that node's tasks just before they
-// acquire such a lock. The gap between two critical sections can then last as long as an election.
+// stallLocks picks one node and a few lock classes (all mutexes with the same name form a class). It randomly
+// delays that node's tasks just before they acquire such a lock. The gap between two critical sections can
+// then last as long as an election.
 func (p *Plan) stallLocks(rng *rand.Rand) (fired, effective bool) {
 	s, hooks := p.PickServer(rng), p.Run.World.Sched.Hooks()
 	until, longest := p.Run.World.Now().Add(3*time.Second), harness.LogUniform(rng, time.Millisecond, time.Second)

@@ -77,8 +77,9 @@ func (l *link) succeeds(t *task.T, req kmsg.Request) bool {
 	return code == 0
 }
 
-// read is like call, for read-only requests, which a deposed coordinator would serve from stale state. It
-// first commits to the group's twin (see twinSuffix) to prove that the coordinator is current.
+// read is like call, for read-only requests, which a deposed coordinator would serve from stale state. To
+// prove that the coordinator is current, read first commits an offset to another group with the same
+// coordinator (see twinSuffix).
 func (l *link) read(t *task.T, topic *client.Topic, req kmsg.Request) (kmsg.Response, int16) {
 	if !l.succeeds(t, commitRequest(strings.TrimSuffix(l.key, idSuffix)+twinSuffix, 0, partition{topic, 0})) {
 		return nil, unknown

@@ -21,9 +21,9 @@ type member struct {
 	epoch    int32 // the member epoch or classic generation; 0 before the member has joined
 	owned    []partition
 	leases   map[partition]*groups.Lease
-	// inDoubt is set after a request with an unknown outcome. If that request reaches the coordinator late, it
-	// releases the partitions that the member has received since. The history therefore does not record the member
-	// as their owner.
+	// inDoubt is set after a request with an unknown outcome. Such a request lists what the member owned when it
+	// was sent. If it arrives late, the coordinator concludes that the member has released any partitions that it
+	// received since. The history therefore does not record the member as the owner of those partitions.
 	inDoubt bool
 	// steps is how many more heartbeats the member lives for.
 	steps int

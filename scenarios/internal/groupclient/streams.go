@@ -91,8 +91,8 @@ func (th *thread) receive(r *kmsg.StreamsGroupHeartbeatResponse) {
 	}
 }
 
-// commitLate commits an offset with a member epoch and a task that the thread had some time ago. Package
-// promise checks the response.
+// commitLate commits an offset with a member epoch and a task that the thread had some time ago. It ignores
+// the response, which package promise checks by watching the network.
 func (th *thread) commitLate(t *task.T) {
 	switch {
 	case th.delayed == nil && len(th.owned) > 0:

@@ -38,7 +38,8 @@ type Cluster struct {
 }
 
 // Voting is how a run changes a dynamic quorum. A run either changes voters freely or replaces their disks,
-// never both. A majority of the voters thus keeps its disks even if a change takes effect late.
+// never both. With both, a delayed change of the voter set could leave a quorum in which a majority has lost
+// its disks.
 type Voting int
 
 const (

@@ -60,7 +60,8 @@ type Batch struct {
 	Time  clock.Instant
 	// Prev is the batch before it in the leader's log, or nil.
 	Prev *Batch
-	// Stored is set in the logs of the coordinators.
+	// Stored is the coordinator state that results from replaying the log up to and including this batch. It is
+	// set only in the coordinators' topics.
 	Stored Stored
 
 	written nodeSet
@@ -154,7 +155,7 @@ func (l *Log) EndOf(node int32, end int64) *Batch {
 		return b
 	}
 	for _, b := range slices.Backward(l.byEnd[end]) {
-		if b.held.has(node) { // compaction removed it before the node could fetch it
+		if b.held.has(node) { // the node wrote a successor of b, but compaction removed b before the node could fetch it
 			return b
 		}
 	}
@@ -226,8 +227,8 @@ func (b *Batch) DurableOn(node int32) bool {
 	}
 	unknown := func(x *Batch) bool { return x != nil && !x.durable.has(node) && x.Last >= x.Log.Start }
 	for x := b; unknown(x); x = x.Prev {
-		// An earlier batch counts only if it is still in the node's files. It may have been lost, and then compacted
-		// away before the node fetched again.
+		// An earlier unsynced batch is an obstacle only if it is still in the node's files. The node may have lost
+		// that batch and never fetched it again, because the leader had compacted it away.
 		if x == b && x.written.has(node) && !x.synced.has(node) || x.Unsynced(node) {
 			return false
 		}
@@ -247,8 +248,8 @@ func (b *Batch) Unsynced(node int32) bool {
 func (b *Batch) SyncedOn(node int32) bool { return b.synced.has(node) }
 
 // Committed returns nil if a leader could rightly have committed b by now, and otherwise the reason why not.
-// At least min.insync.replicas nodes must have had b. So must every ISR member of b's leader epoch or of a
-// later one, and with flush.messages=1 they must have synced it.
+// At least min.insync.replicas nodes must have had b. In addition, there must be a leader epoch, b's own or a
+// later one, whose ISR members have all had b. With flush.messages=1, those members must have synced b.
 func (b *Batch) Committed() error {
 	if b.committed {
 		return nil

@@ -32,8 +32,9 @@ func (p *Producer) Begin(name string) {
 	p.fencing.Call, p.fencing.Timeout = p.History.Now(), p.TxnTimeout-ClockSkew
 }
 
-// note updates the transaction from the reaction to a response. Protocol version 2 needs no explicit epoch
-// bump, because each EndTxn bumps the epoch.
+// note records r, the client's reaction to a response: the transaction may have failed, and the producer may
+// need to bump its epoch. Protocol version 2 needs no explicit epoch bump, because each EndTxn bumps the
+// epoch.
 func (p *Producer) note(r reaction) {
 	p.txn.failed = p.txn.failed || r != succeed
 	p.bumping = p.bumping || r == bump && p.Library.protocol1

@@ -65,8 +65,8 @@ func (g *group) coordinatorLoads() int64 {
 	return probes["group-shard-loaded"] + probes["group-append-refused"]
 }
 
-// known reports whether the model still knows the group's state. It does not once a session may have expired,
-// or the coordinator may have lost or reloaded state.
+// known reports whether the model still knows the group's state. It returns false once a session may have
+// expired, or the coordinator may have lost or reloaded state.
 func (g *group) known() bool {
 	expired := func(m *member) bool { return g.T.Now().Sub(m.renewed) > g.session-g.session/100 }
 	reloaded := g.loads >= 0 && g.loads != g.coordinatorLoads()
@@ -191,8 +191,8 @@ func (g *group) fallSilent() {
 	}
 }
 
-// rejoin triggers a rebalance with a JoinGroup from a random member. A member other than the leader changes
-// its subscription for that.
+// rejoin triggers a rebalance with a JoinGroup from a random member. Only the leader can trigger one with an
+// unchanged JoinGroup, so any other member first changes its subscription.
 func (g *group) rejoin() {
 	m := pick(g.Rand, g.members...)
 	if g.loads = g.coordinatorLoads(); m.id != g.leader {
@@ -279,8 +279,9 @@ func (g *group) awaitRebalance(members []*member, within time.Duration) {
 	}
 }
 
-// refusedHeartbeat sends a heartbeat that should be rejected, and returns the error code. A loading
-// coordinator accepts every heartbeat, so its success is returned as COORDINATOR_LOAD_IN_PROGRESS.
+// refusedHeartbeat sends a heartbeat that should be rejected, and returns the error code. A coordinator that
+// is still loading accepts every heartbeat. If that may be why the heartbeat succeeded, refusedHeartbeat
+// returns COORDINATOR_LOAD_IN_PROGRESS.
 func (g *group) refusedHeartbeat(m *member, generation int32) int16 {
 	loads := g.coordinatorLoads()
 	code := g.heartbeat(m, generation)

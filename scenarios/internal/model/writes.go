@@ -25,8 +25,8 @@ type writer struct {
 	spec client.BatchSpec
 	// acked are the batches of this producer epoch, the oldest first.
 	acked []written
-	// began is the number of trace events when the producer was created. A later loss may have removed its
-	// batches.
+	// began is the number of trace events when the producer was created. A permitted data loss after that event
+	// may have removed the producer's batches.
 	began uint64
 }
 
@@ -40,8 +40,8 @@ type written struct {
 	by     *conn
 }
 
-// CheckWrites produces with sequences and epochs near their limits. It mixes in retries, gaps,
-// stale epochs and invalid batches. The topic's max.message.bytes must be its MaxBatchBytes.
+// CheckWrites produces with sequences and epochs near their limits. It mixes in retries, gaps, stale epochs
+// and invalid batches. The topic's max.message.bytes must equal topic.MaxBatchBytes.
 func (c *Client) CheckWrites(topic *client.Topic) {
 	w := &writer{Client: c, topic: topic}
 	defer func() { w.leader.close() }()

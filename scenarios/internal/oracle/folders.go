@@ -16,7 +16,8 @@ type watched struct {
 	named simdisk.Seen // the version of partition.metadata that id was read from
 	// current is set while the checks treat this folder as the replica.
 	current bool
-	// endBeforeDrop is the log end before a failed sync of the running process dropped data, or 0.
+	// endBeforeDrop is set if a failed sync has made the disk drop unsynced data since the process started. It is
+	// the log end before that loss, and otherwise 0.
 	endBeforeDrop int64
 	// snapshots holds the names of the metadata snapshots already seen.
 	snapshots map[string]bool
@@ -32,7 +33,7 @@ func (w *watched) read(s *Node, path string) (kept int, changed bool) {
 // (KIP-113) or a failed log directory can leave the old one behind.
 type folder struct {
 	*watched
-	// kept is the number of unchanged entries.
+	// kept is the number of the log's entries that are unchanged since the previous scan.
 	kept    int
 	changed bool
 	// written is set if the log's start or end has changed and the process is serving. moved is set if the process
@@ -92,7 +93,7 @@ func (w *watched) identify(s *Node, path string) bool {
 // partition reads all known folders of a partition on a node, and passes the one that holds the replica to the
 // checks.
 func (g *Monitor) partition(s *Node, name string) {
-	var replicas []folder // one for each topic that had the name
+	var replicas []folder // one for each topic ID, since a deleted topic may have had the same name
 	for _, dir := range s.Recovery.LogDirs {
 		path := dir + "/" + name
 		w := g.logs[s.ID-1][path]
@@ -131,8 +132,9 @@ func (w *watched) scan(s *Node, path string) folder {
 	return f
 }
 
-// supersedes reports whether folder f, rather than o, holds the replica. If the process has not shown which
-// folder it uses, the one with more of the log wins, as it would at the next start.
+// supersedes reports whether folder f, rather than o, holds the replica. A folder wins if the process has
+// moved the replica into it, or else has written to it. If neither test decides, the folder with more of the
+// log wins, as it would when the node next starts.
 func (f folder) supersedes(o folder) bool {
 	switch {
 	case f.moved != o.moved:

@@ -26,7 +26,8 @@ type Oracle struct {
 	IndexInterval, SegmentBytes map[string]int64
 
 	nodes []*Node
-	// ledger has the permitted losses, and expiries the moments at which producers expired, by partition.
+	// ledger records which committed records each partition has lost for a permitted reason, such as an unclean
+	// election. expiries records when producers expired, by partition.
 	ledger   checker.Ledger
 	expiries map[string][]expiry
 

@@ -94,7 +94,8 @@ func (s *Node) ProducerOptions(partition string) store.Options {
 }
 
 // RestartsFromRemote notes that a replica loads its producer state from the remote log, as of the given
-// offset. It may then lack any producer that another replica has expired.
+// offset. Any replica may have uploaded that state, so this replica may now lack any producer that another
+// replica has expired.
 func (s *Node) RestartsFromRemote(partition string, end int64) {
 	s.mayExpireProducers(partition, end)
 	for _, e := range s.r.expiries[partition] {

@@ -29,8 +29,9 @@ func Rebalance() Procedure {
 	}}
 }
 
-// Decommission does to s what `seedlog cluster decommission` does, and then removes the cordon. A run uses the
-// same broker every time, because a delayed request may cordon it again later.
+// Decommission does to s what `seedlog cluster decommission` does, and then removes the cordon. A run must
+// pass the same broker every time. A delayed request may cordon a broker again later, so with different
+// brokers several could end up cordoned at once.
 func Decommission(s *harness.Server) Procedure {
 	return Procedure{Name: "decommission", Follow: func(o *Operator) bool {
 		cordon := func(value *string) bool {

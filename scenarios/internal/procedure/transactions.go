@@ -11,8 +11,8 @@ import (
 	"seedlog/scenarios/client"
 )
 
-// AbortOngoing follows "When consumers are stuck" of transactions.md for a transaction that its
-// coordinator knows.
+// AbortOngoing follows the section "When consumers are stuck" of transactions.md, to abort a transaction that
+// is known to its coordinator.
 func AbortOngoing() Procedure {
 	return Procedure{Name: "transaction-abort", Follow: func(o *Operator) bool { return o.retry(o.abortOngoing) }}
 }

@@ -10,8 +10,9 @@ import (
 	"seedlog/scenarios/internal/ledger"
 )
 
-// requireStored checks a coordinator's response. At some moment since the request, the sender's log must have
-// ended in a state that passes test, and that state must be committed.
+// requireStored checks that a coordinator's response agrees with the coordinator's log. It tries each log end
+// (ledger.Tip) that the sender has had since the request. At least one must be committed, and must make test()
+// return nil.
 func (m *message) requireStored(check checker.Check, invariant, id string, log *ledger.Log, test func(ledger.Tip) error) {
 	if log == nil {
 		m.require(check, invariant, id, errors.New("the coordinator's topic does not exist"))
@@ -36,9 +37,10 @@ func (m *message) requireStored(check checker.Check, invariant, id string, log *
 	m.require(check, invariant, id, err)
 }
 
-// basisOf returns the batch that must be committed before a coordinator whose log ends at tip may respond
-// about id. That is tip, or the batch before it if tip concerns only other transactional ids. An admin client
-// may have appended such a batch directly, without the coordinator reading it.
+// basisOf returns the batch that must be committed before a coordinator may respond about id. `tip` is the
+// last batch of the coordinator's log, and is normally the result. If `tip` concerns only other transactional
+// ids, the result is the batch before it. An admin client may have appended `tip` directly, and the
+// coordinator cannot wait for a batch that it does not know.
 func basisOf(tip *ledger.Batch, id string) *ledger.Batch {
 	if tip.Log.Topic == coord.TxnTopic && tip.Prev != nil && !slices.Contains(tip.Stored.Touched, id) {
 		return tip.Prev
@@ -46,7 +48,8 @@ func basisOf(tip *ledger.Batch, id string) *ledger.Batch {
 	return tip
 }
 
-// appendedSince reports whether the sender has appended the tip's batch since the request.
+// appendedSince reports whether the sender of m has appended tip.Batch, the last batch of its log, since the
+// request.
 func (m *message) appendedSince(tip ledger.Tip) bool {
 	return tip.Batch != nil && tip.Batch.Writer == m.sender.ID && tip.Batch.Event >= m.Asked
 }

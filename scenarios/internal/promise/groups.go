@@ -26,7 +26,8 @@ type groupState struct {
 	recorded map[memberKey]uint64
 	// deleting counts, for each offset, the deletion requests that have not had a successful response.
 	deleting map[offsetKey]int
-	// unserved holds the trace event at which a member's Heartbeat last got no reply from a shard.
+	// unserved holds the trace event at which a broker last answered a member's Heartbeat without consulting the
+	// group's state, as it does while the coordinator is loading.
 	unserved map[memberKey]uint64
 }
 
@@ -137,8 +138,8 @@ func heartbeatAccepted(m *message, req *kmsg.HeartbeatRequest, resp *kmsg.Heartb
 	}
 	log := m.l.GroupLog(req.Group)
 	role := m.replicas.roles[replicaKey{m.sender.ID, log}]
-	// A replica that waits for a repair reports no role, so use the elections in the metadata. Its node may not
-	// know yet that its leader epoch has ended.
+	// Find out from the metadata whether the sender was elected leader, because a replica that waits for a repair
+	// does not report its role. A leader epoch that has ended counts too, since the sender may not know that yet.
 	elected := log != nil && slices.ContainsFunc(log.Terms, func(t ledger.Term) bool { return t.Leader == m.sender.ID && t.LeaderEpoch >= role.epoch })
 	if (elected || role.leads || role.since >= m.Asked) && m.groups.unserved[memberKey{req.Group, req.MemberID}] >= m.Asked {
 		m.r.Verdict.Count(checker.GroupResponses, 1)

@@ -32,8 +32,8 @@ func (w *watcher) watchQuorum() {
 	})
 }
 
-// elected checks the first batch of an epoch: a majority has durably voted for its writer, whose
-// log has everything that was committed in earlier epochs.
+// elected checks the first batch of an epoch. A majority must have durably voted for the node that wrote the
+// batch, and that node's log must have everything that was committed in earlier epochs.
 func (w *watcher) elected(first *ledger.Batch) error {
 	m, votes := w.l.Metadata, 0
 	voters := m.Voters(first.Prev)

@@ -17,7 +17,7 @@ type Member struct {
 	// With probability 1/TroubleOdds, a record is not accepted at once. A record with offset%PoisonOdds == 1 is
 	// always released.
 	TroubleOdds, PoisonOdds int
-	// Think is the longest pause between two rounds.
+	// Think is the longest pause between two rounds. In a round, the member sends one request to each leader.
 	Think time.Duration
 
 	coordinator link

@@ -29,7 +29,7 @@ func (p *Producer) RunNearExhaustion(t *task.T, stateTopic *client.Topic) bool {
 
 func (p *Producer) plant(t *task.T, stateTopic *client.Topic) {
 	admin := New(p.Env, nil)
-	admin.Name = "__admin_client" // may write to internal topics
+	admin.Name = "__admin_client" // this client id is allowed to write to internal topics
 	defer admin.Close()
 	resp, code := admin.call(t, admin.anyBroker(), &kmsg.InitProducerIDRequest{})
 	if code != 0 {
@@ -43,5 +43,5 @@ func (p *Producer) plant(t *task.T, stateTopic *client.Topic) {
 	batch := client.Encode(client.BatchSpec{ProducerID: -1, ProducerEpoch: -1, BaseSequence: -1},
 		[]client.Record{{Timestamp: t.UnixMilli(), Key: key.AppendTo(nil), Value: value.AppendTo(nil)}})
 	to := Partition{stateTopic, coord.Partition(p.TxnID, stateTopic.Partitions)}
-	admin.once(t, to, client.ProduceRequest(stateTopic, to.Index, 9, -1, batch)) // a retry could overwrite later state
+	admin.once(t, to, client.ProduceRequest(stateTopic, to.Index, 9, -1, batch)) // send only once, because a retry could overwrite the coordinator's later records
 }

@@ -61,7 +61,7 @@ type stream struct {
 // frameMax is Kafka's default socket.request.max.bytes.
 const frameMax = 100 << 20
 
-// New starts to watch a world's network.
+// New starts to watch the simulated network of w.
 func New(w *sim.World) *Tap {
 	t := &Tap{world: w, conns: map[uint64]*connection{}}
 	w.Net.Watch(t.sent)

@@ -32,7 +32,7 @@ func (w *moves) setup(r *harness.Run, c *Clients) {
 	if len(r.Servers) < 2 || len(r.Topics) == 0 || !r.Profile.Draws(rng, harness.PlannedMoves, 3) {
 		return
 	}
-	for _, topic := range r.Topics { // a single replica becomes two while it moves
+	for _, topic := range r.Topics { // treat every partition as replicated, because even a sole replica has a follower while it moves
 		for i := range topic.Partitions {
 			r.Rec.Replicate(r.Rec.Log(topic.Name, topic.ID, i), true)
 		}

@@ -24,12 +24,12 @@ const (
 	progressWithin = 20 * time.Second
 )
 
-// slowClients is active in a fifth of the runs, and gives their brokers little request memory. Its clients tie
-// up a broker's shared resources: they stall or trickle large requests, leave responses unread, park fetch
-// sessions, or fill the listener with silent connections.
+// slowClients is active in a fifth of the runs, and gives the brokers of those runs little request memory. Its
+// clients tie up a broker's shared resources: they stall or trickle large requests, leave responses unread,
+// park fetch sessions, or fill the listener with silent connections.
 //
-// After the faults have healed, they do so on every broker. A new client's large record must still be
-// replicated and acknowledged in time, and a follower's large Fetch must be served.
+// After the faults have healed, slow clients connect to every broker. A new client's large record must still
+// be replicated and acknowledged in time, and a follower's large Fetch must be served.
 type slowClients struct {
 	r      *harness.Run // nil if the run does not have this workload
 	memory int64
@@ -147,7 +147,7 @@ func (w *slowClients) Check(r *harness.Run) {
 		topic := &client.Topic{Name: "beside-slow-clients", Partitions: 1, Replication: int16(min(2, len(brokers)))}
 		configs := [][2]string{
 			{"min.insync.replicas", strconv.Itoa(int(topic.Replication))},
-			{"message.timestamp.type", "LogAppendTime"}, // a broker's clock may have jumped
+			{"message.timestamp.type", "LogAppendTime"}, // a broker whose clock has jumped could reject the client's timestamp
 		}
 		if err := client.Create(t, e, topic, configs); err != nil {
 			r.Failf(checker.StepsSucceed, topic.Name, "%v", err)

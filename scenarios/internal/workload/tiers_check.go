@@ -23,7 +23,8 @@ import (
 )
 
 const (
-	// tiersSettleWithin is how long healed nodes have to upload, evict and sweep.
+	// tiersSettleWithin is how long the nodes have, once the faults are healed, to upload segments, delete the
+	// local copies, and remove the objects that no manifest lists.
 	tiersSettleWithin = 2 * time.Minute
 	// promptWithin bounds a request to healed nodes that needs no more than a few round trips.
 	promptWithin = 3 * time.Second
@@ -49,7 +50,7 @@ func (w *tiers) checkOnceCompacted() {
 }
 
 // settle waits until tiering has no work left, and checks that other programs' objects survive. It must run
-// after the checks of all workloads, because those may write.
+// after the checks of all workloads, because those checks may produce records and so create more work.
 func (w *tiers) settle(r *harness.Run) {
 	if r.Tiers == nil {
 		return
@@ -153,7 +154,7 @@ func (x *tieredReplica) first() (end, ageMs, rest int64) {
 	for _, b := range x.log.Segments[0].Batches {
 		end, newest = b.Last+1, max(newest, b.MaxTs)
 	}
-	if newest < 0 { // as in Kafka
+	if newest < 0 { // as in Kafka, a segment without timestamps is as old as its file
 		newest = x.modifiedMs
 	}
 	for _, s := range x.log.Segments[1:] {
@@ -192,7 +193,8 @@ func (x *tieredReplica) leaderOwes() string {
 		return fmt.Sprintf("starts at offset %d, but its manifest starts at %d", x.start, m.Start)
 	}
 	oldest := m.Entries[0]
-	// Replicas roll at different offsets, so another leader may have uploaded a part of the first local segment.
+	// Replicas roll at different offsets, so the oldest remote segment may cover only a part of this leader's
+	// first local segment. The remote segment is then allowed to stay until that local segment expires.
 	keptLocally := x.log.Segments[0].Base <= oldest.Base && oldest.End < end && !exceeds(ageMs, rest, x.topic.RetentionMs, x.topic.RetentionBytes)
 	rest = 0
 	for _, e := range m.Entries[1:] {
@@ -224,9 +226,9 @@ func (x *tieredReplica) lastStable() int64 {
 	return x.log.LogEndOffset()
 }
 
-// checkIdle watches the object store for one sweep interval. In that time, an idle partition's manifest should
-// be read only once, by the partition's leader (I40). The run fails if a node reads the same manifest more
-// than maxIdleReads times.
+// checkIdle watches the object store for the interval between two sweeps (searches for objects that no
+// manifest lists). In that time, an idle partition's manifest should be read only once, by the partition's
+// leader (I40). The run fails if a node reads the same manifest more than maxIdleReads times.
 func (w *tiers) checkIdle() {
 	r := w.r
 	sweepEvery := time.Duration(r.Config.Tiering.SweepIntervalMs) * time.Millisecond
@@ -261,7 +263,7 @@ func (w *tiers) checkOutage() {
 	r.Do("outage", 5*time.Minute, func(t *task.T, e *client.Env) {
 		m := &model.Client{Env: *e, Run: r, T: t}
 		m.Retry(func() bool { _, _, ok := m.AppendAndRead(topic); return ok })
-		t.Sleep(t.Now().Add(4 * time.Duration(r.Config.RetentionCheckMs) * time.Millisecond)) // the record is evicted
+		t.Sleep(t.Now().Add(4 * time.Duration(r.Config.RetentionCheckMs) * time.Millisecond)) // wait until the record is only in the object store
 		r.World.Store.SetFault(simstore.All, simstore.Hang, 1)
 		for i := 0; i < 4 && t.Sleep(t.Now().Add(time.Second)); i++ {
 			took, code, ok := m.AppendAndRead(topic)

@@ -84,7 +84,8 @@ func (w *tokens) use(t *task.T, e *client.Env, addr string) {
 	}
 }
 
-// tokenLogin is franz-go's SCRAM client, because ours sends no extensions.
+// tokenLogin logs in with a delegation token. It uses franz-go's SCRAM client, because Seedlog's cannot send
+// the extension "tokenauth".
 func tokenLogin(token *kmsg.CreateDelegationTokenResponse) sasl.Client {
 	auth := scram.Auth{User: token.TokenID, Pass: base64.StdEncoding.EncodeToString(token.HMAC), IsToken: true, Nonce: []byte("nonce")}
 	session, first, err := auth.AsSha256Mechanism().Authenticate(context.Background(), "")

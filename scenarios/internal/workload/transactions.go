@@ -22,7 +22,8 @@ import (
 type transactions struct {
 	rng     *rand.Rand // nil if the run has no transactions
 	history transaction.History
-	// The partitions of a topic that keeps everything, of a compacted one and of __transaction_state.
+	// `logs` holds the partitions of a topic that keeps all records, `tables` those of a compacted topic, and
+	// `states` those of __transaction_state.
 	logs, tables, states []txnclient.Partition
 	pipelines            []*txnclient.Producer // one producer per transactional id
 	// stuck is set if no transaction could commit after the faults were healed.

@@ -18,8 +18,8 @@ import (
 	"seedlog/scenarios/internal/script"
 )
 
-// finalize asks node 1 to set metadata.version to level, as a downgrade if the current level is higher. The
-// response's error must equal want, and its message must contain the string in words.
+// finalize asks node 1 to set metadata.version to `level`, as a downgrade if the current level is higher. The
+// response's error must equal `want`, and its message must contain `words`.
 func finalize(s *script.Script, level int16, want *kerr.Error, words string) bool {
 	return s.ClientAt(1, "finalize", func(t *task.T, p *client.Plain) {
 		req := kmsg.NewPtrUpdateFeaturesRequest()
@@ -301,7 +301,8 @@ func raisedAlone(s *script.Script) {
 	awaitVoters(s, cluster.Voter{ID: 1}, cluster.Voter{ID: 2}, cluster.Voter{ID: 3})
 }
 
-// raisedAndKilled kills the leader soon after it appends the upgrade, before or after it responds.
+// raisedAndKilled kills the quorum leader soon after it appends the kraft.version upgrade. The response may or
+// may not have been sent by then.
 func raisedAndKilled(s *script.Script) {
 	rng := s.Rand("raise")
 	var raised *harness.Server

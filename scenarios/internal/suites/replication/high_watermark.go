@@ -21,7 +21,7 @@ func cleanlyBehind(r *harness.Run) {
 		topic := s.ReplicatedTopic("behind", []int32{4, 5, 6})
 		s.Produce(4, topic, -1, 10, nil)
 		s.Disconnect(6, 4, 5)
-		s.Produce(4, topic, 1, 1, nil) // a caught-up follower would stay in the ISR without fetching
+		s.Produce(4, topic, 1, 1, nil) // make node 6 lag, because a caught-up follower stays in the ISR even without fetching
 		s.AwaitISR(topic, 2)
 		s.Produce(4, topic, -1, 39, nil)
 		reconnect(s, 6, 4, 5)

@@ -134,10 +134,10 @@ func awaitMove(s *script.Script, b *harness.Server, topic *client.Topic, over fu
 	}
 }
 
-// movedFollower checks truncation of a future replica (KIP-101). An isolated leader has copied its
-// unreplicated records to another directory when it learns of its successor. The future replica must be
-// truncated too, and must match the other replicas after the move. The move is so slow that its next read
-// comes only after the log has grown past the old end.
+// movedFollower checks truncation of a future replica (KIP-101). An isolated leader copies its unreplicated
+// records to another directory. It then learns of its successor, and truncates its log. The future replica
+// must be truncated too, and must match the other replicas after the move. The move is so slow that the log
+// has grown past its old end before the next read, so the offsets alone do not reveal the truncation.
 func movedFollower(r *harness.Run) {
 	r.Set("log.dirs", strings.Join(script.TwoDirs, ","))
 	r.Set("replica.lag.time.max.ms", "60000")
@@ -175,7 +175,7 @@ func unfinishedMove(r *harness.Run) {
 	script.Single(r, func(s *script.Script) {
 		topic, b := s.Topic("t", 1), s.ServerOn(s.Broker)
 		s.Fill(topic, 5)
-		if dir, _, _ := script.LocateReplica(b, "t-0"); dir == script.TwoDirs[0] { // this directory holds the metadata log, so it cannot be left out
+		if dir, _, _ := script.LocateReplica(b, "t-0"); dir == script.TwoDirs[0] { // move the replica out of the metadata log's directory, because the broker cannot restart without that one
 			s.Client("move away", func(t *task.T, p *client.Plain) { moveReplica(s, t, p, topic, script.TwoDirs[1]) })
 			awaitMove(s, b, topic, func() bool {
 				now, copied, _ := script.LocateReplica(b, "t-0")

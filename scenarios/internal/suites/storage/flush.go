@@ -19,8 +19,9 @@ import (
 	"seedlog/storage"
 )
 
-// syncedTail sets flush.messages=1 while the leader has unsynced records. It must sync them without another
-// write, because a returning follower waits for them.
+// syncedTail sets flush.messages=1 while the leader has unsynced records. With that setting, only synced
+// records can be fetched. So the leader must sync them without waiting for another write, or a returning
+// follower could not catch up.
 func syncedTail(r *harness.Run) {
 	r.Set("replica.lag.time.max.ms", "2000")
 	script.Cluster(r, script.SixNodes(1), func(s *script.Script) {
@@ -78,8 +79,9 @@ func burst(t *task.T, p *client.Plain, topic *client.Topic, n int, end int64) er
 	return nil
 }
 
-// duringASync appends a batch during a sync, which does not cover it. The batch is either staged or large
-// enough to be written at once. It must survive a power loss right after its acknowledgement.
+// duringASync appends a batch while a sync is running, so that the sync does not cover the batch. The batch is
+// either staged (buffered in memory) or large enough to be written at once. It must survive a power loss right
+// after its acknowledgement.
 func duringASync(r *harness.Run) {
 	rng := r.Rand("during")
 	script.Single(r, func(s *script.Script) {
@@ -104,10 +106,10 @@ func duringASync(r *harness.Run) {
 	})
 }
 
-// stagedAtTheEnd checks batches that are still staged when the leader epoch ends or the node stops. If their
-// write fails, the next process must not treat them as appended.
+// stagedAtTheEnd checks batches that are still staged (buffered in memory) when the leader epoch ends or the
+// node stops. If their write fails, the next process must not treat them as appended.
 func stagedAtTheEnd(r *harness.Run) {
-	r.AddBroker(simdisk.Config{}, sched.ClockParams{}) // only its disk is used
+	r.AddBroker(simdisk.Config{}, sched.ClockParams{}) // the broker is never started; the scenario only needs its disk
 	rng := r.Rand("staged")
 	for round := 0; round < 10 && !r.Aborted(); round++ {
 		x := &processes{Run: r, rng: rng, root: fmt.Sprint("/staged", round)}

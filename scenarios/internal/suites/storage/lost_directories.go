@@ -56,7 +56,7 @@ func lostDirectory(r *harness.Run) {
 }
 
 // addedBesideLost adds a replica to a broker that has lost one of three directories. The replica must be
-// created in another one, and the reassignment must complete.
+// created in one of the two remaining directories, and the reassignment must complete.
 func addedBesideLost(r *harness.Run) {
 	r.Set("log.dirs", strings.Join(script.ThreeDirs, ","))
 	script.Cluster(r, script.SixNodes(1), func(s *script.Script) {
