@@ -22,9 +22,9 @@ type TLS interface {
 // TLSConn is an encrypted connection.
 type TLSConn interface {
 	Conn
-	// Handshake must succeed before Read or Write is called. It returns the subject of the
-	// peer's certificate in the format of RFC 2253, or "" if the peer sent none. A subject can
-	// also be empty: see [PeerCertifier].
+	// Handshake must succeed before Read or Write is called. It returns the subject of the peer's certificate in
+	// the format of RFC 2253, or "" if the peer sent no certificate. A certificate may also have an empty subject;
+	// [PeerCertifier] tells the two cases apart.
 	Handshake(t *task.T, until clock.Instant) (subject string, err error)
 }
 

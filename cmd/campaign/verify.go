@@ -76,8 +76,8 @@ func verifyCommand(args []string) error {
 	return nil
 }
 
-// blockSeeds is the number of seeds that the two processes run between comparisons. An interrupted campaign
-// has therefore already compared its earlier blocks.
+// blockSeeds is the number of seeds that the two processes run between comparisons. Comparing block by block,
+// instead of at the end, means that an interrupted run has still checked most of its seeds.
 const blockSeeds = 500
 
 // blocks groups seeds into blocks of blockSeeds. The last block may be shorter.

@@ -234,7 +234,7 @@ func Again(args []string) (started bool, err error) {
 	if err := isolate(cmd); err != nil {
 		return false, err
 	}
-	t := newThread() // must outlive the process, which the kernel kills when this thread ends
+	t := newThread() // the thread must outlive the child process, because the kernel kills the child when this thread ends
 	defer t.Close()
 	t.Do(func() {
 		if err = cmd.Start(); err == nil {

@@ -12,8 +12,8 @@ import (
 	"seedlog/disk/objstore"
 )
 
-// tempMaxAge is the time since its last write after which List removes a temporary file as left behind by a
-// crash. If the file belongs to a Put that was only stalled, that Put fails.
+// List removes a temporary file that has not been written for tempMaxAge, assuming that a crash left it
+// behind. If the file belongs to a Put that was only stalled, that Put fails.
 const tempMaxAge = time.Hour
 
 // List implements objstore.Store. It also removes the temporary files that crashes left behind.

@@ -41,7 +41,8 @@ func (s *Store) Put(t *task.T, key string, body objstore.Source, cond objstore.C
 	if err := write(t, temp, body, until); err != nil {
 		return "", err
 	}
-	// Another process may have created the directories and died before it synced them.
+	// Sync all parent directories, even those that already existed. Another process may have created them and died
+	// before syncing them.
 	for dir := filepath.Dir(path); dir != s.root; dir = filepath.Dir(dir) {
 		if err := syncDir(filepath.Dir(dir)); err != nil {
 			return "", osError(err)
@@ -64,7 +65,8 @@ func (s *Store) Put(t *task.T, key string, body objstore.Source, cond objstore.C
 	return version, nil
 }
 
-// createTemp creates dir and a temporary file in it, which keeps a Delete from pruning dir.
+// createTemp creates dir and a temporary file in it. Delete removes empty directories, so the file also keeps
+// a concurrent Delete from removing dir.
 func (s *Store) createTemp(t *task.T, dir string, until clock.Instant) (*os.File, error) {
 	for {
 		var f *os.File
@@ -123,8 +125,9 @@ func replace(temp, path string, cond objstore.Condition) (objstore.Version, erro
 	if !cond.Holds(old) {
 		return "", objstore.ErrPrecondition
 	}
-	// The version consists of the inode, size and modification time, and inodes are reused. So the new file needs
-	// a later time than the old one, even on a file system with coarse timestamps.
+	// Give the new file a later modification time than the old one, even on a file system with coarse timestamps.
+	// An object's version consists of the inode, size and modification time, and inodes are reused, so only the
+	// time is sure to change the version.
 	for step := time.Nanosecond; step < time.Minute; step *= 10 {
 		next := time.Now()
 		if least := oldTime.Add(step); next.Before(least) {

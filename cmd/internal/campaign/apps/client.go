@@ -7,7 +7,8 @@ import (
 	"seedlog/checker/contract"
 )
 
-// client is one instance of a library's client. It records its calls in the history.
+// client is one producer or consumer of a real Kafka client library. It records its calls as contract.Op
+// values, which are checked after the run.
 type client struct {
 	run    *run
 	config request
@@ -130,9 +131,10 @@ func (c *client) flush() bool {
 	return all
 }
 
-// poll polls once, records the reads in the history, and returns the offsets to commit. A newly assigned
-// partition may repeat records, but must not skip any. Its first read is therefore recorded as starting no
-// later than the group's progress, so that a skip shows as a gap.
+// poll polls once, records the reads in the history, and returns the offsets to commit. After a partition is
+// newly assigned, the consumer may repeat records, but must not skip any. The partition's first read is
+// therefore recorded as starting no later than the offset that the group has read up to, so that a skip shows
+// as a gap.
 func (c *client) poll(group *progress) map[partition]int64 {
 	called, next, reads := c.run.now(), map[partition]int64{}, map[partition]*contract.Op{}
 	for _, e := range c.call(request{Method: poll}).Events {
@@ -193,7 +195,7 @@ func (c *client) endTxn(tryCommit bool) (committed bool) {
 	}
 	if committed = tryCommit && try(contract.CommitTxn, commitTxn); !committed {
 		try(contract.AbortTxn, abortTxn)
-		clear(c.positions) // franz-go goes back to the committed offsets
+		clear(c.positions) // after an abort, franz-go rewinds to the committed offsets
 	}
 	c.flush()
 	return committed

@@ -80,8 +80,8 @@ type file struct {
 	array string
 	// function names the function being visited.
 	function string
-	// patchEnd is where the most recently visited mutant code ends. Such code is a patched copy of a function
-	// body, inserted by mutant.Switched.
+	// patchEnd is where the most recently visited mutant code ends. Such code is a copy of a function body with a
+	// deliberate bug, inserted by mutant.Switched.
 	patchEnd   token.Pos
 	sites      []guard.Site
 	insertions []overlay.Insertion
@@ -106,7 +106,7 @@ func (f *file) visit(n ast.Node) bool {
 func (f *file) ifStatement(n *ast.IfStmt) {
 	if strings.HasPrefix(f.text(n.Cond), "_mutant.") {
 		f.patchEnd = n.End()
-		return // a counter here would tell the guided search where the mutant's patch is
+		return // a counter here would steer the coverage-guided search to the deliberate bug, which it must find unaided
 	}
 	var otherwise []ast.Stmt
 	if block, ok := n.Else.(*ast.BlockStmt); ok {
@@ -133,7 +133,8 @@ func (f *file) condition(cond ast.Expr, body []ast.Stmt) {
 	f.insert(cond.End(), "))")
 }
 
-// negated adds a counter for a guard whose exceptional case is that cond is false, such as err == nil.
+// negated adds a counter that counts when cond is false. It is for conditions such as err == nil, where false
+// is the exceptional case.
 func (f *file) negated(cond ast.Expr, kind guard.Kind) {
 	f.insert(cond.Pos(), "!"+f.counter(f.add(cond, "!("+f.text(cond)+")", kind))+".If(!bool(")
 	f.insert(cond.End(), "))")

@@ -23,9 +23,9 @@ type Mutant struct {
 	Name string
 	// ID changes with the patch's content.
 	ID     string
-	Expect []string // a violation of any of these invariants catches the mutant
-	// Scenarios are run first, in order, to catch the mutant. Swarm names the random scenario to run after them.
-	// It defaults to the random scenario for a single broker.
+	Expect []string // the mutant counts as caught if a run violates any of these invariants
+	// Scenarios are run first, in order, to catch the mutant. Swarm names the random scenario to run after them;
+	// if Swarm is empty, that is the random scenario for a single broker.
 	Scenarios []string
 	Swarm     string
 	Doc       string

@@ -17,7 +17,8 @@ const (
 )
 
 // measurePartial measures how long partitions reject writes when a leader is cut off from all nodes, or from
-// all but the active controller. The cluster has default timeouts and runs behind relays.
+// all but the active controller. The cluster has default timeouts. Its traffic passes through TCP relays,
+// which can cut the links.
 func measurePartial(o realFlags) error {
 	o.nodes = max(o.nodes, 3)
 	rules := links.NewRules(o.nodes, stream(o.seed, "loss"))
@@ -65,7 +66,7 @@ func (m *failover) cutOff(asController, bridge bool) (gap time.Duration, err err
 	if err != nil {
 		return 0, err
 	}
-	time.Sleep(time.Second) // let the probes find the preferred leaders
+	time.Sleep(time.Second) // let the test producers find the preferred leaders
 	active, at := controller(m.nodes), time.Now()
 	for _, n := range m.nodes {
 		if n != victim && !(bridge && n == active) {

@@ -16,7 +16,8 @@ import (
 //go:embed report.html
 var reportSource string
 
-// Report is the merged result of several shards.
+// Report is the merged result of a campaign of simulation runs. Each [Shard] is a part of the campaign that
+// ran separately.
 type Report struct {
 	Findings
 	Shards []*Shard
@@ -95,9 +96,9 @@ func (r *Report) read(dir string) error {
 	return err
 }
 
-// mergeCopies returns the copy of a shard that ran longer, after adding the failure groups that only the other
-// copy has. Such groups can exist because two coverage-guided campaigns with the same plan choose different
-// runs.
+// mergeCopies takes two results of the same [Shard], and returns the one that ran longer. It first adds the
+// groups of failures that only the shorter one has. The shorter one can have such failures because a
+// coverage-guided campaign chooses different runs each time.
 func mergeCopies(kept, other *Shard) *Shard {
 	if other.Elapsed > kept.Elapsed {
 		kept, other = other, kept

@@ -11,7 +11,8 @@ import (
 // This file implements probabilistic delta debugging (Wang et al., 2021). Each removable unit of a run, such
 // as a fault or a client, has an estimated probability of being needed for the failure. The search tries a
 // candidate run without the units whose removal has the largest expected gain. If that run no longer fails,
-// their probabilities rise. Unlike in the paper they never reach 1, because a run can pass by chance.
+// the removed units' probabilities rise. Unlike in the paper, a probability never reaches 1, because a run can
+// pass by chance.
 
 // unitID identifies a part of a run, or the actions of a repeating fault in one time window.
 type unitID struct {
@@ -35,8 +36,8 @@ type unit struct {
 // A unit whose probability of being needed exceeds this threshold is kept without further tries.
 const certain = 0.9
 
-// causes maps a class to the number of its units that a failure typically needs. Each unlisted class is a kind
-// of repeating fault, which most failures do not need.
+// causes maps a unit.class to the number of that class's units that a failure typically needs. Every class
+// that is not listed is a kind of repeating fault, and uses causesOfRepeatingFault.
 var causes = map[string]float64{"injection": 2.5, string(scenarios.ClientPart): 2, string(scenarios.TopicPart): 1, string(scenarios.TimingPart): 0.7}
 
 const causesOfRepeatingFault = 0.25
@@ -115,8 +116,8 @@ func (s *search) remove(units []unit) {
 		return
 	}
 	for _, u := range units {
-		// Bayesian update: if u is needed, the candidate always passes. Otherwise it passes only if another unit is
-		// needed, or by chance.
+		// The run without these units did not fail, so raise the odds that u is needed, by Bayes' rule. If u is
+		// needed, that outcome is certain. If not, it occurs only when another removed unit is needed, or by chance.
 		s.evidence[u.unitID] = cmp.Or(s.evidence[u.unitID], 1) / (1 - repeatable*harmless/(1-u.needed))
 	}
 }

@@ -1,8 +1,9 @@
 package audit
 
-// An acknowledged record is identified by its offset and its leader epoch. It is lost if that offset is not in
-// that epoch in the current leader's log. Compaction keeps the start offset of every epoch but the first, so
-// records that it removed are not reported as lost.
+// An acknowledged record is identified by its offset and its leader epoch. It is lost if the current leader's
+// log does not have that offset in that epoch. Only the epochs' offset ranges are compared, so records that
+// compaction removed do not count as lost. Compaction can change the start offset only of the first epoch,
+// which firstOffset allows for.
 
 import (
 	"fmt"
@@ -143,7 +144,8 @@ func (r *report) findLost(key ackKey, acknowledged spans) {
 	}
 }
 
-// firstOffset is the log start offset, or a later one if the replica copied a log whose start was compacted away.
+// firstOffset returns the offset from which the log's leader epochs are known. That is the log start offset,
+// or a later one if the replica was copied from a log whose first records compaction had removed.
 func firstOffset(log *storage.Log) int64 {
 	if entries := log.Epochs(); len(entries) > 0 {
 		return max(entries[0].Start, log.LogStartOffset())

@@ -21,7 +21,7 @@ var errSocketOfDead = fmt.Errorf("%w: the node was killed", net.ErrClosed)
 // ClientConn wraps the connection of an application.
 type ClientConn interface {
 	net.Conn
-	// Received hands over the bytes that were already read to check for the Marker.
+	// Received gives the connection the bytes that were already read from it while checking for the Marker.
 	Received([]byte)
 }
 

@@ -1,8 +1,8 @@
 // Package faulthost wraps the runtime, disk and network of a node that runs in this process, so that the node
 // can be paused, killed and cut off from other nodes. The node's own code is unaware of the wrappers.
 //
-// A goroutine cannot be killed. Instead, a killed node's disk writes and network calls fail, and it then shuts
-// down.
+// A goroutine cannot be killed. Instead, a killed node's disk writes and network calls fail, and the node then
+// shuts down.
 package faulthost
 
 import (
@@ -33,8 +33,9 @@ type Process struct {
 // socket is a listener or a connection.
 type socket interface{ Close() }
 
-// Wrap modifies h so that the returned Process can pause and kill node id, and links can isolate it. Each
-// accepted connection that does not come from a node is wrapped by calling client().
+// Wrap modifies h, the host of the node with the given id. The returned Process can then pause and kill the
+// node, and the given Links can isolate it. Each accepted connection that does not come from another node is
+// wrapped by the callback "client".
 func Wrap(h *node.Host, id int, links *Links, client func(net.Conn) ClientConn) *Process {
 	p := &Process{rt: h.RT, died: make(chan struct{}), sockets: map[socket]struct{}{}, files: map[disk.Closer]struct{}{}}
 	h.RT = runtime{h.RT, p}

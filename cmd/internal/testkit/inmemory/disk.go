@@ -15,8 +15,8 @@ type Disk struct {
 	sim *simdisk.Disk
 }
 
-// capacityBytes is the disk's size. It is small to save memory: at its first start, a node reserves a
-// thousandth of its disk by writing a ballast file.
+// capacityBytes is the disk's size. It is small to save memory: at its first start, a node writes a file of a
+// thousandth of the disk's size, to reserve space for emergencies.
 const capacityBytes = 2 << 30
 
 // NewDisk returns an empty disk.

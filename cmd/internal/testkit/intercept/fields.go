@@ -62,7 +62,7 @@ func setErrorCode(resp kmsg.Response, code int16) bool {
 	all := levels(resp)
 	switch kmsg.Key(resp.Key()) {
 	case kmsg.Fetch, kmsg.ShareFetch, kmsg.ShareAcknowledge, kmsg.Metadata:
-		all = all[1:] // the top-level code of these APIs concerns the session or the connection
+		all = all[1:] // skip the top-level code, which in these APIs concerns the session or the connection
 	}
 	for _, level := range all {
 		setErrorCodes(level, ^code)

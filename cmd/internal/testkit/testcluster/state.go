@@ -126,7 +126,8 @@ func (c *Cluster) CheckWhole() error {
 
 func reassigning(p *meta.Partition) bool { return len(p.AddingReplicas)+len(p.RemovingReplicas) > 0 }
 
-// CheckDispensable returns an error unless an otherwise healthy cluster would accept all writes without n.
+// CheckDispensable returns nil if the cluster, when otherwise healthy, would still accept all writes with n
+// down.
 func (c *Cluster) CheckDispensable(n *Node) error {
 	if len(c.nodes) < 3 {
 		return fmt.Errorf("a quorum of %d needs every node", len(c.nodes))

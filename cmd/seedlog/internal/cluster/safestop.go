@@ -136,15 +136,15 @@ const (
 )
 
 // readLiveVoters polls the quorum, and returns the voters other than node `id` that are caught up with the
-// leader at some time after the first poll. It returns as soon as they are a majority. A single poll is not
-// enough, because a voter that has just died still looks caught up.
+// leader at some time after the first poll. It returns as soon as those voters are a majority. A single poll
+// is not enough, because a voter that has just died still looks caught up.
 func readLiveVoters(ctx context.Context, cl *kgo.Client, id int32) (q *quorumState, live []int32, err error) {
 	var first *quorumState
 	for deadline := time.Now().Add(liveVotersWait); ; time.Sleep(liveVotersPause) {
 		if q, err = readQuorum(ctx, cl); err != nil {
 			return nil, nil, err
 		}
-		if first == nil || first.LeaderEpoch != q.LeaderEpoch { // start over with a new leader, because the times come from its clock
+		if first == nil || first.LeaderEpoch != q.LeaderEpoch { // start over, because catch-up times from different leaders' clocks cannot be compared
 			first = q
 		}
 		live = slices.DeleteFunc(q.caughtUpAfter(first.at), func(v int32) bool { return v == id })

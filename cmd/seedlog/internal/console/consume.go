@@ -173,7 +173,7 @@ func (f *consumeFlags) options(topic string, start kgo.Offset, left *remaining) 
 		for p, s := range left.spans {
 			from[p] = kgo.NewOffset().At(s.next)
 		}
-		start = kgo.NewOffset().AtStart() // applies if retention deletes the records that the command has yet to read
+		start = kgo.NewOffset().AtStart() // the client resets to this offset if retention deletes records that the command has yet to read
 	default:
 		for _, p := range f.partitions {
 			from[p] = start
@@ -209,7 +209,7 @@ func (f *consumeFlags) read(ctx context.Context, cl *kgo.Client, left *remaining
 				continue
 			}
 			if !r.Attrs.IsControl() {
-				_, _ = w.Write(layout(w.AvailableBuffer(), r)) // Flush returns the error
+				_, _ = w.Write(layout(w.AvailableBuffer(), r)) // a write error is reported by the later Flush
 				printed++
 			}
 			done = append(done, r)

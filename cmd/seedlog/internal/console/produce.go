@@ -94,7 +94,7 @@ func (f *produceFlags) run(c *cobra.Command, topic string) error {
 	defer p.sender.close()
 	p.in.maxLineBytes = max(p.in.maxLineBytes, 2*p.sender.limit(ctx, topic)) // hexadecimal input is twice as long
 	read := make(chan error, 1)
-	go func() { read <- p.sendAll(ctx, topic) }() // a read of standard input cannot be cancelled
+	go func() { read <- p.sendAll(ctx, topic) }() // in a goroutine, because a read of standard input cannot be cancelled
 	return p.wait(ctx, read)
 }
 

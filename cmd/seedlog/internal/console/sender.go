@@ -44,7 +44,7 @@ func newSender(ctx context.Context, f *cli.ClientFlags, topic string, opts []kgo
 		return nil, err
 	}
 	s.admin = kadm.NewClient(s.batched)
-	if err = s.batched.Ping(ctx); err == nil { // without a broker, records would wait silently
+	if err = s.batched.Ping(ctx); err == nil { // fail now if no broker is reachable, because records would otherwise wait silently
 		most := int32(min(max(s.limit(ctx, topic)+batchMaxBytes, requestMaxBytes), clientMaxBytes))
 		s.single, err = f.Client(append(opts, kgo.ProducerBatchMaxBytes(most), kgo.BrokerMaxWriteBytes(most), kgo.ProducerLinger(0))...)
 	}

@@ -53,7 +53,7 @@ func listCommand() *cobra.Command {
 					t.add(g.Group, g.GroupType, g.State, g.Coordinator)
 				}
 				cli.WarnOfOfflineCoordinators(ctx, cl, "__consumer_offsets", c.ErrOrStderr())
-				return errors.Join(f.Print(c, out, "%s", t), err) // what the other brokers sent is still useful
+				return errors.Join(f.Print(c, out, "%s", t), err) // print even if a broker failed, because the other brokers' groups are still useful
 			})
 		},
 	}

@@ -138,7 +138,7 @@ func dumpPaths(args []string) ([]string, error) {
 		}
 		err = filepath.WalkDir(a, func(p string, d fs.DirEntry, err error) error {
 			if errors.Is(err, fs.ErrNotExist) {
-				return nil // a running broker deleted it
+				return nil // a running broker has just deleted the file
 			}
 			if err == nil && d.Type().IsRegular() && dumpable(d.Name()) {
 				out = append(out, p)

@@ -12,8 +12,8 @@ import (
 const (
 	maxConnections = 64 // keeps HTTP clients from using up the file descriptors that partition logs need
 	maxScrapes     = 8
-	// scrapeWaitMax is how long a scrape waits for one of the maxScrapes slots. After that, it frees a slot by
-	// disconnecting another client that is not reading its response.
+	// scrapeWaitMax is how long a scrape waits for one of the maxScrapes slots. After that time, the server frees
+	// a slot by disconnecting a client that is not reading its response.
 	scrapeWaitMax = time.Second
 )
 

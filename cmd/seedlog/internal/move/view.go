@@ -24,7 +24,7 @@ type broker struct {
 	placement.Broker
 	closed    string // why the broker cannot receive replicas, or ""
 	down      bool
-	freeBytes int64                 // in directories that accept replicas; negative if unknown
+	freeBytes int64                 // the free space in the directories that accept replicas; negative if unknown
 	dirs      kadm.DescribedLogDirs // empty if the broker does not respond
 }
 

@@ -52,7 +52,7 @@ type invocation struct {
 	entity kadm.ClientQuotaEntity
 }
 
-// withEntity adds the flags that name an entity.
+// withEntity adds to c the flags that select whose quotas are meant: a user, a client id or an IP address.
 func withEntity(run func(*invocation, []string) error, c *cobra.Command) *cobra.Command {
 	in := &invocation{c: c}
 	in.Register(c)

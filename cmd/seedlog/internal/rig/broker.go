@@ -117,7 +117,7 @@ func (b *Broker) CPU() (time.Duration, error) {
 	if !ok || len(fields) < 13 {
 		return 0, fmt.Errorf("/proc/%d/stat: %q", b.PID(), text)
 	}
-	const ticks = 100 // per second, on every Linux
+	const ticks = 100 // /proc counts CPU time in 100 ticks per second on every Linux
 	var sum time.Duration
 	for _, f := range fields[11:13] { // utime, stime
 		n, err := strconv.ParseInt(f, 10, 64)
@@ -144,8 +144,8 @@ func (b *Broker) ResidentKB() (int64, error) {
 	return 0, errors.New("no VmRSS in /proc")
 }
 
-// TempDir returns the path for a data directory inside a new temporary directory below root. remove deletes
-// both.
+// TempDir creates a temporary directory below root, and returns the path for a data directory inside it. The
+// returned function deletes the temporary directory with all its contents.
 func TempDir(root string) (dir string, remove func(), err error) {
 	base, err := os.MkdirTemp(root, "seedlog-bench-*")
 	if err != nil {

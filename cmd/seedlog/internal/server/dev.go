@@ -84,7 +84,7 @@ func (f *DevFlags) run(c *cobra.Command) error {
 	if f.chaos.on {
 		f.http = ""
 	} else if !c.Flags().Changed("http") && (c.Flags().Changed("port") || !f.httpPortsFree()) {
-		f.http = anyLoopbackPort // several clusters can run side by side
+		f.http = anyLoopbackPort // use any free port, so that several clusters can run side by side
 	}
 	self, err := os.Executable()
 	if err != nil {
@@ -97,7 +97,7 @@ func (f *DevFlags) run(c *cobra.Command) error {
 	ctx, stop := cli.SignalContext(c.Context())
 	defer stop()
 	if f.chaos.on {
-		context.AfterFunc(ctx, stop) // a second signal ends the process
+		context.AfterFunc(ctx, stop) // stop catching signals after the first, so that a second one ends the process
 		return f.runChaos(ctx, c, nodes)
 	}
 	var running sync.WaitGroup
@@ -278,7 +278,7 @@ func (n *devNode) runOnce(ctx context.Context, stderr *syncPrinter) error {
 	}
 	_ = p.Signal(syscall.SIGTERM) // the process may have exited
 	if err = p.Wait(); exitSignal(err) == syscall.SIGTERM {
-		return nil // the node had not yet installed its signal handler or opened any data
+		return nil // the node died before it installed its signal handler, so it had not opened any data yet
 	}
 	return err
 }

@@ -77,7 +77,7 @@ func (w *workload) recordOffset(op linear.OffsetOp) {
 
 // resolvedOffsets returns the recorded offset commits and fetches. It drops each commit whose outcome is
 // unknown and whose value no fetch returned. That is safe because values are unique, so no fetch depends on
-// the commit. Keeping it would double the work of the linearizability check.
+// such a commit. Each one that was kept would double the work of the linearizability check.
 func (w *workload) resolvedOffsets() (ops []linear.OffsetOp) {
 	read := make(map[int64]bool)
 	for _, op := range w.offsets {

@@ -28,7 +28,7 @@ const finalReader = -1
 // workload runs the clients and records their results.
 type workload struct {
 	*options
-	name     string // of the topic and the group
+	name     string // the name of both the topic and the group
 	began    time.Time
 	clock    atomic.Int64
 	progress *progressbar.ProgressBar
@@ -46,7 +46,7 @@ func newWorkload(o *options, name string) *workload {
 func (w *workload) stamp() history.Stamp { return history.Stamp(w.clock.Add(1)) }
 
 func (w *workload) run(ctx context.Context, admin *kadm.Client) error {
-	if _, err := w.endOffsets(ctx, admin); err != nil { // waits for the leaders
+	if _, err := w.endOffsets(ctx, admin); err != nil { // called only to wait until every partition has a leader
 		return err
 	}
 	ctx, fail := context.WithCancelCause(ctx)

@@ -9,8 +9,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// fill sets a request's fields from text such as `Name:value List:[{Name:'a b'}]`, with kmsg's
-// field names. Other fields keep their defaults. ~ is the run's prefix and $name is a variable.
+// fill sets a request's fields from text such as `Name:value List:[{Name:'a b'}]`, with kmsg's field names.
+// Other fields keep their defaults. In the text, ~ stands for this test run's prefix for topic and group
+// names, and $name for a value in b.vars.
 func (b *broker) fill(req kmsg.Request, body string) {
 	b.parse(reflect.ValueOf(req).Elem(), tokenize("{"+strings.ReplaceAll(body, "~", prefix)+"}"))
 }

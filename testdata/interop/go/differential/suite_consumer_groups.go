@@ -18,8 +18,8 @@ var consumerGroupsAllowed = []allowance{
 	{"*: empty consumer group", "Generation: *", "Generations continue from the epoch, so that no number is used twice."},
 }
 
-// joinFields are the fields of a heartbeat that joins a group. They select the range assignor, so that both
-// brokers must assign the same partitions.
+// joinFields are the fields of a heartbeat that joins a group. They select the range assignor, so that Seedlog
+// and Kafka must assign the same partitions.
 const joinFields = ` RebalanceTimeoutMillis:60000 SubscribedTopicNames:[~p] Topics:[] ServerAssignor:range `
 
 func consumerGroups(p *pair) {
@@ -153,8 +153,8 @@ func staticConsumers(p *pair) {
 	p.beat("static member leaves", b+"MemberEpoch:-1")
 }
 
-// regexSubscription compares a group whose member subscribes with a regular expression. It first waits for the
-// assignment, because Kafka resolves the expression in the background.
+// regexSubscription compares Seedlog with Kafka for a group whose member subscribes with a regular expression.
+// It first waits for the assignment, because Kafka resolves the expression in the background.
 func regexSubscription(p *pair) {
 	const join = `Group:~r MemberID:a RebalanceTimeoutMillis:60000 Topics:[] SubscribedTopicRegex:'~[pq]|~sett'`
 	p.each(func(b *broker) {

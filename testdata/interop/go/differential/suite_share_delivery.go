@@ -99,7 +99,7 @@ func acknowledgements(a *shareSession) {
 	a.acknowledge("the session closes", acks(3, 5, ackAccept), "ShareSessionEpoch:-1")
 	b.fetch("what the closed session held", "", "")
 	b.acknowledge("the rest", acks(6, 8, ackAccept), "")
-	a.p.send("all accepted", kmsg.DescribeShareGroupOffsets, 1, `Groups:[{GroupID:~acks}]`, "StartOffset") // the start offset may lag
+	a.p.send("all accepted", kmsg.DescribeShareGroupOffsets, 1, `Groups:[{GroupID:~acks}]`, "StartOffset") // StartOffset is not compared, because it may lag
 }
 
 func recordLimits(a *shareSession) {

@@ -61,7 +61,7 @@ type Policy struct {
 	// Groups is the value of tls.Config.CurvePreferences.
 	Groups []tls.CurveID
 
-	names           []string // of disabled versions and groups
+	names           []string // the names of the disabled TLS versions and key exchange groups
 	suites          []string // patterns of disabled cipher suites
 	rsaBits, ecBits int      // minimum key sizes
 }

@@ -61,7 +61,8 @@ func decode(data []byte, password string) (contents, error) {
 // KeyPair is a private key with its certificate chain.
 type KeyPair struct {
 	tls.Certificate
-	// Chain starts with Leaf. An issuer that crypto/x509 cannot parse has only its names and validity.
+	// Chain starts with Leaf. If crypto/x509 cannot parse an issuer's certificate, its entry has only the names
+	// and the validity period filled in.
 	Chain []*x509.Certificate
 }
 

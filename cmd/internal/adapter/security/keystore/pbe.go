@@ -161,7 +161,7 @@ const (
 	purposeMAC = 3
 )
 
-// pkcs12KDF is RFC 7292, appendix B.2.
+// pkcs12KDF implements the key derivation of RFC 7292, appendix B.2.
 func pkcs12KDF(newHash func() hash.Hash, password string, p kdfParams, purpose byte, size int) []byte {
 	h := newHash()
 	v := h.BlockSize()
