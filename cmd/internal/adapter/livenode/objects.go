@@ -85,7 +85,10 @@ func NodeObjectStore(cfg *config.Config, log *slog.Logger) (store objstore.Store
 }
 
 func newS3(o config.ObjectStore) (*s3store.Store, error) {
-	s, err := s3store.New(s3store.Config{Bucket: o.Bucket, Endpoint: o.Endpoint, Region: o.Region, InstanceMetadata: o.InstanceMetadata})
+	s, err := s3store.New(s3store.Config{
+		Bucket: o.Bucket, Endpoint: o.Endpoint, Region: o.Region, InstanceMetadata: o.InstanceMetadata,
+		Profile: o.Profile, AddressingStyle: o.AddressingStyle, KMSKeyID: o.KMSKeyID,
+	})
 	if err != nil {
 		return nil, fmt.Errorf("remote.storage.s3: %w", err)
 	}

@@ -4,16 +4,23 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"net/http"
 	"strings"
+	"time"
 
 	"github.com/minio/minio-go/v7"
 	"github.com/minio/minio-go/v7/pkg/credentials"
+	"github.com/minio/minio-go/v7/pkg/encrypt"
 
 	"seedlog/clock"
 	"seedlog/clock/task"
 	"seedlog/disk/objstore"
 )
+
+// stallTimeout ends a request that has stopped moving bytes, since the deadline of a large upload may be an hour
+// away. A slow upload appears to stand still while the socket buffers drain: 10 MiB take 40 s at 256 KiB/s.
+const stallTimeout = 45 * time.Second
 
 // request is the part of a call that talks to the server.
 type request func(ctx context.Context, c *minio.Core) error
@@ -43,7 +50,10 @@ func (s *Store) call(t *task.T, until clock.Instant, step func() error, do reque
 		}
 		if err != nil {
 			cancel()
-			<-done // the request may be using the caller's buffer
+			result := <-done // the request may be using the caller's buffer
+			if errors.Is(err, objstore.ErrTimeout) && errors.Is(result, objstore.ErrDenied) {
+				return fmt.Errorf("%w: %v", err, result) // name the credentials as the cause
+			}
 			return err
 		}
 		t.Park(until)
@@ -65,15 +75,21 @@ func (s *Store) attempt(ctx context.Context, do request) error {
 	if err != nil {
 		return fmt.Errorf("%w: %v", objstore.ErrDenied, err)
 	}
-	transport := &boundTransport{ctx: ctx, next: s.transport}
+	ctx, cancel := context.WithCancelCause(ctx)
+	defer cancel(nil)
+	stall := time.AfterFunc(stallTimeout, func() { cancel(fmt.Errorf("%w: no byte has moved for %v", objstore.ErrTimeout, stallTimeout)) })
+	defer stall.Stop()
+	transport := &boundTransport{ctx: ctx, next: s.transport, progress: func() { stall.Reset(stallTimeout) }}
 	c, err := minio.NewCore(s.endpoint.Host, &minio.Options{
 		Creds:  credentials.NewStaticV4(keys.AccessKeyID, keys.SecretAccessKey, keys.SessionToken),
-		Secure: s.endpoint.Scheme == "https", Transport: transport, Region: s.region, MaxRetries: 1,
+		Secure: s.endpoint.Scheme == "https", Transport: transport, Region: s.region, BucketLookup: s.addressing, MaxRetries: 1,
 	})
 	if err == nil {
 		err = do(ctx, c)
 	}
-	if err != nil {
+	if err != nil && ctx.Err() != nil {
+		return context.Cause(ctx)
+	} else if err != nil {
 		return s.classify(err, transport.xml)
 	}
 	return nil
@@ -81,15 +97,38 @@ func (s *Store) attempt(ctx context.Context, do request) error {
 
 // boundTransport sends the requests of one call under its context.
 type boundTransport struct {
-	ctx  context.Context
-	next http.RoundTripper
-	xml  bool // the last response was XML
+	ctx      context.Context
+	next     http.RoundTripper
+	progress func() // called whenever a part of a body is sent or received
+	xml      bool   // the last response was XML
 }
 
 func (b *boundTransport) RoundTrip(req *http.Request) (*http.Response, error) {
-	resp, err := b.next.RoundTrip(req.WithContext(b.ctx))
-	b.xml = err == nil && strings.Contains(resp.Header.Get("Content-Type"), "xml")
-	return resp, err
+	req = req.WithContext(b.ctx)
+	if req.ContentLength > 0 {
+		req.Body = watchedBody{req.Body, b.progress}
+	}
+	resp, err := b.next.RoundTrip(req)
+	if b.xml = err == nil && strings.Contains(resp.Header.Get("Content-Type"), "xml"); err != nil {
+		return nil, err
+	}
+	if want := req.Header.Get(encrypt.SseGenericHeader); resp.StatusCode == http.StatusOK && !strings.HasPrefix(resp.Header.Get(encrypt.SseGenericHeader), want) {
+		resp.Body.Close()
+		return nil, errors.New("the store did not confirm SSE-KMS encryption: use a store that supports it, or remove remote.storage.s3.sse.kms.key.id")
+	}
+	resp.Body = watchedBody{resp.Body, b.progress}
+	return resp, nil
+}
+
+// watchedBody calls progress after each read.
+type watchedBody struct {
+	io.ReadCloser
+	progress func()
+}
+
+func (w watchedBody) Read(p []byte) (int, error) {
+	defer w.progress()
+	return w.ReadCloser.Read(p)
 }
 
 // classify maps a minio-go error to an objstore error. xml is set if the response was XML, which distinguishes
@@ -119,8 +158,10 @@ func (s *Store) classify(err error, xml bool) error {
 		kind = objstore.ErrDenied
 	case r.StatusCode == http.StatusConflict:
 		kind = objstore.ErrConflict
-	case r.StatusCode == http.StatusTooManyRequests, r.Code == "SlowDown":
+	case r.StatusCode == http.StatusTooManyRequests, r.Code == "SlowDown", strings.HasSuffix(r.Code, "ThrottlingException"):
 		kind = objstore.ErrThrottled
+	case r.StatusCode == http.StatusBadRequest && strings.HasPrefix(r.Code, "KMS."):
+		kind = objstore.ErrDenied
 	case r.StatusCode == http.StatusNotImplemented:
 		kind = objstore.ErrUnsupported
 	}

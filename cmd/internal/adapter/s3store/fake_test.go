@@ -3,6 +3,7 @@ package s3store
 import (
 	"bytes"
 	"crypto/md5"
+	"crypto/sha256"
 	"encoding/base64"
 	"fmt"
 	"io"
@@ -28,7 +29,8 @@ func s3Error(w http.ResponseWriter, status int, code string) {
 	fmt.Fprintf(w, "<Error><Code>%s</Code><Message>text</Message></Error>", code)
 }
 
-func etag(data []byte) string { return fmt.Sprintf(`"%x"`, md5.Sum(data)) }
+// etag is deliberately not the MD5 of the data, as under SSE-KMS.
+func etag(data []byte) string { return fmt.Sprintf(`"%.16x"`, sha256.Sum256(data)) }
 
 func (f *fakeS3) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	body, err := io.ReadAll(r.Body)

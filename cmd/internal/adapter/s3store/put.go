@@ -28,7 +28,7 @@ func (s *Store) Put(t *task.T, key string, body objstore.Source, cond objstore.C
 	if err != nil {
 		return "", err
 	}
-	opts := minio.PutObjectOptions{DisableContentSha256: true}
+	opts := minio.PutObjectOptions{DisableContentSha256: true, ServerSideEncryption: s.encryption}
 	if cond.Absent {
 		opts.SetMatchETagExcept("*")
 	} else if cond.Match != "" {

@@ -9,6 +9,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"net"
 	"net/http"
 	"net/url"
 	"os"
@@ -16,6 +17,7 @@ import (
 	"strings"
 
 	"github.com/minio/minio-go/v7"
+	"github.com/minio/minio-go/v7/pkg/encrypt"
 	"github.com/minio/minio-go/v7/pkg/s3utils"
 
 	"seedlog/clock"
@@ -33,6 +35,14 @@ type Config struct {
 	Region string
 	// InstanceMetadata allows credentials from the EC2 instance metadata service.
 	InstanceMetadata bool
+	// Profile names a profile in AWS's shared files. If it is set, it takes precedence over credentials in the
+	// environment, so that two stores in one process can have different identities.
+	Profile string
+	// AddressingStyle is "virtual" to put the bucket's name in the host name, or "path" to put it in the path.
+	// With any other value, the style depends on the endpoint.
+	AddressingStyle string
+	// KMSKeyID, if set, is the key with which the server must encrypt each new object (SSE-KMS).
+	KMSKeyID string
 }
 
 // Store implements objstore.Store on one S3 bucket.
@@ -41,15 +51,13 @@ type Store struct {
 	endpoint       *url.URL
 	transport      *http.Transport
 	credentials    *credentialCache
+	addressing     minio.BucketLookupType
+	encryption     encrypt.ServerSide // nil leaves encryption to the bucket's default
 }
 
 var _ objstore.Store = (*Store)(nil)
 
-// idleConnections is how many idle HTTP connections are kept for reuse. It exceeds the number of uploads and
-// downloads that a broker runs at once.
-const idleConnections = 128
-
-// New validates cfg and returns a Store. It sends no request and reads no credentials.
+// New validates cfg and returns a Store. It sends no request and looks up no credentials.
 func New(cfg Config) (*Store, error) {
 	if err := s3utils.CheckValidBucketName(cfg.Bucket); err != nil {
 		return nil, fmt.Errorf("bucket %q: %w", cfg.Bucket, err)
@@ -58,22 +66,38 @@ func New(cfg Config) (*Store, error) {
 	if err != nil {
 		return nil, fmt.Errorf("endpoint: %w", errors.Unwrap(err))
 	}
-	transport, err := minio.DefaultTransport(endpoint.Scheme == "https")
+	region := cmp.Or(cfg.Region, os.Getenv("AWS_REGION"), os.Getenv("AWS_DEFAULT_REGION"), s3utils.GetRegionFromURL(*endpoint), "us-east-1")
+	id := identity{cfg.Profile, region, cfg.InstanceMetadata}
+	transport, err := newTransport(endpoint.Scheme == "https", id)
 	if err != nil {
 		return nil, err
 	}
-	transport.MaxIdleConnsPerHost = idleConnections
-	transport.ResponseHeaderTimeout = 0 // each call has its own deadline
-	region := cmp.Or(cfg.Region, os.Getenv("AWS_REGION"), os.Getenv("AWS_DEFAULT_REGION"), s3utils.GetRegionFromURL(*endpoint), "us-east-1")
-	s := &Store{cfg.Bucket, region, endpoint, transport, &credentialCache{region: region, instanceMetadata: cfg.InstanceMetadata}}
+	s := &Store{bucket: cfg.Bucket, region: region, endpoint: endpoint, transport: transport, credentials: &credentialCache{source: id}}
+	switch cfg.AddressingStyle {
+	case "path":
+		s.addressing = minio.BucketLookupPath
+	case "virtual":
+		if net.ParseIP(endpoint.Hostname()) != nil {
+			return nil, errors.New("virtual-host addressing needs an endpoint with a host name, not an IP address")
+		}
+		s.addressing = minio.BucketLookupDNS
+	}
+	if cfg.KMSKeyID != "" {
+		if s.encryption, err = encrypt.NewSSEKMS(cfg.KMSKeyID, nil); err != nil {
+			return nil, err
+		}
+	}
 	if _, err := minio.NewCore(endpoint.Host, &minio.Options{Transport: transport}); err != nil {
 		return nil, fmt.Errorf("endpoint: %w", err)
 	}
 	return s, nil
 }
 
-// Close closes the idle connections.
-func (s *Store) Close() { s.transport.CloseIdleConnections() }
+// Close closes the idle connections, and ends a lookup of credentials that is still running.
+func (s *Store) Close() {
+	s.credentials.stop()
+	s.transport.CloseIdleConnections()
+}
 
 // Get implements objstore.Store.
 func (s *Store) Get(t *task.T, key string, off int64, p []byte, until clock.Instant) (n int, info objstore.Info, err error) {

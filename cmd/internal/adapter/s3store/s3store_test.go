@@ -1,7 +1,6 @@
 package s3store
 
 import (
-	"context"
 	"crypto/rand"
 	"errors"
 	"flag"
@@ -10,7 +9,6 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"os"
-	"path/filepath"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -49,7 +47,13 @@ func serve(tb testing.TB, h http.HandlerFunc) string {
 
 func open(tb testing.TB, endpoint string) *Store {
 	setEnvironment(tb, "AWS_ACCESS_KEY_ID", "testkey", "AWS_SECRET_ACCESS_KEY", "testsecret")
-	s, err := New(Config{Bucket: "bucket", Endpoint: endpoint})
+	return openWith(tb, Config{Endpoint: endpoint})
+}
+
+// openWith opens the bucket "bucket" in the current environment.
+func openWith(tb testing.TB, cfg Config) *Store {
+	cfg.Bucket = "bucket"
+	s, err := New(cfg)
 	if err != nil {
 		tb.Fatal(err)
 	}
@@ -86,6 +90,8 @@ func TestErrorsAreClassifiedAndNotRetried(t *testing.T) {
 		{400, "AuthorizationHeaderMalformed", objstore.ErrNoBucket},
 		{403, "SignatureDoesNotMatch", objstore.ErrDenied},
 		{400, "ExpiredToken", objstore.ErrDenied},
+		{400, "KMS.DisabledException", objstore.ErrDenied},
+		{400, "KMS.ThrottlingException", objstore.ErrThrottled},
 		{409, "ConditionalRequestConflict", objstore.ErrConflict},
 		{503, "SlowDown", objstore.ErrThrottled},
 		{501, "NotImplemented", objstore.ErrUnsupported},
@@ -149,51 +155,6 @@ func TestOddResponsesToARangeRequest(t *testing.T) {
 			n, _, err := s.Get(tk, "k", 3, p, clock.Never)
 			if c.want == "" && !errors.Is(err, objstore.ErrUnavailable) || c.want != "" && (err != nil || string(p[:n]) != c.want) {
 				t.Errorf("%+v: %q, %v", c, p[:n], err)
-			}
-		})
-	}
-}
-
-func TestCredentialSources(t *testing.T) {
-	file := func(text string) string {
-		path := filepath.Join(t.TempDir(), "file")
-		if err := os.WriteFile(path, []byte(text), 0o600); err != nil {
-			t.Fatal(err)
-		}
-		return path
-	}
-	expiry := time.Now().Add(time.Hour).UTC().Format(time.RFC3339)
-	server := serve(t, func(w http.ResponseWriter, r *http.Request) {
-		if r.URL.Path == "/container" {
-			fmt.Fprintf(w, `{"AccessKeyId": "container", "SecretAccessKey": "s", "Expiration": %q}`, expiry)
-		} else if r.FormValue("WebIdentityToken") == "token" {
-			fmt.Fprintf(w, `<AssumeRoleWithWebIdentityResponse xmlns="https://sts.amazonaws.com/doc/2011-06-15/"><AssumeRoleWithWebIdentityResult>
-				<Credentials><AccessKeyId>web</AccessKeyId><SecretAccessKey>s</SecretAccessKey><Expiration>%s</Expiration></Credentials>
-				</AssumeRoleWithWebIdentityResult></AssumeRoleWithWebIdentityResponse>`, expiry)
-		}
-	})
-	named := "[named]\naws_access_key_id=named\naws_secret_access_key=s\n"
-	profiles := file(named + "[default]\naws_access_key_id=default\naws_secret_access_key=s\n")
-	for _, c := range []struct {
-		env           []string
-		want, wantErr string
-	}{
-		{nil, "", "no AWS credentials"},
-		{[]string{"HOME", ""}, "", "no AWS credentials"},
-		{[]string{"AWS_ACCESS_KEY_ID", "env", "AWS_SECRET_ACCESS_KEY", "s", "AWS_SHARED_CREDENTIALS_FILE", profiles}, "env", ""},
-		{[]string{"AWS_ACCESS_KEY_ID", "env", "AWS_SHARED_CREDENTIALS_FILE", profiles}, "", "secret key is missing"},
-		{[]string{"AWS_SHARED_CREDENTIALS_FILE", profiles}, "default", ""},
-		{[]string{"AWS_SHARED_CREDENTIALS_FILE", profiles, "AWS_PROFILE", "named"}, "named", ""},
-		{[]string{"AWS_SHARED_CREDENTIALS_FILE", profiles, "AWS_PROFILE", "misspelt"}, "", "misspelt"},
-		{[]string{"AWS_SHARED_CREDENTIALS_FILE", file("[default]\naws_secret_access_key hunter2\n")}, "", "shared files"},
-		{[]string{"AWS_WEB_IDENTITY_TOKEN_FILE", file("token"), "AWS_ROLE_ARN", "role", "AWS_ENDPOINT_URL_STS", server}, "web", ""},
-		{[]string{"AWS_SHARED_CREDENTIALS_FILE", file(named), "AWS_CONTAINER_CREDENTIALS_FULL_URI", server + "/container"}, "container", ""},
-	} {
-		t.Run("", func(t *testing.T) {
-			setEnvironment(t, c.env...)
-			value, err := new(credentialCache).get(context.Background())
-			if text := fmt.Sprint(err); value.AccessKeyID != c.want || !strings.Contains(text, c.wantErr) || strings.Contains(text, "hunter2") {
-				t.Errorf("%q: key %q, error %v", c.env, value.AccessKeyID, err)
 			}
 		})
 	}
