@@ -2,21 +2,22 @@ package checker
 
 import "slices"
 
-// Tally counts the work of the checks in one run. It is a plain value, and the zero value is empty.
+// Tally counts the operations that each [Check] verified or skipped in one run. It may be copied, and the zero
+// value is empty.
 type Tally struct {
 	operations [numChecks]int64
 	// uses is replaced instead of changed, because copies of the Tally share it.
 	uses []use
 }
 
-// use counts the operations of one check that one exemption excused.
+// use counts the operations that one check skipped because of one [Exemption].
 type use struct {
 	check     Check
 	exemption Exemption
 	n         int64
 }
 
-// Count notes n operations that a check applies to, whether or not an exemption then excuses them.
+// Count notes n operations that a check applies to, including any that it then skips (see [Tally.Excuse]).
 func (t *Tally) Count(c Check, n int) { t.operations[c] += int64(n) }
 
 // Excuse records that check c skipped one operation because of exemption e. The operation must also be counted
@@ -64,7 +65,7 @@ func (t *Tally) Counts() Counts {
 	return n
 }
 
-// Counts is the sum of tallies in the form that campaigns store.
+// Counts is a sum of [Tally] values, in the JSON form that the campaign command stores.
 type Counts struct {
 	Checks     map[string]Share `json:"checks"`
 	Exemptions map[string]int64 `json:"exemptions"`
@@ -74,7 +75,7 @@ type Counts struct {
 
 func useName(c Check, e Exemption) string { return c.String() + "/" + e.String() }
 
-// Used returns how many operations of a check an exemption excused.
+// Used returns how many operations check c skipped because of exemption e.
 func (n *Counts) Used(c Check, e Exemption) int64 { return n.Uses[useName(c, e)] }
 
 // Share counts the operations that a check verified (Judged) and those that an [Exemption] let it skip
@@ -84,7 +85,7 @@ type Share struct {
 	Excused int64 `json:"excused"`
 }
 
-// Percent is the share that was judged, rounded down to two decimals.
+// Percent returns the percentage of operations that were verified, rounded down to two decimals.
 func (s Share) Percent() float64 { return float64(s.Judged*10_000/max(1, s.Judged+s.Excused)) / 100 }
 
 // Add adds other counts.

@@ -7,8 +7,8 @@ import (
 	"seedlog/checker"
 )
 
-// checkPartition checks a partition after a batch that changed it: I8, I9, and that its replicas are on
-// distinct brokers.
+// checkPartition checks a partition after a metadata batch has changed it. Its ISR and leader must be valid
+// (I8 and I9 in docs/invariants.md), and its replicas must be on distinct brokers.
 func (s *State) checkPartition(p *Partition, at int64) {
 	fail := func(invariant, format string, args ...any) {
 		s.v.Failf(invariant, p.Name(), "%s (metadata offset %d: replicas %v, ISR %v, ELR %v, leader %d in epoch %d, partition epoch %d)",

@@ -24,8 +24,8 @@ func (q *Quorum) replay(base int64, records []logfile.Record) {
 	}
 }
 
-// saveState stores a summary of the replayed state in q.at[end], and checks any pending snapshots that the
-// committed log has now reached.
+// saveState stores the replayed metadata's checksum and voters in q.at[end]. It then checks any pending
+// snapshots that the committed log has now reached.
 func (q *Quorum) saveState(end int64) {
 	q.at[end] = replayed{q.image.sum, q.voters}
 	q.compareSnapshots()

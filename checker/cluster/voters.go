@@ -42,7 +42,8 @@ func (q *Quorum) Votes(id int32) bool {
 	return false
 }
 
-// Vote checks I9 for voters: a machine's durable vote of an epoch never changes.
+// Vote records that node id has durably voted for the node `voted` in epoch. It checks that a node never
+// changes its vote within an epoch (I9 in docs/invariants.md).
 func (q *Quorum) Vote(id, epoch, voted int32) {
 	if voted < 0 {
 		return
@@ -111,9 +112,9 @@ func votersIn(records []logfile.Record) (voters []Voter) {
 	return voters
 }
 
-// Made reports whether a majority of the voters has synced the record that creates a topic. This stays true
-// while a newer epoch has no majority yet. A snapshot beyond the known committed end is assumed to contain the
-// record.
+// Made reports whether a majority of the voters has synced the record that creates a topic, even if the record
+// is not known to be committed. If a voter's snapshot extends beyond the known committed end, the snapshot is
+// assumed to contain the record.
 func (q *Quorum) Made(topic ID) bool {
 	for i := range q.State.Partitions {
 		if q.State.Partitions[i].ID == topic {

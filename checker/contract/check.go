@@ -20,7 +20,8 @@ func Check(history []Op) checker.Verdict {
 	}
 	j.Count(checker.Contract, len(history))
 	j.endTransactions()
-	// A transaction that is visible anywhere must be visible everywhere, so there are two passes.
+	// A transaction that is visible in one partition must be visible in all. So first go through all partitions to
+	// learn which transactions were seen, and only then check each log.
 	var logs []*log
 	for _, name := range slices.Sorted(maps.Keys(partitions)) {
 		logs = append(logs, j.newLog(name, partitions[name]))

@@ -134,7 +134,7 @@ func checkEpochStep(before, after *Transaction) error {
 	switch {
 	case after.Ongoing(), after.Completed():
 		most = 0
-	case after.Prepared() && after.ClientTransactionVersion >= 2: // KIP-890
+	case after.Prepared() && after.ClientTransactionVersion >= 2: // in version 2, ending a transaction bumps the epoch (KIP-890)
 		least = 1
 	case after.Commits():
 		most = 0

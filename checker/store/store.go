@@ -57,9 +57,9 @@ type Partition struct {
 	Epochs       []Epoch
 	HasEpochs    bool
 
-	stored  *Partition // on a result of Restored: the compacted log that is on disk
+	stored  *Partition // set only by Partition.Restored: the compacted log that is on disk
 	archive *Archive
-	local   *Partition // on a result of After: the log without its remote segments
+	local   *Partition // set only by Partition.After: the log without its remote segments
 }
 
 // Epoch is a line of leader-epoch-checkpoint.
@@ -184,8 +184,9 @@ type Options struct {
 	Closed bool
 	// ProducersExpire means that producer state may be missing.
 	ProducersExpire bool
-	// Expired, if set, narrows ProducersExpire to one producer. It reports whether a replica expired producers
-	// that last wrote at lastMs, while its log end offset was in (after, upTo].
+	// Expired, if set, limits ProducersExpire to the producers for which it returns true. It reports whether some
+	// replica may have expired a producer that last wrote at lastMs, at a time when that replica's log end offset
+	// was in the range (after, upTo].
 	Expired func(lastMs, after, upTo int64) bool
 	// Forgotten, if set, is used instead of Expired to check this replica's producer snapshots. It returns how the
 	// replica may have expired a producer that last wrote at lastMs. Only expiries at a log end offset > after
@@ -196,8 +197,8 @@ type Options struct {
 	Unindexed, Repaired []int64
 	// Deprecated: LostEpochs has no effect. A closed log without a checkpoint has an empty cache.
 	LostEpochs bool
-	// Forgot lists the offsets at which a leader started with an empty log. It had no producer state, although
-	// another replica may have the earlier batches.
+	// Forgot lists the offsets at which a leader started with an empty log, and therefore without producer state.
+	// Sequences need not be contiguous across these offsets, even in a replica that has the earlier batches.
 	Forgot []int64
 	// Lost lists the offsets at which permitted losses truncated the log.
 	Lost []int64
@@ -293,7 +294,7 @@ func (p *Partition) checkEpochs(v *checker.Verdict, o Options) {
 	last, first, next := int32(-1), true, int64(0)
 	p.Batches(func(b *logfile.Batch) {
 		from := b.Base
-		if b.Count == 0 && b.ProducerID < 0 && b.Base == b.Last { // a repair's empty batch stands for the gap before it
+		if b.Count == 0 && b.ProducerID < 0 && b.Base == b.Last { // a repair writes one such empty batch at the end of the offsets that it could not restore
 			from = next
 		}
 		next = b.Last + 1
@@ -358,7 +359,7 @@ func (p *Partition) checkIndex(v *checker.Verdict, i int, o Options) {
 		return
 	}
 	least, most := o.IndexIntervalBytes, o.IndexIntervalBytes
-	if slices.Contains(o.Repaired, s.Base) { // the repair and the broker may each have written a part
+	if slices.Contains(o.Repaired, s.Base) { // the repair tool and the broker may each have written entries, at different intervals
 		least, most = min(least, defaultIndexInterval), max(most, defaultIndexInterval)
 	}
 	var want []entry

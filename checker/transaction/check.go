@@ -14,7 +14,7 @@ type judge struct {
 	checker.Verdict
 	visible   map[string][]Record // the committed records of each log that is not compacted
 	committed map[*Txn]bool       // at least one of the transaction's records is committed
-	excused   map[*Txn]bool       // see History.Excused
+	excused   map[*Txn]bool       // a permitted data loss may have changed the outcome; see History.Excused
 }
 
 // Check checks the history against the final logs of the uncompacted partitions and of __transaction_state.
@@ -129,7 +129,7 @@ func (j *judge) checkAtomic(x *Txn) {
 // checkPoll checks that p returned exactly the committed records of its range. It returns false if it had to
 // skip some records because of a permitted loss.
 func (j *judge) checkPoll(p Poll) bool {
-	partly := false // whether part of the poll was excused
+	partly := false // whether some records were skipped because of a permitted loss
 	for _, r := range p.Records {
 		if x := j.writers[r.Value]; j.excused[x] {
 			partly = partly || j.visible[p.Log] == nil
@@ -180,10 +180,10 @@ func (j *judge) checkCycles() {
 	}
 }
 
-// checkOffsets checks that each committed transaction began consuming at the offset that the previous one with
-// its transactional id had committed. Such transactions cannot overlap, so their start order is their commit
-// order. The argument maps each transactional id to its committed offset at the end of the run. checkOffsets
-// returns the transactions that it could check.
+// checkOffsets checks that each committed transaction began consuming at the offset that its predecessor with
+// the same transactional id had committed. Transactions of one id cannot overlap, so their start order is
+// their commit order. The argument maps each transactional id to its committed offset at the end of the run.
+// checkOffsets returns the transactions that it could check.
 func (j *judge) checkOffsets(final map[string]int64) (judged []*Txn) {
 	// possible lists, by transactional id, the values that the committed offset may have: the offset sent by the
 	// last committed transaction, and those sent by later transactions whose outcome a loss made uncertain.
@@ -222,7 +222,8 @@ func (j *judge) checkOffsets(final map[string]int64) (judged []*Txn) {
 	return judged
 }
 
-// excuseMissingOffset reports whether a group may have lost its committed offset.
+// excuseMissingOffset reports whether a group's committed offset is allowed to be missing, because offsets
+// expire in this run or the group's log lost records. If so, it counts the check as skipped.
 func (j *judge) excuseMissingOffset(group string) bool {
 	return j.OffsetsExpire && j.Excuse(checker.TxnOffsets, checker.ExpiredOffset) ||
 		j.OffsetsCut != nil && j.OffsetsCut(group) && j.Excuse(checker.TxnOffsets, checker.CutCompactedLog)
@@ -245,7 +246,7 @@ func (j *judge) checkTables() {
 			}
 		}
 		if stored, ok := j.committedIn(log); ok {
-			uncertain = nil // the markers show the outcome of these transactions after the losses
+			uncertain = nil // nothing is uncertain: the markers in the log show which transactions committed
 			for _, r := range stored {
 				if j.lost(r.Value) && r.Offset >= want[r.Key].Offset {
 					want[r.Key] = r

@@ -2,8 +2,9 @@ package client
 
 import "seedlog/checker"
 
-// ExcuseDownload reports whether the broker at addr may answer a fetch at offset without records, because it
-// must first download them from the object store. If so, it records the exemption with Excuse.
+// ExcuseDownload reports whether the broker at addr may answer a fetch at offset without records, because the
+// broker must first download them from the object store. If so, the run's statistics count the check as
+// skipped.
 func (r *Recorder) ExcuseDownload(partition, addr string, offset int64) bool {
 	return r.countRemoteRead(partition, addr, offset) && r.Excuse(checker.RemoteReads, checker.PendingDownload)
 }

@@ -11,13 +11,13 @@ type Hooks struct {
 	// Knob chooses a value in the range [least, usual] for the named internal constant. If Knob is nil, every
 	// constant has its usual value.
 	Knob func(name string, least, usual int64) int64
-	// Buggify decides whether a rare path is taken. The default is never.
+	// Buggify decides whether the node takes the named rare code path. If Buggify is nil, it never does.
 	Buggify func(name string) bool
 	// Violated receives a failed assertion. The default is to fail the run.
 	Violated func(machine, invariant, text string)
 	// Report receives the values that nodes pass to task.Tester's Report method for the checkers.
 	Report func(machine string, fact any)
-	// Stall returns how long to delay a task that is about to take a lock of the class and holds no other.
+	// Stall returns how long to delay a task that holds no lock and is about to take one of the given class.
 	Stall func(machine, class string) time.Duration
 }
 

@@ -2,7 +2,7 @@ package simdisk
 
 import "seedlog/disk"
 
-// SetDescriptorLimit bounds the files that an incarnation has open; 0 is no limit.
+// SetDescriptorLimit limits how many files each process may have open; 0 is no limit.
 func (d *Disk) SetDescriptorLimit(n int) { d.descriptorLimit = n }
 
 // ExhaustDescriptors sets whether all calls that need a file descriptor fail.

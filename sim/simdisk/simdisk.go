@@ -113,7 +113,7 @@ func New(c Config) *Disk {
 	return d
 }
 
-// Mount opens the disk for an incarnation, whose tasks run on rt.
+// Mount opens the disk for one process, whose tasks run on rt.
 func (d *Disk) Mount(rt task.Runtime) *Mount {
 	m := &Mount{d: d, rt: rt}
 	d.mounts = append(d.mounts, m)
@@ -127,8 +127,8 @@ func (d *Disk) Kill() {
 	}
 }
 
-// Wipe replaces the disk by an empty one, as after a failed drive, and ends every
-// incarnation.
+// Wipe replaces the disk by an empty one, as after a failed drive. Like Kill, it ends every process's use of
+// the disk.
 func (d *Disk) Wipe() {
 	d.Kill()
 	d.faults[Wiped].fired++

@@ -11,7 +11,7 @@ import (
 // siteDepth is the number of function names in Call.Site.
 const siteDepth = 9
 
-// Call is a call that a fault could strike.
+// Call describes a disk call into which a fault could be injected.
 type Call struct {
 	Fault Fault
 	Path  string
@@ -79,7 +79,7 @@ func functionName(full string) string {
 	return name
 }
 
-// nameError returns disk.ErrIO if NameError strikes the call.
+// nameError returns disk.ErrIO if the fault [NameError] is injected into the call.
 func (d *Disk) nameError(path string) error {
 	if !d.fires(NameError, path) {
 		return nil

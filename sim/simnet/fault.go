@@ -15,7 +15,7 @@ const (
 	Tail      Fault = iota // a piece of a write got a long extra delay
 	Loss                   // a piece had to be sent again
 	Split                  // a write came in small pieces
-	Rebind                 // a piece of a file range was reread at delivery
+	Rebind                 // bytes sent from a file were read at delivery, not at the write
 	Reset                  // a connection was reset
 	HalfOpen               // one side died and the other was not told
 	Stall                  // one direction of a connection stopped, as if the peer did not read
@@ -135,9 +135,9 @@ func (n *Net) prune() {
 	n.pruneAt = 2*len(kept) + 64
 }
 
-// pick returns one end of a random open connection. It chooses by a random score per connection, which depends
-// on the connection's link and its index on that link. Adding or removing connections on other links therefore
-// does not change that score.
+// pick returns one end of a random open connection. It chooses by a random score that depends on the
+// connection's link and its index on that link. So when a run is replayed with fewer connections on other
+// links, as when a failure is minimized, the same connection tends to be picked.
 func (n *Net) pick() *end {
 	n.prune()
 	if len(n.open) == 0 {

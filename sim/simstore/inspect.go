@@ -50,9 +50,9 @@ func (s *Store) countsOf(machine string) *Counts {
 	return s.counts[machine]
 }
 
-// Change is a write or a deletion that took effect. Its bytes must not be modified.
+// Change is a write or a deletion that took effect. The slices Old and New must not be modified.
 type Change struct {
-	// Machine sent the request. It is empty for Set and Remove.
+	// Machine names the machine that sent the request. It is empty for Store.Set and Store.Remove.
 	Machine          string
 	Key              string
 	Old, New         []byte

@@ -22,7 +22,7 @@ type request struct {
 	// effect runs when the request reaches the store.
 	effect func() error
 
-	caller    *task.T // nil once it has stopped waiting
+	caller    *task.T // nil once the calling task has stopped waiting
 	timer     sched.Timer
 	late      bool
 	responded bool
@@ -56,7 +56,7 @@ func (c *Client) do(t *task.T, r *request, until clock.Instant) error {
 	return nil
 }
 
-// send draws what becomes of a request, and schedules it.
+// send randomly chooses the request's latency and faults, and schedules its arrival at the store.
 func (c *Client) send(r *request, until clock.Instant) {
 	s := c.store
 	there, back := c.latency(r.op == OpPut, r.bytes), c.latency(r.op == OpGet, r.bytes)
@@ -94,7 +94,7 @@ func (c *Client) send(r *request, until clock.Instant) {
 	r.timer = s.sched.At(arrival, func() { s.arrive(r) })
 }
 
-// refusal draws the faults that fail a request without an effect.
+// refusal randomly decides whether the store rejects r without executing it. It returns the error, or nil.
 func (c *Client) refusal(r *request) error {
 	switch {
 	case c.hits(Outage, r.key) != nil:

@@ -12,14 +12,15 @@ import (
 	"seedlog/scenarios/internal/libclient"
 )
 
-// process is one application. It starts a new client after a crash or a fatal error. When the faults
-// have ended, it does one more round of work.
+// process is one simulated application. It works in rounds, such as one burst of sends or one transaction,
+// with pauses in between. It starts a new client after a crash or a fatal error. When the faults have ended,
+// it does one last round.
 type process struct {
 	*Apps
 	env     client.Env
 	rng     *rand.Rand
 	library *libclient.Library
-	// pace is the mean pause between two rounds, and eventAge the age of its records' timestamps.
+	// pace is the mean pause between two rounds. eventAge is how far in the past the records' timestamps are.
 	pace, eventAge time.Duration
 }
 
@@ -29,10 +30,10 @@ func (p *process) newClient() *libclient.Client {
 	return &libclient.Client{Env: env, Library: p.library, History: &p.history, Name: p.name(env.Name + "/")}
 }
 
-// round waits for the next round, and reports whether it is the last.
+// round sleeps until the application's next unit of work is due, and reports whether that will be the last.
 func (p *process) round(t *task.T) (last bool) {
 	p.sleep(t, p.pace/4, 2*p.pace)
-	for last = p.env.Enough(); last && !p.r.Stopping; { // if this application was ended early to shrink a failed run, delay its last round until the faults end
+	for last = p.env.Enough(); last && !p.r.Stopping; { // the last round waits for the faults to end, even if a harness.Reduction stops this client early
 		p.sleep(t, p.pace, p.pace)
 	}
 	return last

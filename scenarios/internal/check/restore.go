@@ -26,8 +26,9 @@ import (
 	"seedlog/sim/simnet"
 )
 
-// restores checks I41 after a run whose harness.Profile asks for it. In a separate sim.World, it restores a
-// single node from a copy of the object store, and reads every remote record through that node.
+// restores checks that a cluster can be restored from the object store (I41 in docs/invariants.md), after a
+// run whose harness.Profile asks for that. In a separate simulation, it restores a single node from a copy of
+// the store, and reads every remote record through that node.
 type restores struct{}
 
 func (restores) Start(*harness.Run) {}

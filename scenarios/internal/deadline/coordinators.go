@@ -42,7 +42,7 @@ type failedReplica struct {
 	coordinator.Partition
 }
 
-// shard is a loaded partition of a coordinator.
+// shard is a partition of __consumer_offsets or __transaction_state that a coordinator has loaded.
 type shard struct {
 	server *harness.Server
 	boots  int
@@ -51,15 +51,15 @@ type shard struct {
 	// removed holds the classic members that the coordinator has removed, but that the group's stored record may
 	// still list.
 	removed map[member]bool
-	// answered holds the members whose heartbeat the shard has accepted.
+	// answered holds the members from which this coordinator has accepted a heartbeat.
 	answered map[member]bool
-	// polled is the leader's last batch at the last poll, or nil.
+	// polled is the batch that ended the leader's log at the last call of awaitsFollower, or nil.
 	polled *ledger.Batch
 }
 
-// awaitsFollower reports whether an in-sync follower still lacks the batch that was the leader's last at the
-// previous poll, for example because its connection is half-open. The coordinator's timers stop until the
-// follower has that batch or leaves the ISR.
+// awaitsFollower reports whether the batch that ended the leader's log at the previous call is still
+// uncommitted. An in-sync follower may lack it, for example because of a half-open connection. The
+// coordinator's timers stop until that follower has the batch or leaves the ISR.
 func (s *shard) awaitsFollower() bool {
 	b := s.polled
 	s.polled = s.log.Tip(s.server.ID).Batch
@@ -188,12 +188,12 @@ func (w *watcher) pollCoordinators() {
 	c.shards = slices.DeleteFunc(c.shards, func(x *shard) bool { return x.boots != x.server.Boots })
 	for _, x := range c.shards {
 		p := x.log.Terms[len(x.log.Terms)-1]
-		// A follower outside the ISR may be unable to fetch past damage in the leader's log. It holds back the high
-		// watermark until the leader considers it lagging.
+		// A follower outside the ISR may be unable to fetch past damage in the leader's log. The high watermark also
+		// waits for such followers if they were recently caught up, so it stalls until the follower counts as lagging.
 		stuck := len(p.ISR) < len(p.Replicas) &&
 			slices.Contains(c.damaged, failedReplica{x.server.ID, x.boots, coordinator.Partition{Topic: x.log.Topic, Index: x.log.Index}})
 		if x.awaitsFollower() || p.LeaderEpoch != x.epoch || stuck || w.belowMinISR(x.log.Topic, p.Partition) {
-			w.postponeAll(x) // the shard cannot commit until a replica catches up
+			w.postponeAll(x) // the coordinator cannot commit until a replica catches up
 			continue
 		}
 		stored := x.log.Tip(x.server.ID).Stored()
@@ -207,7 +207,7 @@ func (w *watcher) pollCoordinators() {
 	}
 }
 
-// shardSubject is the group or transactional id that a coordinator's duty concerns.
+// shardSubject identifies the group or transactional id for which a coordinator has a deadline to meet.
 type shardSubject struct {
 	*shard
 	id    string
@@ -234,7 +234,7 @@ func (w *watcher) pollTransaction(x *shard, id string, t *coordinator.Transactio
 	}
 }
 
-// postponeAll postpones the open duties of a shard.
+// postponeAll extends the pending deadlines of the groups or transactional ids in x.
 func (w *watcher) postponeAll(x *shard) {
 	for d := range w.duties { //order: each entry is independent
 		if a, ok := d.subject.(shardSubject); ok && a.shard == x {
@@ -279,8 +279,9 @@ func (w *watcher) pollMembers(x *shard, id string, g coordinator.Group) {
 			seen.generations = c.contact(member{id, ""}).generations
 		}
 		d := duty{checker.GroupTimes, x.server, "the removal of a silent member", shardSubject{x, memberID, seen}}
-		// Excuse an overdue member that the coordinator may not know: compaction may have removed the member's record,
-		// and a permitted data loss then removed its tombstone.
+		// Do not require the expiry of a member that the coordinator might not know. That happens if compaction
+		// removed the member's record, and a permitted data loss then removed its tombstone: the coordinator loads
+		// neither, but this check still has the record.
 		if cut := w.r.Rec.GroupCut; !x.removed[m] && !x.answered[m] && w.overdue(d, session) && cut != nil && cut(id) {
 			w.r.Verdict.Count(checker.GroupTimes, 1)
 			x.removed[m] = w.r.Excuse(checker.GroupTimes, checker.CutCompactedLog)

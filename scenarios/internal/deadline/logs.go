@@ -17,13 +17,13 @@ import (
 
 // logState is the state for checking the deadlines of logs and their directories.
 type logState struct {
-	// chores are the duties that an event has started.
+	// chores lists the work that nodes must finish within a time limit.
 	chores []chore
 	// checkpoints counts the times that each file has been replaced.
 	checkpoints map[file]int
 	// stale holds the checkpoint files whose data has changed in memory since they were written.
 	stale map[file]bool
-	// flushing holds one unsynced batch of each replica, whose time-based sync is being awaited.
+	// flushing holds, for each replica, one unsynced batch that flush.ms requires the node to sync in time.
 	flushing map[file]*ledger.Batch
 	backlogs map[file]*backlog
 }
@@ -33,7 +33,8 @@ type file struct {
 	path   string
 }
 
-// chore is a duty of one boot of a node. It is pending while chore.open returns true.
+// chore is work that a node must finish within chore.limit, unless the node restarts first. The work is
+// pending while chore.open returns true.
 type chore struct {
 	duty
 	boots     int

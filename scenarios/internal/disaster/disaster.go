@@ -43,7 +43,7 @@ type Check struct {
 
 type survivor struct {
 	copyAt int
-	files  files // nil until they are copied
+	files  files // the survivor's disk; nil until it is copied
 }
 
 // files are the contents of a disk, by path.
@@ -101,7 +101,8 @@ func (c *Check) chooseSurvivors() {
 func copyOf(d *simdisk.Disk) files {
 	out := files{}
 	d.Walk(func(name string, size int64) {
-		// The indexes of active segments are sparse files of megabytes, and recovery builds them again.
+		// Leave out the indexes of active segments. They are sparse files of several megabytes, and recovery rebuilds
+		// them anyway.
 		preallocated := strings.HasSuffix(strings.TrimSuffix(name, ".deleted"), "index") && size > 64<<10
 		if !preallocated && !storage.IsSystemFile(path.Base(name)) {
 			out[name], _ = d.ReadFile(name)

@@ -39,8 +39,8 @@ func (d *drill) tool(m *machine, limit time.Duration, command func(*task.T, disk
 }
 
 func (d *drill) makePlan() error {
-	// Force is needed because a majority of the voters may survive, if they changed after the lost nodes were
-	// chosen.
+	// Without Force, the plan is refused if a majority of the voters survives. That can happen here if the voter
+	// set changed after the lost nodes were chosen.
 	spec := quorum.RecoverySpec{Force: true, Entropy: func(b []byte) {
 		for i := range b {
 			b[i] = byte(d.rng.Uint32())
@@ -120,9 +120,10 @@ func (d *drill) recoverSurvivors() error {
 	return d.awaitReady(d.survived)
 }
 
-// refuseOldNodes starts the lost nodes with their old disks, and requires that they exit as superseded. They
-// must do so again while the survivors are paused. It does nothing if they cannot learn of the recovery,
-// because the addresses have changed or no survivor is a voter of the old quorum.
+// refuseOldNodes starts the lost nodes with their old disks, and requires them to exit because the quorum was
+// recovered without them. Restarted while the survivors are paused, they must exit again. The step is skipped
+// if the lost nodes cannot learn of the recovery, because the addresses have changed or no survivor is a voter
+// of the old quorum.
 func (d *drill) refuseOldNodes() error {
 	told := slices.ContainsFunc(d.survived, func(m *machine) bool { return d.r.Monitor.Quorum.Votes(m.server.ID) })
 	if d.moved || !told {
@@ -164,8 +165,8 @@ func (d *drill) rejoin() error {
 	}
 	for _, m := range d.lost {
 		err := d.configure(m, false)
-		// If the bucket is an older copy, always replace the disk. The node may have deleted local segments after
-		// uploading them, and that copy would lack them too.
+		// If the recovery uses an older copy of the object store, always replace the disk. The node may have uploaded
+		// segments after that copy was made and then deleted them locally, so its log would have a gap.
 		if d.rng.IntN(3) == 0 || d.r.Tiers != nil && !d.newerBucket {
 			err = errors.Join(err, m.replaceDisk())
 		} else {
@@ -218,8 +219,9 @@ func (d *drill) stats(m *machine) node.Stats {
 	return s
 }
 
-// remoteLogDeleted reports whether a tiered partition's remote log was deleted because of metadata records
-// that the recovery lost. Such a partition waits for an operator, so it need not get in sync.
+// remoteLogDeleted reports whether a partition is tiered in the recovered metadata, but its remote log is
+// gone. That happens if the recovery lost the metadata record that deleted it. Such a partition waits for an
+// operator, so it need not get in sync.
 func (d *drill) remoteLogDeleted(topic *meta.Topic, index int32) bool {
 	tiering := d.r.Servers[0].Tiering(d.image(), topic.Name)
 	at := remote.Location{Topic: topic.ID, Generation: tiering.Generation, Partition: index}

@@ -13,9 +13,10 @@ import (
 
 const siteFaultName = "call-site"
 
-// siteFaults makes disk calls fail by call site. Every site has the same chance to be chosen, and a chosen one
-// fails once or a few times in a row. A call that is made once in a run therefore fails about as often as one
-// that is made all the time. Unlike the faults of drawDiskRates, these also hit the metadata log.
+// siteFaults makes disk calls fail depending on their call site in the broker's code. Every site has the same
+// chance to be chosen, and a chosen site fails once or a few times in a row. So a site that is reached once in
+// a run is tested about as often as one that is reached all the time. Unlike the faults of drawDiskRates,
+// these faults also hit the metadata log.
 type siteFaults struct {
 	p      *Plan
 	faults []simdisk.Fault

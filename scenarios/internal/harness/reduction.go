@@ -25,11 +25,13 @@ const (
 	TimingPart PartKind = "timing"
 )
 
-// Part is a fault, client, topic or timing variation that shrinking can remove from a run.
+// Part is a fault, client, topic or timing variation that can be removed from a failing run, to find a smaller
+// run that still fails.
 type Part struct {
 	Kind PartKind `json:"kind"`
 	Name string   `json:"name"`
-	// The time after the start of the safety phase at which a client or a repeating fault begins to act.
+	// From is when a client or a repeating fault begins to act, measured from the start of the safety phase (the
+	// phase with faults).
 	From time.Duration `json:"from_ns,omitempty"`
 	// Limit bounds a client's steps, a fault's repetitions or a topic's partitions. 0 is no limit.
 	Limit int `json:"limit,omitempty"`
@@ -39,8 +41,8 @@ type Part struct {
 // a failure.
 type Reduction struct {
 	Parts []Part `json:"parts"`
-	// Windows restricts repeating faults, by name, to some windows of time. Window 1 is the first
-	// sched.Window of the safety phase, and window 0 is the time before it.
+	// Windows restricts repeating faults, by name, to the listed windows of time. Each window lasts sched.Window.
+	// Window 1 begins with the safety phase (the phase with faults), and window 0 is all the time before that.
 	Windows map[string][]int `json:"windows,omitempty"`
 	// Length is the simulated duration of the safety phase.
 	Length time.Duration `json:"length_ns"`
@@ -161,8 +163,8 @@ func (r *Run) StartClient(name string, start func()) bool {
 	return true
 }
 
-// clientStream returns a client's Env.Rand and Env.Enough. Each call of enough() reseeds rng for the client's
-// next step, so that its random draws do not depend on how many retries earlier steps needed.
+// clientStream returns a client's Env.Rand and Env.Enough. Each call of enough() reseeds rng, so that the
+// random choices of the client's next step do not depend on how many retries earlier steps needed.
 func (r *Run) clientStream(name string, id int) (rng *rand.Rand, enough func() bool) {
 	rng, nextStep := r.World.Sched.Stepped(r.variant(name))
 	return rng, func() bool {
@@ -245,7 +247,7 @@ func (r *Run) permitOnLink(f simnet.Fault, from, to string) bool {
 	return r.Gate(FaultPart, fmt.Sprintf("%v@%s>%s", f, from, to)).Pass()
 }
 
-// activity returns the value of Result.Activity.
+// activity returns, for each fault by name, the time windows in which it acted. This is Result.Activity.
 func (r *Run) activity() map[string][]int {
 	windows := make(map[string][]int)
 	for _, g := range r.gates {

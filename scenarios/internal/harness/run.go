@@ -51,7 +51,7 @@ type Run struct {
 	Profile *Profile
 	// Settings are the broker settings that all nodes share.
 	Settings map[string]string
-	// Choices is the stream from which a random scenario draws its setup.
+	// Choices is the random number generator with which a random scenario chooses its setup.
 	Choices *rand.Rand
 	// Description describes what the seed chose, and TopicText what it chose for each topic.
 	Description string

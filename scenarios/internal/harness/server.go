@@ -26,9 +26,9 @@ type Server struct {
 	Build Build
 	// Booting is set while a boot is scheduled.
 	Booting bool
-	// Formatting is set while its new disk is formatted.
+	// Formatting is set while the server's new disk is being formatted.
 	Formatting bool
-	// SpaceLimited is set while a fault limits the bytes or inodes of its disk.
+	// SpaceLimited is set while a fault limits the bytes or inodes of the server's disk.
 	SpaceLimited bool
 }
 

@@ -57,7 +57,8 @@ type Client struct {
 	// answered is the connection on which the last response arrived, and code is that response's error code.
 	answered *client.Conn
 	code     int16
-	// committedOn is the connection of the last successful offset commit. Its coordinator was current at committedAt.
+	// committedOn is the connection of the last successful offset commit. That commit proves that the broker at
+	// its other end was still the group's coordinator at the time committedAt.
 	committedOn *client.Conn
 	committedAt time.Duration
 	// fencing holds the details to record in the history if the client dies of a fencing error.
@@ -203,9 +204,10 @@ func (c *Client) exchange(t *task.T, addr string, req kmsg.Request) kmsg.Respons
 	return resp
 }
 
-// abandon closes a connection whose requests got no response. They may still reach the broker at any later
-// time. If the protocol could not tell such a late request from a newer one, abandon discards the request
-// instead, because the guarantees of docs/durability.md do not cover that case.
+// abandon closes a connection whose requests got no response. Normally those requests may still reach the
+// broker at any later time. For some APIs, such as OffsetCommit, the broker could not tell such a late request
+// from a new one, and docs/durability.md promises nothing in that case. For those, abandon also discards the
+// bytes in flight.
 func (c *Client) abandon(conn *client.Conn, key kmsg.Key) {
 	if key == kmsg.OffsetCommit || key == kmsg.InitProducerID || c.Library.protocol1 && c.fencing.TransactionalID != "" {
 		conn.Abort()

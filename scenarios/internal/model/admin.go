@@ -43,7 +43,8 @@ func (c *Client) Administer(topics []*client.Topic) {
 		conn, topic := c.dialAny(), pick(c.Rand, topics...)
 		switch c.Rand.IntN(6) {
 		case 0, 1:
-			// Do not change flush.ms=0: it may be the reason why the checks treat the topic as Synced.
+			// Do not change flush.ms=0: the checks may rely on it to expect that acknowledged records survive a power
+			// loss.
 			if s := pick(c.Rand, topicSettings...); s.name != "flush.ms" || c.Rec.TopicConfigs(topic.Name)[s.name] != "0" {
 				conn.alter(kmsg.ConfigResourceTypeTopic, topic.Name, s)
 			}

@@ -93,7 +93,8 @@ func (c *Client) version(oldest, newest int16) int16 {
 	return oldest + int16(c.Rand.IntN(int(newest-oldest)+1))
 }
 
-// pause is like [Client.rest], but divides d by four in a run with a harness.Profile.
+// pause sleeps for a random time of up to d, or up to d/4 in a run with a harness.Profile. It reports whether
+// the client should go on.
 func (c *Client) pause(d time.Duration) bool {
 	if c.Run.Profile != nil {
 		d /= 4

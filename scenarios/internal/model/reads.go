@@ -36,7 +36,7 @@ func (c *Client) CheckReads(topics []*client.Topic) {
 	}
 }
 
-// checkPartition is one round of CheckReads. It returns what it read, or nil.
+// checkPartition does the checks of CheckReads for one partition. It returns what it read, or nil.
 func (c *Client) checkPartition(topic *client.Topic, index int32) *logView {
 	v := &logView{conn: c.dialLeader(topic, index), topic: topic, index: index, epoch: -1}
 	defer v.close()
@@ -260,7 +260,7 @@ func (v *logView) longPoll() {
 	req.MinBytes, req.MaxWaitMillis = 1, 1+v.Rand.Int32N(100)
 	got := v.fetch(req)
 	wait := time.Duration(req.MaxWaitMillis) * time.Millisecond
-	if took := v.T.Now().Sub(sent); got.ErrorCode == 0 && got.HighWatermark == v.highWatermark && took < wait-wait/1000 { // clocks drift
+	if took := v.T.Now().Sub(sent); got.ErrorCode == 0 && got.HighWatermark == v.highWatermark && took < wait-wait/1000 { // allow 0.1% for clock drift
 		v.failf(checker.TimelyResponses, "a fetch with a maximum wait of %v returns empty after only %v", wait, took)
 	}
 }

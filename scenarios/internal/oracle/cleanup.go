@@ -26,8 +26,9 @@ import (
 // of the file rename that makes the step take effect.
 type Cleanup struct {
 	r *Oracle
-	// Policies are, by topic, the settings that were requested. Topics with retention need an entry.
-	// Each step is judged by the settings in the node's own metadata at that moment.
+	// Policies holds, by topic, the cleanup settings that the scenario has requested. Retention is checked only
+	// for topics with an entry. Each single deletion or compaction is checked against the settings in the node's
+	// own metadata at that moment, which may lag.
 	Policies map[string][]store.Policy
 
 	starts map[string]int64 // the highest permitted log start offset, by partition
@@ -62,7 +63,7 @@ type decision struct {
 }
 
 // WatchCleanup starts the checks of [Cleanup] on all nodes. The caller must forward the nodes' events to
-// HandleEvent and their facts to HandleFact.
+// HandleEvent, and the values that they pass to task.Report to HandleFact.
 func (r *Oracle) WatchCleanup() *Cleanup {
 	c := &Cleanup{r: r, Policies: map[string][]store.Policy{}, starts: map[string]int64{}, passes: map[replicaName]*pass{}}
 	c.decisions = map[replicaName][]decision{}
@@ -144,7 +145,7 @@ func (c *Cleanup) swapped(s *Node, path string) {
 	name := Base(dir)
 	pass := c.passes[replicaName{s.ID, name}]
 	if pass == nil || pass.task != c.r.World.Sched.Current() {
-		c.repaired(s, path) // a repair or a recovery swaps segments too, also during a compaction
+		c.repaired(s, path) // this swap is by a repair or a recovery, which may overlap with a compaction
 		return
 	}
 	p := s.Recovery.ParseLogs(dir).Stored()
@@ -165,8 +166,8 @@ func (c *Cleanup) swapped(s *Node, path string) {
 	c.checkExpired(s, name)
 }
 
-// repaired adds to the partition's Archive the batches that a repair left out of a segment because their
-// records were already deleted. No replica serves those batches.
+// repaired notes the batches that a repair left out of a segment because their records were already deleted.
+// It adds them to the partition's store.Archive, which lists the records that may be absent from the log.
 func (c *Cleanup) repaired(s *Node, swap string) {
 	name, start := Base(Parent(swap)), int64(0)
 	for _, o := range c.r.nodes {
@@ -195,8 +196,8 @@ func durableEnd(s *Node, dir string, p *store.Partition) int64 {
 }
 
 // committed checks that the records that retention or compaction relied on, those with offset < below, are
-// committed. It reports that bound to the Monitor as a high watermark of s, so every electable replica must
-// reach it (I3).
+// committed. To do so it reports that bound to the [Monitor] as a high watermark of s. The Monitor then checks
+// that every electable replica has those records (I3).
 func (c *Cleanup) committed(s *Node, name string, below int64) {
 	if g, log := c.r.Monitor, c.r.Rec.Index(name); g != nil && log >= 0 && below > g.Replicas.HighWatermark(name) {
 		g.onResponse(client.Told{Log: log, Below: below, By: s.Addr(), Epoch: -1})
@@ -233,10 +234,9 @@ func (c *Cleanup) startsStored(s *Node, path string) {
 	}
 }
 
-// decidedWith returns the retention settings under which a replica decided to raise its log start. The
-// arguments "from" and "to" are the old and the new log start. It sets Policy.Exact if the new one was a
-// segment boundary at the time of the decision. The disk may no longer show that boundary, because tiering may
-// have evicted the segment.
+// decidedWith returns the retention settings under which a replica decided to raise its log start from offset
+// `from` to offset `to`. If `to` was a segment boundary at the time of the decision, Policy.Exact is set, so
+// that the check does not look for that boundary on the disk. Tiering may have evicted the segment since.
 func (c *Cleanup) decidedWith(name replicaName, from, to int64) (policies []store.Policy) {
 	c.decisions[name] = slices.DeleteFunc(c.decisions[name], func(d decision) bool { return d.offset <= from })
 	for _, d := range c.decisions[name] {
@@ -273,7 +273,8 @@ func (c *Cleanup) Verify(idleSinceMs map[int32]int64) {
 			}
 			p := s.Recovery.ParseLogs(dir)
 			c.r.Verdict.Merge(p.CheckCleanerOffset(s.Recovery.ReadCheckpoint(Parent(dir) + "/cleaner-offset-checkpoint")[name]))
-			// Skip logs with evicted segments. Those segments expire first, and the check of I40 covers them.
+			// Skip logs whose oldest segments are only in the object store. Those segments expire first, and the checks of
+			// tiered storage (I40) cover them.
 			eviction, evicted := s.Recovery.Eviction(dir)
 			if len(policies) == 1 && !policies[0].Compact && !evicted {
 				nowMs := idleSinceMs[s.ID]

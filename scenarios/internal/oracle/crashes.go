@@ -85,7 +85,7 @@ func (g *Monitor) lost(s *Node, power bool) func(name string) bool {
 		}
 		if w, ok := before[name]; ok {
 			had = max(had, w.endBeforeDrop, w.End())
-			has = min(has, w.End()) // recovery does not detect holes below the recovery point
+			has = min(has, w.End()) // recovery would not notice records missing below the recovery point; w.End does
 		}
 		return has < had
 	}

@@ -175,8 +175,8 @@ func (g *Monitor) vote(s *Node, path string) {
 }
 
 // began records that s began to lead a partition in epoch, at offset. That offset is checked once the metadata
-// on disk has the epoch. A lagging broker is ignored if it starts to lead a deleted topic whose name was
-// reused.
+// on disk has the epoch. The call is ignored if the topic has been recreated under the same name, and s, whose
+// metadata lags, is starting to lead the deleted one.
 func (g *Monitor) began(s *Node, name string, epoch int32, offset int64) {
 	g.Refresh()
 	if id, ok := g.Replicas.ID(name); ok && (!g.has(s, name, id) || s.knowsAnother(name, id)) {
@@ -187,8 +187,9 @@ func (g *Monitor) began(s *Node, name string, epoch int32, offset int64) {
 	g.Check()
 }
 
-// knowsAnother reports whether the process's newest metadata has another topic under the partition's name.
-// The earlier topic's folder may remain, in a directory that went offline.
+// knowsAnother reports whether, in the node's own metadata, the named partition's topic has an id other than
+// the given one. The node's folders cannot answer that, because a deleted topic's folder may remain in a
+// directory that went offline.
 func (s *Node) knowsAnother(name string, id cluster.ID) bool {
 	if s.Image() == nil {
 		return false

@@ -12,8 +12,9 @@ import (
 	"seedlog/sim/simdisk"
 )
 
-// Recovery compares a broker's disk before a boot with the recovered logs (I16). It checks recovery points and
-// clean-shutdown markers after a crash (I15), and records in the history where a power loss cut each log.
+// Recovery compares a broker's disk before a boot with the recovered logs (I16 in docs/invariants.md). It
+// checks recovery points and clean-shutdown markers after a crash (I15). It also records where a power loss
+// cut each log, so that the checks of the clients' history allow for the lost records.
 type Recovery struct {
 	*Judge
 	s *Node
@@ -21,7 +22,7 @@ type Recovery struct {
 	// expected holds the expected result of the current process's recovery, by partition directory.
 	expected map[string]store.Recovered
 	Pending  bool
-	// forgotten is how many failed syncs had dropped data before the boot.
+	// forgotten is the length of Disk.Forgotten, the files whose data a failed sync has dropped, at the last boot.
 	forgotten int
 	// The total size of the logs in each log directory when the process started.
 	before     map[string]int64
@@ -32,8 +33,8 @@ type Recovery struct {
 	// rebuilding holds the folders that may have lost derived files to a fault, and whose logs have not been
 	// loaded since. The values are the base offsets of the segments that lost an index.
 	rebuilding map[string][]int64
-	// witnesses holds each partition's log as it was before a fault that may lose records. It is kept because the
-	// loss is not recorded until the next crash.
+	// witnesses holds each partition's log as it was just before a fault that may lose records. The loss is
+	// recorded only at the next crash, when this copy shows which records were lost.
 	witnesses map[string]witness
 }
 
@@ -49,8 +50,9 @@ func (g *Recovery) LostDerivedFiles(path string, segments []int64) {
 // Deprecated: No check depends on why a leader epoch checkpoint is missing.
 func (*Recovery) LostEpochs(string) {}
 
-// RepairedOffline notes that the offline repair may write the indexes of a segment. No segment summary covers
-// those indexes, so the next load may rebuild them.
+// RepairedOffline notes that the offline repair tool may have rewritten the indexes of a segment. The tool
+// does not update the stored summary by which a node validates those indexes, so the next load is allowed to
+// rebuild them.
 func (g *Recovery) RepairedOffline(path string, segment int64) {
 	g.repaired[Base(path)] = append(g.repaired[Base(path)], segment)
 	g.LostDerivedFiles(path, []int64{segment})
@@ -62,7 +64,8 @@ func (g *Recovery) Rebuilding(path string) bool {
 	return ok
 }
 
-// LostCleanMarker notes that the node will register as one that crashed.
+// LostCleanMarker notes that a fault has removed the node's clean-shutdown marker, so the node will register
+// as if it had crashed.
 func (g *Recovery) LostCleanMarker() {
 	if g.r.Monitor != nil {
 		g.r.Monitor.markUnclean(g.s)
@@ -108,9 +111,9 @@ func (g *Recovery) topicID(path string) string {
 	return id
 }
 
-// forgetRemoved deletes from g.expected the folders that a starting node may remove: those with neither a
-// topic id nor a record, and those of a deleted topic. It compares topic ids, because a new topic may have
-// taken the path.
+// forgetRemoved deletes from g.expected the folders that the starting node was allowed to remove, and has
+// removed. Those are folders with neither a topic id nor a record, and folders of a deleted topic. The latter
+// count as removed if the topic id at their path has changed, because a new topic may have taken the path.
 func (g *Recovery) forgetRemoved() {
 	maps.DeleteFunc(g.expected, func(path string, rec store.Recovered) bool {
 		was := g.topicIDs[path]
@@ -190,7 +193,7 @@ func (g *Recovery) crashed(power, stopped bool) {
 		recovered := g.Recovered(path)
 		ends[Base(path)] = max(ends[Base(path)], recovered.LogEndOffset) // a moved replica may have two folders
 		if recovered.Restarted {
-			g.r.noteLoss(Base(path)) // only deleted records are lost, but so is their producer state
+			g.r.noteLoss(Base(path)) // recovery empties a log that ends below its start, which loses its producer state
 		}
 	}
 	h, _, _, _ := g.Rec.Take()

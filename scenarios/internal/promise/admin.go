@@ -17,7 +17,7 @@ func metadataListed(m *message, _ *kmsg.MetadataRequest, resp *kmsg.MetadataResp
 	for _, t := range resp.Topics {
 		for _, p := range t.Partitions {
 			m.requireOfLog(checker.Reads, checker.MetadataMatchesLog, m.logs(text(t.Topic), t.TopicID, p.Partition), func(log *ledger.Log) error {
-				if resp.Version < 7 { // no leader epochs
+				if resp.Version < 7 { // these versions have no leader epoch, so accept the leader of any epoch
 					led := slices.ContainsFunc(log.Terms, func(term ledger.Term) bool { return term.Leader == p.Leader })
 					return unless(p.Leader < 0 || led, "leader %d is not in the committed metadata", p.Leader)
 				}

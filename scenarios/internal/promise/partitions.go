@@ -78,8 +78,8 @@ func sentBatches(req *kmsg.ProduceRequest, name string, id meta.UUID, index int3
 func (m *message) stored(log *ledger.Log, sent *logfile.Batch, offset int64, acks int16) error {
 	absent := fmt.Errorf("the node has not written the batch at offset %d", offset)
 	same := slices.DeleteFunc(slices.Clone(log.EndingAt(offset+int64(sent.Count))), func(b *ledger.Batch) bool {
-		// A replica that never held a deleted batch may still know it, from producer state that it got from another
-		// replica.
+		// Ignore a batch that the responding broker never had, unless the batch is below the log start. The broker may
+		// know such a batch from producer state that it got from another replica.
 		if b.Base != offset || b.ProducerID != sent.ProducerID || !b.HeldBy(m.sender.ID) && b.Last >= log.Start {
 			return true
 		}
@@ -135,7 +135,7 @@ func fetching(m *message, req *kmsg.FetchRequest) {
 	}
 }
 
-// follows checks that a follower fetches from the leader of a committed epoch.
+// follows checks that the committed metadata names the receiver of a follower's Fetch as the leader in epoch.
 func (m *message) follows(log *ledger.Log, epoch int32) error {
 	if t := log.Term(epoch); t == nil || t.Leader != m.r.ServerNamed(m.Server).ID {
 		return fmt.Errorf("%s does not lead in epoch %d", m.Server, epoch)
@@ -218,7 +218,7 @@ func offsetsListed(m *message, req *kmsg.ListOffsetsRequest, resp *kmsg.ListOffs
 				continue
 			}
 			end := p.Offset
-			if p.Timestamp >= 0 { // the offset is that of a record
+			if p.Timestamp >= 0 { // a lookup by timestamp returns an existing record, not the offset after one
 				end++
 			}
 			m.requireOfLog(checker.Reads, checker.ReadRecordsStay, m.l.Named(t.Topic, p.Partition), func(log *ledger.Log) error { return log.CommittedTo(end) })
@@ -261,7 +261,8 @@ func askedToDelete(req *kmsg.DeleteRecordsRequest, topic string, index int32) (o
 	return offset
 }
 
-// steadyISR returns the replicas that the sender has known to be in sync since the request.
+// steadyISR returns the replicas that, in the responding leader's view, have been in the ISR the whole time
+// since the request was sent.
 func (m *message) steadyISR(log *ledger.Log) (isr []int32) {
 	role := m.replicas.roles[replicaKey{m.sender.ID, log}]
 	if !role.leads || role.since >= m.Asked {

@@ -48,9 +48,10 @@ func (w *watcher) prunable(log *ledger.Log, offset int64) error {
 	return fmt.Errorf("the log start offset moves to %d, past a snapshot that no committed record replaces", offset)
 }
 
-// lostSnapshot reports whether the snapshot of s is below the log start, which exempts s from the check. When
-// the log start advanced, [watcher.prunable] verified that committed records had replaced that snapshot. So a
-// permitted data loss must have removed those records since.
+// lostSnapshot reports whether the latest ShareSnapshot record of s is below the log start. If so, the check
+// of s is counted as skipped. This is not the coordinator's fault: [watcher.prunable] verified that a newer
+// snapshot was committed when the log start advanced, so a permitted data loss must have removed the newer one
+// since.
 func (w *watcher) lostSnapshot(log *ledger.Log, s *coordinator.Share) bool {
 	return s != nil && s.SnapshotOffset < log.Start && w.r.Verdict.Excuse(checker.ShareState, checker.PrunedSnapshot)
 }

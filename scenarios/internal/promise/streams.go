@@ -62,7 +62,8 @@ func mayCommitTasks(c *commit, g coordinator.Group, partitions []coordinator.Par
 	return isMember && (c.generation == epoch || c.generation < epoch && !slices.ContainsFunc(partitions, lost))
 }
 
-// staleCommitRefused requires a reason for STALE_MEMBER_EPOCH from a streams group (KAFKA-19779).
+// staleCommitRefused checks that a streams group answers an offset commit with STALE_MEMBER_EPOCH only if the
+// member was not entitled to commit (see mayCommitTasks and KAFKA-19779).
 func (m *message) staleCommitRefused(c *commit, resp *kmsg.OffsetCommitResponse) {
 	var refused []coordinator.Partition
 	for _, t := range resp.Topics {

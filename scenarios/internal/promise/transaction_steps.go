@@ -129,8 +129,9 @@ func (w *watcher) completed(s *harness.Server, b *ledger.Batch, id string, t *co
 	}
 	for _, p := range t.Partitions {
 		err := w.marked(writeKey{t.ProducerID, t.ProducerEpoch, p}, t.Commits(), prepare.Event)
-		// A coordinator that lost the record of the producer's newest epoch reuses that epoch for a marker, which the
-		// partition rejects.
+		// A marker may be missing after a permitted data loss in __transaction_state. If the coordinator lost the
+		// record of the producer's newest epoch, it sends the marker with too low an epoch, and the partition rejects
+		// it.
 		newest := w.transactions.newest[writeKey{producer: t.ProducerID, Partition: p}]
 		switch {
 		case err == nil:

@@ -77,7 +77,7 @@ func drawClusterKnobs(r *harness.Run, rng *rand.Rand, sh harness.Shape) {
 	}
 	delete(r.Settings, "connections.max.idle.ms")
 	slowest := int64(1000)
-	if r.Profile != nil && !r.Profile.Has(harness.Drills) { // a short run must outlast several timeouts
+	if r.Profile != nil && !r.Profile.Has(harness.Drills) { // such runs are short, so use timeouts that can expire several times
 		slowest = 300
 	}
 	heartbeat := harness.LogUniform(rng, 100, slowest)
@@ -215,11 +215,12 @@ func drawBuilds(r *harness.Run, sh *harness.Shape) {
 	}
 }
 
-// changeable are the features whose levels a run may change.
+// changeable returns the features whose levels a run may change. strict means that the run must not lose
+// committed records.
 func changeable(strict bool) []client.Feature {
 	out := []client.Feature{{Name: meta.MetadataVersionFeature, Min: meta.MetadataVersion39IV0, Max: meta.MetadataVersion44IV2}}
-	// Without ELR, the last ISR member leads again even after losing data, so faults that are otherwise safe could
-	// lose committed records.
+	// A strict run keeps ELR enabled. Without ELR, the last ISR member leads again even after losing data, so
+	// faults that are otherwise safe could lose committed records.
 	if !strict {
 		out = append(out, client.Feature{Name: meta.ELRVersionFeature, Min: 0, Max: 1})
 	}

@@ -35,7 +35,7 @@ type original struct {
 	server   *harness.Server
 	listener string
 	accepted bool
-	// sentAt is the number of trace events when it was sent.
+	// sentAt is when the request was sent, as a count of trace events.
 	sentAt uint64
 }
 
@@ -58,7 +58,7 @@ type samples struct {
 }
 
 // Capture keeps samples of the requests on the network. It also records when a node may have lost the state,
-// such as epochs and members, that it needs to reject a stale copy of one.
+// such as epochs and members, that the node needs to recognize a repeated request as stale.
 type Capture struct {
 	r     *harness.Run
 	kinds []*samples
@@ -67,7 +67,7 @@ type Capture struct {
 	sandbox    sandbox
 	topicIDs   map[string][16]byte
 	topicNames map[[16]byte]string
-	// forgotten holds the number of trace events at the last time that a node may have lost state.
+	// forgotten holds the last time at which each state may have been lost, as a count of trace events.
 	forgotten map[state]uint64
 	// expired is like forgotten, for the last time that a log may have expired producers.
 	expired map[state]uint64
@@ -130,7 +130,7 @@ func (c *Capture) answered(x *wiretap.Exchange) {
 	}
 }
 
-// pick draws a kind and then one of its originals, or returns nil.
+// pick returns a random captured request of a random kind, or nil.
 func (c *Capture) pick(rng *rand.Rand) *original {
 	if len(c.kinds) == 0 {
 		return nil
@@ -162,7 +162,7 @@ func (c *Capture) learnTopics(resp kmsg.Response) {
 func (c *Capture) completeTopics(req kmsg.Request) {
 	for _, pair := range topicFields(req) {
 		switch name, id := pair[0], pair[1]; {
-		case name.Kind() != reflect.String: // a nullable name is an alternative to the id
+		case name.Kind() != reflect.String: // leave a nullable name alone: such a request gives either the name or the id
 		case id.IsZero():
 			id.Set(reflect.ValueOf(c.topicIDs[name.String()]))
 		default:
@@ -192,7 +192,8 @@ func (c *Capture) mayExpire(s *harness.Server, topic string) {
 func (c *Capture) observe(s *harness.Server, e event.Event) {
 	switch e := e.(type) {
 	case event.Storage:
-		// A log that is loaded again knows the producers of deleted records only from snapshots.
+		// After a log's start has moved, reloading the log may lose producer state: the deleted records cannot be
+		// replayed, so only snapshots still have their producers.
 		c.trimmed[e.Topic] = c.trimmed[e.Topic] || e.Kind == "log-start-moved"
 		if e.Kind == "log-created" || e.Kind == "log-truncated" || e.Kind == "log-recovered" && c.trimmed[e.Topic] {
 			c.forget(s, e.Topic)

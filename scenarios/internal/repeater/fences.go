@@ -11,12 +11,13 @@ import (
 	"seedlog/scenarios/client"
 )
 
-// fence is a way to make a request stale, with the errors that Kafka refuses it with.
+// fence describes one way to make a request stale, such as lowering its epoch, and lists the errors with which
+// Kafka refuses such a request.
 type fence struct {
 	name   string
 	fields []string
-	// The list "only", if set, limits the fence to those APIs, and the list "except" excludes APIs. By default the
-	// fence applies to every API that has one of the fields.
+	// If `only` is set, the fence applies to just those APIs. It never applies to the APIs in `except`. By default
+	// it applies to every API that has one of the fields.
 	only, except []kmsg.Key
 	// spoil makes one field wrong, or reports that it cannot.
 	spoil func(f field, rng *rand.Rand) bool
@@ -27,7 +28,8 @@ type fence struct {
 	errors  []*kerr.Error
 }
 
-// memory is the node state that a fence relies on. A node may legitimately lose it, and then cannot fence.
+// memory is the kind of state that a node needs in order to recognize a request as stale. A node may
+// legitimately lose that state, and is then not required to refuse the request.
 type memory int
 
 const (
@@ -56,7 +58,7 @@ var (
 	// coordinated lists the APIs in which only the transaction coordinator validates the producer id and epoch.
 	coordinated = []kmsg.Key{kmsg.InitProducerID, kmsg.AddPartitionsToTxn, kmsg.AddOffsetsToTxn, kmsg.EndTxn}
 	ofQuorum    = []kmsg.Key{kmsg.Vote, kmsg.BeginQuorumEpoch, kmsg.EndQuorumEpoch}
-	// ofShareLeader are the requests that need share state before their topic is looked up.
+	// ofShareLeader lists the APIs in which missing share state causes an error before an unknown topic id can.
 	ofShareLeader = []kmsg.Key{kmsg.ReadShareGroupState, kmsg.WriteShareGroupState}
 	// inShareSession are the requests that change their member's session whatever topics they name.
 	inShareSession = []kmsg.Key{kmsg.ShareFetch, kmsg.ShareAcknowledge}
@@ -125,8 +127,8 @@ func (f *fence) refuses(code int16, otherVersion bool) bool {
 	return slices.ContainsFunc(f.errors, is) || slices.ContainsFunc(temporary, is) || otherVersion && slices.ContainsFunc(ofOtherVersion, is)
 }
 
-// poison corrupts a request's offsets and inverts its decisions, so that another check fails if the node
-// wrongly applies the request.
+// poison corrupts a request's offsets and inverts its flags, turning a commit into an abort, for example. If
+// the node wrongly applies the request, the run's other checks then fail.
 func poison(req kmsg.Request) {
 	for _, f := range fields(req, "Offset", "Commit", "Committed", "WantShutdown") {
 		if f.CanInt() {
@@ -215,7 +217,7 @@ func notAboveCurrentEpoch(req kmsg.Request) bool {
 // ofMember reports whether req comes from an existing group member: it has a member id and is not a join.
 func ofMember(req kmsg.Request) bool {
 	if heartbeat, ok := req.(*kmsg.StreamsGroupHeartbeatRequest); ok {
-		heartbeat.Topology = nil // only a join may have it
+		heartbeat.Topology = nil // only a joining member may send a topology
 	}
 	epochs := encodedFields(req, "Generation", "MemberEpoch")
 	joins := func(f field) bool { return f.Int() <= 0 }
@@ -234,7 +236,8 @@ func notOwned(req kmsg.Request) bool {
 	for _, f := range fields(req, "Topic") {
 		setText(f.Value, Topic)
 	}
-	// A member of a share group may always use its previous epoch.
+	// Give up on a request with topic ids, and on ShareGroupHeartbeat: a member of a share group may always use
+	// its previous epoch.
 	return len(encodedFields(req, "TopicID")) == 0 && req.Key() != kmsg.ShareGroupHeartbeat.Int16()
 }
 

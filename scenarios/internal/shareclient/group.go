@@ -26,7 +26,8 @@ type Partition struct {
 	queue.Partition
 	Topic *client.Topic
 	Index int32
-	// assigned is set once a member has been given the partition. Until then the group may initialize its state again.
+	// assigned is set once a member has been given the partition. Until then the group coordinator may initialize
+	// the partition's share state more than once.
 	assigned bool
 	// Pending describes why [Member.Drain] could not finish the partition, or is empty.
 	Pending string

@@ -14,11 +14,13 @@ import (
 	"seedlog/scenarios/client"
 )
 
-// forbiddenName names what the tenant tries to create. No topic's ACL matches it by prefix.
+// forbiddenName is the name of the resources that the tenant, a user with restricted ACLs, tries to create. No
+// prefixed topic ACL matches this name.
 const forbiddenName = "0-forbidden"
 
-// forbiddenRequests returns modifying requests that the tenant must be denied. If one wrongly adds or deletes
-// records, the checks of the clients' history notice it. checkNoEffect looks for the other effects.
+// forbiddenRequests returns modifying requests that the tenant must be denied. If such a request wrongly adds
+// or deletes records, the checks of the clients' history report that. checkNoEffect looks for the other
+// effects.
 func forbiddenRequests(topic *client.Topic, nowMs int64) []kmsg.Request {
 	const timeoutMs = 3000
 	name := forbiddenName
@@ -54,7 +56,8 @@ func (w *acls) sendForbidden(t *task.T, e *client.Env, addr string) {
 	expected := []error{kerr.TopicAuthorizationFailed, kerr.GroupAuthorizationFailed, kerr.ClusterAuthorizationFailed, kerr.UnknownTopicID}
 	switch kmsg.Key(req.Key()) {
 	case kmsg.CreateTopics, kmsg.DeleteTopics, kmsg.IncrementalAlterConfigs, kmsg.CreateACLs, kmsg.AlterClientQuotas:
-		// The controller authorizes these. It may be unreachable, or have lost its metadata disk.
+		// These requests are authorized by the controller. They may fail before that, if the controller is unreachable
+		// or has lost its metadata disk.
 		expected = append(expected, kerr.RequestTimedOut, kerr.NotController, kerr.KafkaStorageError)
 	}
 	w.r.Count(checker.Authorization, 1)

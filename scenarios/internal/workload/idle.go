@@ -62,7 +62,7 @@ func (w *longIdle) Check(r *harness.Run) {
 // pass advances the clocks of all nodes by d, either while the nodes run or while they are down.
 func (w *longIdle) pass(r *harness.Run, d time.Duration) {
 	r.NoteFault("", "%v pass", d)
-	if r.Cluster == nil && w.rng.IntN(4) == 0 { // a single broker is cheap enough to run for minutes, so that its timers advance too
+	if r.Cluster == nil && w.rng.IntN(4) == 0 { // also really wait some minutes, so that timers fire; too costly in a cluster
 		r.World.Run(r.Aborted, harness.LogUniform(w.rng, 20*time.Second, 5*time.Minute))
 	}
 	for _, s := range r.Servers {

@@ -30,8 +30,8 @@ func addModelClient(r *harness.Run, c *Clients, text string, run func(*model.Cli
 }
 
 func drawModels(r *harness.Run, c *Clients) {
-	// Leave out the cleanup workload's topic: its records may vanish during a read, and that workload's checks
-	// depend on its settings.
+	// Leave out the topic that tests retention and compaction. Its records may vanish while the clients below read
+	// them, and its checks would break if one of those clients altered its settings.
 	topics := slices.DeleteFunc(slices.Clone(r.Topics), func(t *client.Topic) bool { return r.Rec.TopicConfigs(t.Name)["cleanup.policy"] != "" })
 	if len(topics) == 0 {
 		return
@@ -80,7 +80,8 @@ func createPrivate(r *harness.Run, topic *client.Topic, configs [][2]string) boo
 }
 
 // replaceLog crashes the replicas of a new topic's partition 0, and replaces their segments with those that
-// build returns, keyed by base offset. It then counts the named probe (see sim.World.Probe).
+// build returns, keyed by base offset. It then increments the coverage counter named by probe (see
+// sim.World.Probe).
 func replaceLog(r *harness.Run, topic *client.Topic, probe string, build func() map[int64][]byte) {
 	type replica struct {
 		server *harness.Server

@@ -15,7 +15,7 @@ import (
 // Seedlog's manual.
 type procedures struct {
 	rng *rand.Rand // nil if the run does not have this workload
-	// These workloads are configured earlier, and rule some procedures out.
+	// Some procedures cannot run together with the following workloads, which are configured before this one.
 	damage       *damage
 	transactions *transactions
 	groups       *mixedGroups

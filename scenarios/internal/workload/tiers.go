@@ -18,9 +18,9 @@ import (
 	"seedlog/scenarios/internal/oracle"
 )
 
-// tiers is active in the runs with tiered storage. There the other workloads' topics are tiered and have
-// unlimited retention. tiers adds two more topics. The first, which the standard clients also use, has
-// expiring records, and its tiering is switched off and on. The second is deleted and created again.
+// tiers is the workload for runs with tiered storage. In those runs, the other workloads' topics are tiered
+// and have unlimited retention. This workload adds two more topics. The first, which the standard clients also
+// use, has expiring records, and its tiering is switched off and on. The second is deleted and created again.
 type tiers struct {
 	cleanup *cleanup
 	r       *harness.Run
@@ -68,7 +68,7 @@ func (w *tiers) Configure(r *harness.Run) {
 	maybe(4, "remote.log.reader.max.pending.tasks", 1, 4)
 	maybe(6, "remote.log.manager.copy.max.bytes.per.second", 20_000, 200_000)
 	maybe(6, "remote.log.manager.fetch.max.bytes.per.second", 50_000, 500_000)
-	if r.Tiers.Alone { // short broker sessions, because this run's faults wait for several to expire
+	if r.Tiers.Alone { // use short broker sessions, because this run's faults last for several session timeouts
 		maybe(1, "broker.heartbeat.interval.ms", 100, 200)
 		maybe(1, "broker.session.timeout.ms", 600, 1_200)
 	}
@@ -106,8 +106,9 @@ func (w *tiers) Setup(r *harness.Run, c *Clients) {
 	r.Observe(w.addForeign)
 }
 
-// addForeign puts objects that belong to another program next to a partition's objects in the store. It waits
-// for the first upload, by which time the cluster has claimed the key prefix.
+// addForeign puts objects that belong to another program next to a partition's objects in the store. It acts
+// only after the first segment upload, so that these objects cannot interfere when the cluster claims its key
+// prefix.
 func (w *tiers) addForeign(_ *harness.Server, e event.Event) {
 	if w.foreign != nil || e.Name() != "segment-uploaded" {
 		return
@@ -149,7 +150,7 @@ func (w *tiers) addExpiring(c *Clients) {
 	if !createShared(r, rng, topic, configs) {
 		return
 	}
-	r.Ops += r.Ops / 2 // so that the extra producer does not shorten the run
+	r.Ops += r.Ops / 2 // the run ends after r.Ops operations, and the extra producer uses up some of them
 	if r.Focus == successorFault {
 		r.Ops *= 2
 	}
@@ -177,7 +178,7 @@ func switchTiering(t *task.T, r *harness.Run, e *client.Env, enable [][2]string)
 		return t.Sleep(t.Now().Add(harness.LogUniform(e.Rand, least, most))) && !e.Enough()
 	}
 	for pause(time.Second, 4*time.Second) {
-		if e.Rand.IntN(2) == 0 { // so that some segments are in both tiers
+		if e.Rand.IntN(2) == 0 { // keep uploaded segments on disk for a while, so that some are in both tiers
 			alter("local-retention-lifted", keepLocal)
 			pause(500*time.Millisecond, 3*time.Second)
 		}

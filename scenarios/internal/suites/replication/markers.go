@@ -48,7 +48,7 @@ func lateMarker(r *harness.Run) {
 			spec.ProducerID, spec.ProducerEpoch = granted.ProducerID, granted.ProducerEpoch
 			return granted.ErrorCode
 		})
-		leader := 4 + coordinator%3 // another broker
+		leader := 4 + coordinator%3 // a broker other than the coordinator, so that the marker crosses the network
 		topic := s.ReplicatedTopic("t", []int32{leader})
 		write := func() {
 			call(coordinator, &kmsg.AddPartitionsToTxnRequest{

@@ -95,8 +95,8 @@ func quorumDown(r *harness.Run) {
 	})
 }
 
-// cutFromControllers disconnects a partition leader from the controllers, but not from the other brokers. It
-// learns from those brokers that it is fenced.
+// cutFromControllers disconnects a partition leader from the controllers, but not from the other brokers. The
+// leader must learn from those brokers that it has been fenced.
 func cutFromControllers(r *harness.Run) {
 	withDefaultTimeouts(r, script.SixNodes(1), func(s *script.Script) {
 		topic, node := s.ReplicatedTopic("t", []int32{4, 5, 6}), s.Node(4).Incarnation().Node

@@ -113,7 +113,7 @@ func overtakenFirstBatch(r *harness.Run) {
 		s.send(4, -1, 9, kerr.OutOfOrderSequenceNumber)
 		s.Stop(4)
 		s.AwaitLeader(s.topic, 5)
-		s.send(5, -1, 9, kerr.NotEnoughReplicas) // sequence 8 may have gone to the previous leader
+		s.send(5, -1, 9, kerr.NotEnoughReplicas) // retriable at first: the new leader must assume that sequence 8 is still on its way
 		s.send(5, -1, 9, kerr.OutOfOrderSequenceNumber)
 		s.send(5, -1, 8, nil)
 	})
@@ -170,10 +170,10 @@ func retriesAfterLostSnapshots(r *harness.Run) {
 		s.restartWithout(5, ".snapshot") // node 5 is now the leader
 		s.Start(4)
 		s.AwaitISR(s.topic, 2)
-		s.Wait(time.Second) // until the leader knows that ISR
+		s.Wait(time.Second) // let the new ISR reach the leader's metadata
 		s.retryEight(5)
 		s.Stop(4)
-		s.restartWithout(5, ".producers") // the .snapshot has only the last batch
+		s.restartWithout(5, ".producers") // the remaining .snapshot file has only the producer's last batch
 		s.AwaitLeader(s.topic, 5)
 		s.send(5, -1, 4, kerr.DuplicateSequenceNumber)
 	})

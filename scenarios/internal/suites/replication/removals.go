@@ -99,7 +99,8 @@ func missedTombstone(r *harness.Run) {
 	})
 }
 
-// In damagedTombstone, a follower that has not compacted loses a tombstone, which has expired on the leader.
+// In damagedTombstone, disk damage destroys a tombstone on a follower that has not compacted yet, and so still
+// has the key's old value. The leader cannot supply the tombstone, which has expired there.
 func damagedTombstone(r *harness.Run) {
 	r.Set("log.scrub.interval.ms", "1000")
 	withDeletedKey(r, func(s *script.Script, _ *client.Topic, deleteKey func()) {
