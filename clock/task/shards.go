@@ -23,8 +23,8 @@ func Cores(rt Runtime) int {
 // Padding keeps the fields before and after it on different cache lines.
 type Padding [128]byte
 
-// Shards holds a few values for each core, to reduce contention. Any task may use any value, so each needs its
-// own lock or atomics.
+// Shards holds a few values for each CPU core, to reduce contention. Any task may use any value, so each value
+// needs its own lock or atomics.
 type Shards[V any] struct{ list []shard[V] }
 
 type shard[V any] struct {

@@ -73,7 +73,8 @@ type T struct {
 
 	number uint32
 
-	// The wait list that the task is in, guarded by the Mutex of the list's owner.
+	// `in` is the wait list that the task is in, and next and prev are its neighbours there. The Mutex of the
+	// list's owner guards all three.
 	in         *waiters
 	next, prev *T
 	// Links in the group's task list, guarded by the group's Mutex.
@@ -88,7 +89,8 @@ type T struct {
 // Name returns the task's name, as shown in traces and dumps.
 func (t *T) Name() string { return t.name }
 
-// Number returns t's position in the start order of its group. It is a key for [Shards].
+// Number returns t's position in the start order of its group. Pass it to [Shards.Of] to spread tasks over the
+// shards.
 func (t *T) Number() uint32 { return t.number }
 
 // Group is the group the task belongs to.

@@ -133,8 +133,8 @@ func (b *build) compile(name string, files overlay.Files) (binary string, err er
 	// An interrupt also kills the compiler. Callers must not mistake that for a compile error and try a fallback.
 	ctx, stop := interruptible()
 	defer stop()
-	// Saved corpora and shards are tied to the executable's hash. With -buildvcs=false, new commits and untracked
-	// files do not change that hash.
+	// A campaign's saved state is valid only for an executable with the same hash. With -buildvcs=false, new
+	// commits and untracked files do not change that hash.
 	if err = compileSimulator(binary, files, b.counters, "-buildvcs=false"); ctx.Err() != nil {
 		err = errInterrupted
 	}

@@ -118,8 +118,9 @@ func (g *hunter) hunt(h *hunt) error {
 func (g *hunter) score(h *hunt, judge *score.Judge, run scenarios.Replay, o *outcome) (err error) {
 	f := finding{run, o.Found, o.Signature, o.Line, notNamed}
 	// Look for a violation that the patch expects, unless the run ended in a panic or a deadlock (o.Kind). Two
-	// more invariants are accepted for every mutant: MatchesModel, under which model-based scenarios report all
-	// failures, and StoragePostconditions, which ends the run before the expected check is reached.
+	// more invariants are accepted for every mutant:
+	//  - MatchesModel, because model-based scenarios report all failures under that name;
+	//  - StoragePostconditions, because its violation ends the run before the expected check is reached.
 	expect := append([]string{checker.MatchesModel, checker.StoragePostconditions}, h.m.Expect...)
 	i := slices.IndexFunc(o.All, func(name string) bool { return o.Kind == "" && slices.Contains(expect, name) })
 	if i >= 0 {
@@ -130,7 +131,7 @@ func (g *hunter) score(h *hunt, judge *score.Judge, run scenarios.Replay, o *out
 			return err
 		}
 	} else if !slices.ContainsFunc(h.Findings, func(old finding) bool { return old.Signature == f.Signature }) {
-		run.Mutant = "" // Execute records the failure if the unmodified code has it
+		run.Mutant = "" // rerun without the mutant; Execute records the failure if it still occurs
 		if _, err = judge.Execute(run); err != nil {
 			return err
 		}

@@ -88,9 +88,9 @@ type recordWriter struct {
 	first func()     // runs before the next write, once
 }
 
-// BeforeNextWrite arranges for f to run once, before the next write to the socket. A crypto/tls callback,
-// which gets w as ClientHelloInfo.Conn, uses it to undo its changes to the ClientHello before the server
-// answers.
+// BeforeNextWrite arranges for f to run once, before the next write to the socket. It is for a crypto/tls
+// callback that temporarily modifies the ClientHello, and must undo that before the server answers. Such a
+// callback finds w in ClientHelloInfo.Conn.
 func (w *recordWriter) BeforeNextWrite(f func()) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -98,7 +98,7 @@ func (w *recordWriter) BeforeNextWrite(f func()) {
 }
 
 var recordPool = sync.Pool{New: func() any {
-	b := make([]byte, 0, copyBytes+1024) // with record headers and tags
+	b := make([]byte, 0, copyBytes+1024) // the extra 1024 bytes are for TLS record headers and authentication tags
 	return &b
 }}
 

@@ -69,7 +69,7 @@ const appendWait = 50 * time.Millisecond
 // completed reports whether the partial batch at s.pos has since become complete, as happens if a running
 // broker was appending it.
 func (s segment) completed() bool {
-	if s.size%int64(os.Getpagesize()) == 0 { // an unfinished write ends at a page boundary
+	if s.size%int64(os.Getpagesize()) == 0 { // the kernel extends a file page by page, so only such a size can mean a write in progress
 		time.Sleep(appendWait)
 	}
 	info, err := s.file.Stat()

@@ -226,8 +226,8 @@ func (r *clusterRun) run(duration time.Duration) (v checker.Verdict, err error) 
 	return v, nil
 }
 
-// await polls cond, which describes what is still pending, until it returns "". After the limit it returns
-// cond's last result. If a node exits meanwhile, it returns a description of the exit.
+// await calls cond until cond returns "". Any other result describes what is still pending. After the limit,
+// await returns cond's last result. If a node exits meanwhile, await returns a description of the exit.
 func (r *clusterRun) await(limit time.Duration, cond func() string) (pending string) {
 	for end := time.Now().Add(limit); ; time.Sleep(50 * time.Millisecond) {
 		select {

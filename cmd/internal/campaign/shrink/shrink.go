@@ -103,8 +103,8 @@ type search struct {
 	// passed holds the candidates that did not fail.
 	passed map[string]bool
 
-	// evidence holds, for each unit, the factor by which the candidates that passed without it have raised the
-	// odds that it is needed.
+	// evidence estimates how likely the failure is to need each unit (a removable piece of the run). The value is
+	// a factor on the odds, and grows each time that a candidate without the unit passes.
 	evidence map[unitID]float64
 	// expected is how many candidates would have reproduced the failure if timing did not matter. failed is how
 	// many did.

@@ -72,7 +72,8 @@ func cloneSpans[K comparable](m map[K]*spans) map[K]spans {
 	return clone
 }
 
-// report is one comparison of the evidence with the logs.
+// report holds the state of one call of Audit.Report, which compares the recorded client traffic with the
+// logs.
 type report struct {
 	audit        *Audit
 	image        *meta.Image

@@ -123,7 +123,7 @@ func (i *Interceptor) matches(r *Rule, resp *response) bool {
 		return true
 	}
 	id := i.topicID(r.Topic)
-	// An incremental Fetch names a topic only in its response.
+	// Check the response too, because an incremental Fetch request may omit the topic.
 	return mentionsTopic(req.Body, r.Topic, id) || resp.body() != nil && mentionsTopic(resp.body(), r.Topic, id)
 }
 

@@ -50,9 +50,9 @@ func ReadProperties(path string) (map[string]string, error) {
 // settingName matches lower-case words with dots, and the two client properties that have no dot.
 var settingName = regexp.MustCompile(`^(?:[a-z][a-z0-9_-]*(?:\.[a-z0-9_-]+)+|acks|retries)$`)
 
-// Printable returns a safe way to refer to an unknown property in a message: its name, or its line number if
-// the name does not look like a setting. Such a name may be part of a secret: if a multi-line key or password
-// lacks a continuation backslash, its next line is parsed as a name. f may be nil.
+// Printable returns a safe way to refer to an unknown property in a message. That is the property's name if
+// the name looks like a setting, and otherwise its line number. An odd name may be part of a secret: if a
+// multi-line key or password lacks a continuation backslash, its next line is parsed as a name. f may be nil.
 func (f *PropertiesFile) Printable(name string) string {
 	if f == nil {
 		return name

@@ -55,7 +55,7 @@ func (h *Health) pendingElection(topic string, p *cli.PartitionState) (e Pending
 		}
 	}
 	e.WaitsFor = slices.DeleteFunc(slices.Clone(e.WaitsFor), online)
-	if len(e.WaitsFor) == 0 && e.CompareLogs { // the longest log may be on one of the other replicas
+	if len(e.WaitsFor) == 0 && e.CompareLogs { // those brokers are all back, so the controller must be waiting for another replica's log
 		e.WaitsFor = slices.DeleteFunc(slices.Clone(p.Replicas), online)
 	}
 	slices.Sort(e.WaitsFor)

@@ -30,8 +30,9 @@ type quorumState struct {
 	LeaderEpoch   int32           `json:"leaderEpoch"`
 	HighWatermark int64           `json:"highWatermark"`
 	Replicas      []quorumReplica `json:"replicas"`
-	// at is the time of the DescribeQuorum response, in milliseconds on the leader's clock like all times here. It
-	// is taken from the leader's own LastFetchMs, where the leader reports its current time.
+	// The field `at` is the time of the DescribeQuorum response. Like all times here, it is in milliseconds on the
+	// leader's clock. It comes from the leader's own entry in Replicas, whose LastFetchMs is always the current
+	// time.
 	at int64
 	// reports are the health reports that the leader has collected from all nodes.
 	reports []health.Report

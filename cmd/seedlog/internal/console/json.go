@@ -46,7 +46,7 @@ func appendJSON(to []byte, r *kgo.Record) []byte {
 	}
 	line, err := json.Marshal(out)
 	if err != nil {
-		panic(err) // every field can be encoded
+		panic(err) // unreachable, because every field can be encoded
 	}
 	return append(append(to, line...), '\n')
 }

@@ -50,7 +50,7 @@ func isOtherGroupType(ctx context.Context, cl *kgo.Client, group string) bool {
 func (f *consumeFlags) readShared(ctx context.Context, topic string, layout func([]byte, *kgo.Record) []byte, c *cobra.Command) error {
 	var failed ackFailure
 	opts := []kgo.Opt{kgo.ShareGroup(f.shareGroup), kgo.ConsumeTopics(topic), kgo.BrokerMaxReadBytes(clientMaxBytes), kgo.ShareAckCallback(failed.note)}
-	if f.max > 0 { // a record that is acquired and not printed uses up one of its delivery attempts
+	if f.max > 0 { // acquire no more than f.max records, because an unprinted one would waste a delivery attempt
 		opts = append(opts, kgo.ShareMaxRecords(int32(min(f.max, math.MaxInt32))), kgo.ShareMaxRecordsStrict())
 	}
 	cl, err := f.Client(opts...)

@@ -136,7 +136,7 @@ func addTimeLag(ctx context.Context, f *cli.ClientFlags, partitions []*progress)
 
 // setTimeLag sets p.TimeLagMs to the age of the unread record r. It returns false if r is a transaction marker
 // and the next record must be tried. A marker at the log end gives a lag of 0, because a consumer that has
-// read everything often stops before one.
+// read all data often commits the offset of that marker rather than the log end.
 func (p *progress) setTimeLag(r *kgo.Record) bool {
 	switch {
 	case r.Attrs.IsControl() && r.Offset+1 < *p.End:

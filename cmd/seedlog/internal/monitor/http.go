@@ -55,7 +55,7 @@ func (m *Metrics) routes(n *node.Node, profiles bool, log promhttp.Logger) http.
 		}
 		fmt.Fprintln(w, "ok")
 	})
-	if profiles { // without pprof.Cmdline: the arguments may hold passwords
+	if profiles { // pprof.Cmdline is left out, because the command line may hold passwords
 		mux.HandleFunc("GET /debug/pprof/", pprof.Index)
 		mux.HandleFunc("GET /debug/pprof/profile", pprof.Profile)
 		mux.HandleFunc("GET /debug/pprof/trace", pprof.Trace)

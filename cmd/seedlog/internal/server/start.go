@@ -147,7 +147,7 @@ func stopOn(signals <-chan os.Signal, n *node.Node, log *slog.Logger) {
 // need descriptors.
 func raiseDescriptors(log *slog.Logger) {
 	if runtime.GOOS == "darwin" {
-		return // Go has raised it to kern.maxfilesperproc, which is the real limit
+		return // the Go runtime has already raised the soft limit to kern.maxfilesperproc, the real maximum
 	}
 	var l syscall.Rlimit
 	if err := syscall.Getrlimit(syscall.RLIMIT_NOFILE, &l); err != nil || l.Cur >= l.Max {

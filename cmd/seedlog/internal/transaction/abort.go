@@ -68,7 +68,7 @@ func abortByID(ctx context.Context, cl *kgo.Client, id string) error {
 	req := kmsg.NewPtrInitProducerIDRequest()
 	req.TransactionalID, req.TransactionTimeoutMillis = &id, t.TimeoutMillis
 	resp, err := req.RequestWith(ctx, cl)
-	if err != nil || resp.ErrorCode == kerr.ConcurrentTransactions.Code { // the markers are being written
+	if err != nil || resp.ErrorCode == kerr.ConcurrentTransactions.Code { // CONCURRENT_TRANSACTIONS is a success here: the abort markers are being written
 		return err
 	}
 	return kerr.ErrorForCode(resp.ErrorCode)
