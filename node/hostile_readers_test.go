@@ -38,7 +38,7 @@ func TestClientsThatNeverRead(t *testing.T) {
 				b := w.frame(req)
 				_ = w.c.SetWriteDeadline(time.Now().Add(patience))
 				if _, err := w.c.Write(b); err != nil {
-					t.Logf("client %d was sent away already: %v", i, err) // it is counted below
+					t.Logf("client %d was sent away already: %v", i, err) // the loop below counts this connection as closed
 					break
 				}
 			}
@@ -87,12 +87,13 @@ func TestALargeFrameThatTricklesInHoldsNoMoreThanItself(t *testing.T) {
 	r := start(t, t.TempDir(), map[string]string{"queued.max.request.bytes": "8388608", "connections.max.idle.ms": "2000"}, nil)
 	defer r.stop()
 	r.createTopic("x", 1, nil)
-	// The clients announce a megabyte each and send only a few bytes. Together they exceed the budget.
+	// The clients announce a megabyte each and send only a few bytes. Together the announced sizes exceed
+	// queued.max.request.bytes.
 	for range 9 {
 		w := r.raw()
 		w.send([]byte{0, 0x0f, 0xff, 0xff, 0, 0, 0, 9, 0, 0, 0, 1, 0xff, 0xff, 0})
 	}
-	// Small requests, including a produce of a few records, do not need the budget.
+	// Small requests, including a produce of a few records, do not count against that limit.
 	w := r.raw()
 	if p := w.produced(9, 1, "x", [16]byte{}, 0, batch(t, nil, value("small"))); p.ErrorCode != 0 {
 		t.Errorf("produce: code %d", p.ErrorCode)

@@ -37,7 +37,7 @@ const patience = 2 * time.Minute
 
 // TestMain checks for leaked goroutines. It retries, because an exiting goroutine may have to wait for a CPU.
 func TestMain(m *testing.M) {
-	// The parallel tests run clusters, which mostly wait.
+	// Run four tests at once even with fewer cores, because the parallel tests mostly wait for their clusters.
 	_ = flag.Set("test.parallel", "4")
 	code := m.Run()
 	if code == 0 {
@@ -313,8 +313,8 @@ func TestARestartServesTheSameOffsets(t *testing.T) {
 	}
 }
 
-// A copy of a running node's directory lacks the clean-shutdown marker, as after a kill. A node recovers from
-// it with all acknowledged records.
+// A copy of a running node's directory lacks the clean-shutdown marker, as after a kill. A node that starts on
+// the copy must recover all acknowledged records.
 func TestAKilledNodeComesUpByItself(t *testing.T) {
 	dir, copied := t.TempDir(), filepath.Join(t.TempDir(), "copy")
 	r := start(t, dir, nil, nil)

@@ -122,8 +122,8 @@ func (w *worker) fetch(req *kmsg.ShareFetchRequest) *kmsg.ShareFetchResponseTopi
 	return w.finishFetch(req)
 }
 
-// parkFetch sends a fetch and returns once it waits in the broker. No statistic shows that, so it searches
-// the goroutine stacks. The test must therefore not run in parallel with others.
+// parkFetch sends a fetch, and returns once the fetch is waiting in the broker. No statistic shows that, so
+// parkFetch searches the goroutine stacks. The test must therefore not run in parallel with others.
 func (w *worker) parkFetch(req *kmsg.ShareFetchRequest) {
 	w.t.Helper()
 	w.send(w.frame(req))

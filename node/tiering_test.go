@@ -352,8 +352,9 @@ func TestALeaderWithoutItsFilesContinuesTheRemoteLog(t *testing.T) {
 	}
 }
 
-// The reassignment must not complete while the new leader still waits for the store. After a restart, a sole
-// replica would lead without reading the store.
+// An uncleanly elected leader must first recover records from the object store. Until it has, a reassignment
+// that makes it the only replica must not complete, because after a restart an only replica leads without
+// reading the store.
 func TestAnUncleanLeaderThatBecomesTheSoleReplicaContinuesTheRemoteLog(t *testing.T) {
 	c := newTiered(t, 3, nil, 1)
 	c.set("unclean.leader.election.enable=true")
@@ -401,7 +402,7 @@ func TestLostFilesOfATieredLogComeBackFromTheStore(t *testing.T) {
 	c.produce(30)
 	c.awaitEvicted(1)
 	c.set("local.retention.bytes=-2")
-	c.restart(m, func() {}) // a new leader epoch
+	c.restart(m, func() {}) // the restart begins a new leader epoch
 	c.produce(30)
 	c.await("uploads", func() bool { return c.replica(1).Tiering().RemoteEnd == 56 })
 	epochs, middle := c.replica(1).Log().Epochs(), c.replica(1).Log().Segments()[2].BaseOffset

@@ -29,7 +29,7 @@ func TestOpenDuringARename(t *testing.T) {
 					must(d.files.Acquire(t, h))
 					d.files.Release(t, h)
 					mode = 1 - mode
-					check(d.files.SetMode(t, h, mode)) // closes it
+					check(d.files.SetMode(t, h, mode)) // a change of mode closes the file
 				}
 			})
 			check(d.files.Rename(tk, h, from+layout.DeletedSuffix))
@@ -78,7 +78,8 @@ func TestSyncDuringTruncations(t *testing.T) {
 	}
 }
 
-// After a failed fsync, a second one would succeed without the writes that the kernel has dropped.
+// A failed fsync must not be retried. The retry would report success, although the kernel has dropped the
+// writes.
 func TestTruncationAndFlushDoNotRepeatAFailedSync(t *testing.T) {
 	for seed := range uint64(200) {
 		m := newMachine(t, seed)

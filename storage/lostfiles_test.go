@@ -68,7 +68,8 @@ func (m *machine) lose(r *rand.Rand) {
 	}
 }
 
-// loseAll leaves a partition's folder as if its segments had been copied into a new directory.
+// loseAll removes every file that isDerived accepts. The result looks as if only the partition's .log files
+// and partition.metadata had been copied into a new directory.
 func (m *machine) loseAll() {
 	for _, dir := range []string{lossDir, lossFolder} {
 		for _, in := range m.d.List(dir) {
@@ -79,7 +80,7 @@ func (m *machine) loseAll() {
 	}
 }
 
-// visibleRecords reads batch by batch, and leaves out those that the read reports as aborted.
+// visibleRecords reads the log batch by batch, and returns the records that are not in aborted transactions.
 func visibleRecords(t *task.T, l *Log) (out []keyed) {
 	f := Fetched{copied: true}
 	defer f.Release()
@@ -126,7 +127,7 @@ func TestARebuiltIndexThatWasNotSyncedIsNotTrusted(t *testing.T) {
 	m.d.RemoveFile(file)
 	failed := m.d.Arm(&simdisk.Injection{Fault: simdisk.SyncError, Match: func(path string) bool { return path == file }})
 	m.boot(func(t *task.T, env Env) {
-		_, _ = openDir(t, env, lossDir).Load(t, func(string, [16]byte) Config { return cfg }, nil) // the directory goes offline
+		_, _ = openDir(t, env, lossDir).Load(t, func(string, [16]byte) Config { return cfg }, nil) // an error is expected, because the directory goes offline
 	})
 	m.load(cfg, func(t *task.T, l *Log) { check(l.Dir().CloseClean(t, 1)) })
 	if size, _ := m.d.Size(file); !failed.Fired || size == 0 || m.d.DurableEnd(file) != size {
@@ -154,7 +155,7 @@ func TestDamageIsNotCutWithoutARecoveryPoint(t *testing.T) {
 		cfg := writePlain(m, clean)
 		batch, at := rapid.Int64Range(0, 31).Draw(t, "batch"), rapid.Int64Range(0, int64(len(plainBatch()))-1).Draw(t, "byte")
 		if batch == 31 && at <= 16 {
-			at = 17 // skip the length and magic: recovery takes damage to them in the last batch for an unfinished write
+			at = 17 // in the last batch, spare the length and magic: recovery would take damage there for an unfinished write
 		}
 		m.d.FlipBits(layout.SegmentName(lossFolder, batch/5*5, layout.LogSuffix), batch%5*int64(len(plainBatch()))+at, 1<<rapid.IntRange(0, 7).Draw(t, "bit"))
 		m.lose(rand.New(rand.NewPCG(rapid.Uint64().Draw(t, "loss"), 0)))

@@ -93,7 +93,7 @@ func TestSalvageDoesNotReportAGapAsDamage(t *testing.T) {
 				want = append(want, offset)
 			}
 			check(l.Dir().CloseClean(tk, 1))
-			m.d.FlipBits(layout.SegmentName(l.Path(), 0, layout.LogSuffix), 24, 1) // lastOffsetDelta
+			m.d.FlipBits(layout.SegmentName(l.Path(), 0, layout.LogSuffix), 24, 1) // byte 24 is in the batch's lastOffsetDelta
 			found := must(Salvage(tk, env, l.Path(), false))
 			ensure(len(found) == 1 && found[0].From == 0 && found[0].To == 1, "gap after %d: found %+v", gapAfter, found)
 			got := storedOffsets(tk, loadReplica(tk, env, 1))

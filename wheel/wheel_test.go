@@ -177,7 +177,7 @@ func TestOneAdvanceExpiresInTheOrderOfTicks(t *testing.T) {
 	w := wheel.New[int](0)
 	entries := make([]entry, 1000)
 	for i := range entries {
-		id := (i * 7919) % len(entries) // a permutation
+		id := (i * 7919) % len(entries) // visits every ID once, in a scrambled order
 		entries[i].Value = id
 		w.Add(&entries[i], int64(id)*wheel.TickNs*3)
 	}

@@ -14,7 +14,7 @@ import (
 // batch returns a batch with one record. The batch is transactional if producer > 0.
 func batch(offset, producer int64, control bool, key, value []byte) *logfile.Batch {
 	r := kmsg.Record{Key: key, Value: value}
-	body := r.AppendTo(nil)[1:] // without the length
+	body := r.AppendTo(nil)[1:] // drops the record's length prefix, which is recomputed below
 	b := &logfile.Batch{Base: offset, Last: offset, Count: 1, ProducerID: producer}
 	b.Raw = append(binary.AppendVarint(make([]byte, 61), int64(len(body))), body...)
 	if producer > 0 {

@@ -35,7 +35,7 @@ func batch(base, end int64, epoch int32) []byte {
 	return encode(base, int32(9+len(covered)), epoch, int8(2), crc32.Checksum(covered, castagnoli), covered)
 }
 
-// world is a bucket with one manifest (number 1, leader epoch 3), which lists one segment.
+// world is the test fixture: a bucket with one manifest (number 1, leader epoch 3), which lists one segment.
 type world struct {
 	*Bucket
 	v     checker.Verdict

@@ -234,7 +234,7 @@ func BenchmarkNewFollower(b *testing.B) {
 	x := newTieredBench(b, []seedlogtest.Option{seedlogtest.Nodes(2), seedlogtest.Setting("remote.storage.dir", b.TempDir())}, fmt.Sprint("local.retention.bytes=", tieredSegmentBytes))
 	leader := x.partition().Leader
 	x.poll(func() bool { return x.localBytes(int(leader)) <= 2*tieredSegmentBytes })
-	x.set("local.retention.bytes=-2") // the follower keeps what it copies
+	x.set("local.retention.bytes=-2") // turns off the local limit, so that the follower keeps all that it copies
 	var req kadm.AlterPartitionAssignmentsReq
 	req.Assign("cold", 0, []int32{leader, 3 - leader})
 	began := time.Now()

@@ -133,7 +133,7 @@ func fetch(t *testing.T, n *tcp.Network, times int, wrap func(disk.File) disk.Fi
 				left -= m
 			}
 		}
-		read() // the first one warms up
+		read() // a warm-up read, whose allocations are not counted
 		allocs = testing.AllocsPerRun(times, read)
 		writer.Wait(tk)
 	})

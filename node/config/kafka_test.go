@@ -80,7 +80,7 @@ func TestDefinitionsMatchKafka(t *testing.T) {
 		}
 		for i, value := range strings.Split(probes, "|") {
 			if d.Type == List && strings.Contains(value, ",,") {
-				continue // only Kafka refuses an empty element
+				continue // Kafka refuses an empty list element, but Seedlog accepts it
 			}
 			if err := d.validate(value); (err == nil) != (accepts[i] == 'y') {
 				t.Errorf("%s=%q: %v; Kafka accepts it: %c", name, value, err, accepts[i])

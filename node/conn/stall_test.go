@@ -143,8 +143,9 @@ func TestOnlyTheLargestLaggingFrameGivesWay(t *testing.T) {
 	}
 }
 
-// So many waiting frames exceed their owner's share of the Budget that a scan of the queue gives up (see
-// refusalsMax) before it reaches the last frame. That frame must still be served.
+// The queue for frame memory begins with many frames whose client has used up its share of the memory. A scan
+// of the queue gives up after refusalsMax such frames, before it reaches the last frame. That frame must still
+// get its memory.
 func TestAFrameBehindALongQueueGetsFreeMemory(t *testing.T) {
 	onSim(t, 2, calm, nil, func(_ *env, t *task.T) error {
 		b := NewBudget(t.Runtime(), 4<<20)
@@ -175,7 +176,7 @@ func TestAFrameBehindALongQueueGetsFreeMemory(t *testing.T) {
 	})
 }
 
-// The frames together are many times the budget, and all are partly read before any is complete.
+// The frames together need many times the memory limit, and all are partly read before any is complete.
 func TestPartlyReadFramesAllCompleteIntact(t *testing.T) {
 	onSim(t, 6, calm, nil, func(e *env, t *task.T) error {
 		const limit, largest = 256 << 10, 512 << 10
@@ -278,7 +279,7 @@ func TestAFullListenerServesNodes(t *testing.T) {
 		if err := e.servedWithin(t, 3*time.Second, keyFetch, 10); err != nil {
 			return err
 		}
-		first := clients[0] // keeps its slot
+		first := clients[0] // this connection must not have been closed to make room for another
 		return errors.Join(first.expect(t, 1, []byte("ok")), first.send(t, 3, 1, nil), first.expect(t, 2, []byte("ok")))
 	})
 }

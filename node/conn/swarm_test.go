@@ -13,9 +13,9 @@ import (
 )
 
 // TestRepliesAreInOrderWhateverHappens runs clients that pipeline random requests over a network with random
-// faults. The service completes them immediately, late, out of order, without a response or by closing the
-// connection. Each client must receive a prefix of its expected responses, each once and intact. The harness
-// checks that no memory or task leaks.
+// faults. The service completes the requests immediately, late, out of order, without a response or by closing
+// the connection. Each client must receive a prefix of its expected responses, each once and intact. The test
+// fixture checks that no memory or task leaks.
 func TestRepliesAreInOrderWhateverHappens(t *testing.T) {
 	replies := 0
 	for seed := range uint64(40) {

@@ -354,7 +354,7 @@ func TestQueuedHeartbeatsKeepASessionAlive(t *testing.T) {
 	m := newMachine(t, 5)
 	m.boot(func(t *task.T, n *node) {
 		epoch := n.register(t)
-		n.stall = func() { m.s.Delay(m.s.Current(), 20*time.Second) } // a session lasts 9 s
+		n.stall = func() { m.s.Delay(m.s.Current(), 20*time.Second) } // longer than a broker session, which lasts 9 s
 		g := task.NewGroup(t.Runtime(), "broker")
 		g.Go("reports", func(t *task.T) {
 			for range 8 {
@@ -379,7 +379,7 @@ func TestAPausedControllerWaitsForHeartbeats(t *testing.T) {
 		n.register(t)
 		rt := t.Runtime().(*sched.Runtime)
 		m.s.At(m.s.Now().Add(time.Second), rt.Pause)
-		m.s.At(m.s.Now().Add(time.Minute), rt.Resume) // a session lasts 9 s
+		m.s.At(m.s.Now().Add(time.Minute), rt.Resume) // the pause is longer than a broker session, which lasts 9 s
 		t.Sleep(t.Now().Add(time.Minute + 2*time.Second))
 		if n.quorum.Image().Broker(1).Fenced {
 			m.tb.Error("the broker was fenced before its heartbeat could be read")

@@ -20,7 +20,7 @@ func TestAttemptsAreNamedInClientIDs(t *testing.T) {
 	}
 }
 
-// Each row is an arriving attempt and its expected classification.
+// Each row is one sending of a forwarded request (an Attempt), and how the Ledger must classify it on arrival.
 func TestARequestRunsOnceInWhateverOrderItsAttemptsArrive(t *testing.T) {
 	var l Ledger[int]
 	for i, x := range []struct {
@@ -31,8 +31,8 @@ func TestARequestRunsOnceInWhateverOrderItsAttemptsArrive(t *testing.T) {
 		run    int // the index of the row whose result is returned
 	}{
 		{"a", 1, 5, First, 0},
-		{"a", 1, 5, Repeated, 0}, // the response was lost
-		{"b", 1, 5, First, 2},    // each sequence has its own numbers
+		{"a", 1, 5, Repeated, 0}, // a retry after a lost response
+		{"b", 1, 5, First, 2},    // request numbers are counted separately for "a" and "b"
 		{"a", 2, 5, First, 3},
 		{"a", 1, 5, Overtaken, 0}, // a late attempt from an old connection
 		{"a", 2, 5, Repeated, 3},
@@ -50,7 +50,8 @@ func TestARequestRunsOnceInWhateverOrderItsAttemptsArrive(t *testing.T) {
 	}
 }
 
-// A full ledger evicts only the sequence that has gone longest without a new request.
+// A Ledger tracks a limited number of request sequences (Attempt.Line). When it is full, it evicts only the
+// sequence that has gone longest without a new request.
 func TestTheLedgerEvictsTheOldestSequence(t *testing.T) {
 	var l Ledger[int]
 	line := func(i int) Attempt { return Attempt{fmt.Sprint("line ", i), 1, 1} }

@@ -25,7 +25,7 @@ type tb interface {
 	Fatalf(format string, args ...any)
 }
 
-// world is a controller with a log that commits at once.
+// world is the test fixture: a controller whose metadata log is in memory and commits every record at once.
 type world struct {
 	t     tb
 	state *State
@@ -120,7 +120,7 @@ func (w *world) checkInvariants() {
 	}
 }
 
-// register registers an incarnation of a broker and returns its epoch.
+// register registers a broker process with the given incarnation ID, and returns its broker epoch.
 func (w *world) register(id int32, incarnation byte, previous int64, rack string) int64 {
 	w.t.Helper()
 	resp := w.tryRegister(id, incarnation, previous, rack)
@@ -272,7 +272,8 @@ func TestALoneBrokerComesBack(t *testing.T) {
 	}
 	w.want("t", "leader=1 isr=[1] elr=[] last=[] recovering=0")
 
-	// The previous broker epoch proves a clean shutdown, so the replica stays eligible.
+	// This time the broker registers with its previous broker epoch. That proves a clean shutdown, so its replica
+	// stays in the ELR.
 	w.state.Activate(w.now, nil)
 	w.register(1, 3, w.state.image.Broker(1).Epoch, "")
 	w.want("t", "leader=-1 isr=[] elr=[1] last=[1] recovering=0")
@@ -323,7 +324,7 @@ func TestWithoutELRTheLastReplicaStaysInTheISR(t *testing.T) {
 }
 
 // A cancelled reassignment may remove the last known leader from the replicas. If the last ELR member then
-// stops uncleanly, it becomes the last known leader.
+// stops uncleanly, that member becomes the last known leader.
 func TestTheLastELRMemberBecomesTheLastKnownLeader(t *testing.T) {
 	w := newWorld(t, map[string]string{"min.insync.replicas": "2"})
 	w.start(3)
@@ -434,11 +435,12 @@ func TestRegistrations(t *testing.T) {
 	w := newWorld(t, nil)
 	w.start(1)
 	first := w.state.image.Broker(1)
-	// The same incarnation amends its registration and keeps epoch and state.
+	// Registering again with the same incarnation ID updates the registration. The broker keeps its epoch and
+	// stays unfenced.
 	if e := w.register(1, 1, -1, "r"); e != first.Epoch || w.state.image.Broker(1).Fenced || *w.state.image.Broker(1).Rack != "r" {
 		t.Errorf("epoch %d after %d, fenced %v", e, first.Epoch, w.state.image.Broker(1).Fenced)
 	}
-	// A new incarnation must wait until the old session expires.
+	// A new process, which has another incarnation ID, must wait until the old session expires.
 	if r := w.tryRegister(1, 2, -1, ""); r.ErrorCode != kerr.DuplicateBrokerRegistration.Code {
 		t.Errorf("two incarnations at once: %v", kerr.ErrorForCode(r.ErrorCode))
 	}

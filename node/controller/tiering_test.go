@@ -26,7 +26,7 @@ func tieringWorld(t *testing.T) *world {
 	w := newWorld(t, map[string]string{"remote.log.storage.system.enable": "true"})
 	w.start(1)
 	w.create("t", 1)
-	w.registerTiering(1) // the same incarnation amends its registration
+	w.registerTiering(1) // the incarnation ID is unchanged, so this updates the existing registration
 	return w
 }
 

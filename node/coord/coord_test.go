@@ -39,7 +39,7 @@ func inBoth(t *testing.T, test func(w *world)) {
 	})
 }
 
-// world is a coordinator with a log in memory.
+// world is the test fixture: a group coordinator whose log is in memory.
 type world struct {
 	commitTimeout time.Duration
 	tb            testing.TB
@@ -92,7 +92,7 @@ func (w *world) boot() {
 	}, 1)
 }
 
-// lead starts the shard and waits until it serves.
+// lead makes the coordinator the leader of partition 0, and waits until it has loaded that partition.
 func (w *world) lead(epoch int32) {
 	w.c.Lead(0, epoch, w.log)
 	w.until("the shard serves", func() bool { return w.c.Loaded(0) })
@@ -281,7 +281,8 @@ func TestTimersDriveAGroup(t *testing.T) {
 	})
 }
 
-// A request that waits in a rebalance gets a response when the shard ends, and does not delay the shutdown.
+// A request that waits in a rebalance gets a response when the coordinator stops, and does not delay the
+// shutdown.
 func TestStoppingFailsParkedRequests(t *testing.T) {
 	inBoth(t, func(w *world) {
 		w.lead(1)
@@ -356,7 +357,7 @@ func (w *world) commits(offsets ...int64) (results func() []int16) {
 	}
 }
 
-// Queued requests get a response when the shard ends.
+// Queued requests get a response when the coordinator loses the leadership of their partition.
 func TestAnEndingShardFailsQueuedRequests(t *testing.T) {
 	inBoth(t, func(w *world) {
 		w.lead(1)
@@ -371,8 +372,8 @@ func TestAnEndingShardFailsQueuedRequests(t *testing.T) {
 	})
 }
 
-// If a shard loses its partition while it handles a notification (a command without a reply), the request
-// queued behind that still gets a response.
+// The coordinator loses its partition while it handles a notification (a command without a reply). The request
+// that is queued behind the notification must still get a response.
 func TestLosingTheLogDuringANotificationFailsQueuedRequests(t *testing.T) {
 	inBoth(t, func(w *world) {
 		w.lead(1)
@@ -406,8 +407,8 @@ func TestNotificationsPrecedeLaterRequests(t *testing.T) {
 	})
 }
 
-// A new leader epoch starts a new shard, even on the same broker. Requests that wait in the old shard get
-// NOT_COORDINATOR, so that they retry with the new one.
+// A new leader epoch makes the coordinator reload the partition, even on the same broker. Requests that were
+// waiting get NOT_COORDINATOR, so that the clients retry them.
 func TestTheNextEpochEndsACoordinator(t *testing.T) {
 	inBoth(t, func(w *world) {
 		w.lead(1)

@@ -97,8 +97,8 @@ func (g *lossyGroup) converge(t rapid.TB, shared bool) {
 }
 
 // Replacing a static member does not raise the group epoch. If the records of that replacement are lost, the
-// target assignment is incomplete but still has the current epoch. The coordinator must compute a new one
-// anyway.
+// target assignment is incomplete but still has the current epoch. The coordinator must compute a new target
+// assignment anyway.
 func TestALostTargetIsAssignedAgain(t *testing.T) {
 	for name, send := range map[string]sendHeartbeat{"consumer": sendConsumerHeartbeat, "streams": sendStreamsHeartbeat} {
 		t.Run(name, func(t *testing.T) {

@@ -178,7 +178,8 @@ func TestInitialDelayEndsWhenItIsSetToZero(t *testing.T) {
 
 func TestInternalTopicsFollowTheirSources(t *testing.T) {
 	h := streamsHost(t, 0)
-	// A foreign-key join: each side writes a repartition topic that is copartitioned with the other.
+	// This topology is a foreign-key join. Each side writes a repartition topic that is copartitioned with the
+	// other side's source topic.
 	side := func(id, source, reads, writes string) subtopology {
 		return subtopology{
 			SubtopologyID: id, SourceTopics: []string{source}, RepartitionSinkTopics: []string{writes},

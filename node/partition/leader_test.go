@@ -74,7 +74,7 @@ func TestAFollowerJoinsUnderASteadyStream(t *testing.T) {
 	}
 	joined := false
 	for round := 0; round < 5 && !joined; round++ {
-		asked := end // the end of the previous response
+		asked := end // the follower fetches from where the previous response ended
 		now, end = now.Add(time.Millisecond), end+10
 		advance()
 		fetch(asked)
@@ -204,8 +204,8 @@ func TestAFollowerLeavesTheISRByTime(t *testing.T) {
 	}
 }
 
-// A follower stays in sync if each fetch reaches the log end of its previous fetch, even if the log never
-// stops growing.
+// A follower stays in sync if each fetch reaches the offset at which the leader's log ended during the
+// previous fetch, even if the log never stops growing.
 func TestAFollowerThatKeepsPaceStays(t *testing.T) {
 	l := NewLeader(1, three(1, 2), 0, 0, 0)
 	end := int64(0)

@@ -6,8 +6,9 @@ import (
 )
 
 // A consumer may learn of a new leader after it has chosen a broker, and then fetch from the old leader with
-// the new epoch. The response must count as a follower's, because the new leader's high watermark may be lower
-// while its ISR is too small.
+// the new epoch. That response must be recorded as a follower's. Otherwise the checks could see the leader's
+// high watermark go backwards within one epoch, because the new leader's may be lower while its ISR is too
+// small.
 func TestAnOldLeaderRespondsAsAFollowerInTheNextEpoch(t *testing.T) {
 	topic := &Topic{Name: "t", Partitions: 1}
 	routes := &Routes{topics: []*Topic{topic}, brokers: []brokerAddr{{1, "a"}, {2, "b"}}, leaders: map[string]leaderAndEpoch{"t-0": {1, 4}}}

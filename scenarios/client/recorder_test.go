@@ -7,15 +7,15 @@ import (
 	"seedlog/checker/history"
 )
 
-// Truncating records that a client has read is a violation unless a permitted loss covers them. The loss may
-// be recorded after the client sees the truncation.
+// Truncating records that a client has read is a violation, unless a fault was allowed to destroy them. That
+// loss may be recorded only after the client has seen the truncation.
 func TestTruncationIsJudgedAtTheEnd(t *testing.T) {
 	for _, c := range []struct {
 		cut     history.Cut
 		excused bool
 	}{
-		{history.Cut{Partition: 1, Offset: 0}, false}, // of another log
-		{history.Cut{Partition: 0, Offset: 4}, false}, // above what was read
+		{history.Cut{Partition: 1, Offset: 0}, false}, // the loss is in another log
+		{history.Cut{Partition: 0, Offset: 4}, false}, // the loss is above the offsets that were read
 		{history.Cut{Partition: 0, Offset: 3}, true},
 	} {
 		r := NewRecorder()
@@ -31,7 +31,8 @@ func TestTruncationIsJudgedAtTheEnd(t *testing.T) {
 	}
 }
 
-// OnTold may call the recorder, and its result marks the polls that did not come from the leader.
+// The callback Recorder.OnTold may itself call the Recorder. The callback's result determines which polls are
+// marked as not served by the leader.
 func TestOnToldMayCallTheRecorder(t *testing.T) {
 	r := NewRecorder()
 	log := r.Log("t", [16]byte{1}, 0)

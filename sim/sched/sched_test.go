@@ -34,7 +34,8 @@ func spawn(rt *sched.Runtime, name string, fn func(t *task.T)) *task.T {
 	return task.NewGroup(rt, name).Go(name, fn)
 }
 
-// mustFail runs the world and checks how it failed.
+// mustFail runs the scheduler, and checks that the run fails with the given kind of failure and mentions the
+// given words.
 func mustFail(t *testing.T, s *sched.Scheduler, kind string, words ...string) {
 	t.Helper()
 	if out := s.Run(nil, clock.Never); out != sched.Failed {
@@ -433,8 +434,9 @@ func busy(seed uint64, log *trace.Log) *sched.Scheduler {
 	return s
 }
 
-// The condition of Run removes a dead process in one call and starts a new one in the next. Nothing else is
-// scheduled in between, which must not end the run.
+// The condition passed to Run may have side effects: one call may remove a dead process, and the next start a
+// new one. Run must therefore evaluate the condition again, and not end, when nothing is scheduled between
+// those calls.
 func TestAConditionWithSideEffectsIsEvaluatedAgain(t *testing.T) {
 	s, rt := world(t, sched.Calm())
 	looks, done := 0, false

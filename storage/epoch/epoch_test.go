@@ -60,7 +60,8 @@ func TestConflictingEntriesAreRemoved(t *testing.T) {
 	}
 }
 
-// Batches correct a cache that a power loss has left inconsistent with them.
+// After a power loss, the cache may disagree with the log's batches. Confirm must then correct the cache to
+// match the batches.
 func TestConfirmFollowsTheBatches(t *testing.T) {
 	c := of(3, 0, 4, 50, 5, 100)
 	c.Confirm(4, 100) // the power loss undid the truncation that preceded epoch 5

@@ -30,7 +30,7 @@ func inflateLz4(d *Decompressor, frame []byte) ([]byte, error) {
 	return d.inflate(nil)
 }
 
-// lz4Content ends with bytes that do not compress.
+// lz4Content returns about size bytes that compress well, followed by size random bytes that do not.
 func lz4Content(r *rand.Rand, size int) []byte {
 	b := bytes.Repeat([]byte("a record "), size/9)
 	for range size {

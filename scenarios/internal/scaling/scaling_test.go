@@ -26,7 +26,7 @@ func baseSize() size {
 	return size{partitions: 40, segments: 20, groups: 100, offsets: 10, producers: 100}
 }
 
-// cost is what both brokers and the client spend on a row.
+// cost is what the two brokers and the client together spend on one test case.
 type cost struct{ diskCalls, diskBytes, allocations, allocatedBytes int64 }
 
 // row is one test case: a request or background job whose cost is measured.
@@ -51,8 +51,8 @@ type row struct {
 
 func rows() []row { return append(requestRows(), jobRows()...) }
 
-// costs measures every row. It takes the least of two rounds, which leaves out one-time work
-// such as the growth of a map.
+// costs measures every test case twice, and keeps the lower result. That leaves out one-time work, such as the
+// growth of a map.
 func costs(t *testing.T, s size) map[string]cost {
 	c, all := newCluster(t, s), map[string]cost{}
 	defer c.world.Close()
@@ -88,8 +88,8 @@ func TestCostsGrowOnlyWithTheWork(t *testing.T) {
 
 func compare(t *testing.T, r row, d dimension, small, large cost) {
 	t.Logf("%s: %v, then %v", r.name, small, large)
-	// Proportional work grows by the growth factor, and a little more with longer names and slices that
-	// double. Quadratic work grows by up to the square of the factor.
+	// Allow proportional work 1.4 times the growth factor, because names get longer and slices double in size.
+	// Quadratic work still exceeds that limit.
 	percent := int64(125)
 	if slices.Contains(r.grows, d) {
 		percent = 140 * int64(growthFactor(d))

@@ -47,8 +47,8 @@ func TestFileStaysOpenForConcurrentUsers(t *testing.T) {
 	}
 }
 
-// BenchmarkSerialSealedSegment measures the cache locking of a fetch from an unpinned segment, which probes
-// the page cache, finds its batch and pins a range.
+// BenchmarkSerialSealedSegment measures the Cache's locking during a fetch from a sealed segment, whose files
+// are not kept open. Such a fetch probes the page cache, finds its batch and creates a disk.Range.
 func BenchmarkSerialSealedSegment(b *testing.B) {
 	rt, c := live.New(live.Options{}), new(Cache)
 	c.Init(rt, osfs.New(osfs.Options{}), 1000, 2000)

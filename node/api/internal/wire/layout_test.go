@@ -11,7 +11,8 @@ import (
 	"seedlog/node/api/apitest"
 )
 
-// kmsg encodes each version, and the layout must find every string in it.
+// The test encodes each version of each request with kmsg. The result of LayoutOf must find every string in
+// those bytes.
 func TestLayoutsFindAllNames(t *testing.T) {
 	name := strings.Repeat("n", shortTextBytes+1)
 	oldest := map[kmsg.Key]int16{kmsg.ListOffsets: 1, kmsg.OffsetForLeaderEpoch: 2} // earlier versions are not served

@@ -6,7 +6,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// The bytes follow DefaultPrincipalData: version, type, name, token flag and tags.
+// The expected bytes follow Kafka's schema DefaultPrincipalData: version, type, name, token flag and tags.
 func TestThePrincipalHasKafkasEncoding(t *testing.T) {
 	e := Wrap(&kmsg.DeleteTopicsRequest{}, Client{Principal: "User:a:b", Host: "10.0.0.1"})
 	if string(e.RequestPrincipal) != "\x00\x00\x05User\x04a:b\x00\x00" || string(e.ClientHostAddress) != "\x0a\x00\x00\x01" {

@@ -22,7 +22,8 @@ type failer interface {
 	Fatalf(format string, args ...any)
 }
 
-// world is a shard with its log and its metadata.
+// world is the test fixture: a Shard, the share coordinator of one partition, with its log and metadata in
+// memory.
 type world struct {
 	t       failer
 	shard   *Shard
@@ -158,7 +159,7 @@ func TestAtTheMemoryLimitOnlyExistingStateGrows(t *testing.T) {
 	w.want(nil, Initialize, k, State{})
 	w.want(kerr.PolicyViolation, Initialize, Key{"g", topicA, 1}, State{})
 	single := func(offset int64) State { return State{Batches: []Batch{{offset, offset, Acknowledged, 1}}} }
-	for i := range int64(7) { // 257 + 7*32 bytes exceed the limit by less than the 25% allowed to existing state
+	for i := range int64(7) { // 257 + 7*32 bytes are over the memory limit, but existing share-partitions may exceed it by 25%
 		w.want(nil, Write, k, single(2*i))
 	}
 	w.want(kerr.PolicyViolation, Write, k, single(20))

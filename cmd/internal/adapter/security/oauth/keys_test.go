@@ -31,12 +31,12 @@ func edKey(id int32, more string) string {
 }
 
 func TestKeyEncodingsThatKafkaAccepts(t *testing.T) {
-	modulus := []byte(strings.Repeat("\xfb", 256)) // has + and / in base64
+	modulus := []byte(strings.Repeat("\xfb", 256)) // its standard base64 form contains + and /, unlike the URL-safe form
 	rsaKey := &rsa.PublicKey{N: new(big.Int).SetBytes(modulus), E: 65537}
 	rsaJWK := func(n, more string) string { return fmt.Sprintf(`{"kty":"RSA","e":"AQAB","n":%q%s}`, n, more) }
 	var ecKey *ecdsa.PrivateKey
 	var point []byte
-	for point == nil || point[1] != 0 { // until x has a leading zero
+	for point == nil || point[1] != 0 { // generate keys until the x coordinate has a leading zero byte
 		ecKey, _ = ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
 		point, _ = ecKey.PublicKey.Bytes()
 	}
