@@ -27,7 +27,7 @@ func TestAReplacedLeaderExtendsTheWindow(t *testing.T) {
 	g.Lost("t-0", 5, 20, 2)
 	g.Committed("t-0", 1, 6, 30)
 	g.Committed("t-0", 1, 9, 35)
-	g.Committed("t-0", 1, 9, 60) // a follower repeats the old leader's high watermark, which does not extend the window
+	g.Committed("t-0", 1, 9, 60) // a follower repeats the old leader's high watermark, which must not raise Loss.Last
 	g.Committed("t-0", 2, 12, 70)
 	got := g.Of("t-0")
 	if want := (Losses{{Offset: 5, First: 30, At: 30, Last: 35, Epoch: 2}}); !slices.Equal(got, want) {

@@ -9,9 +9,9 @@ import (
 	"seedlog/sim/simdisk"
 )
 
-// After a failed sync, the kernel may keep pages that are marked clean but were never written. The next
-// process can read them, and syncing them again does nothing. Even so, any data that this process reports as
-// synced must survive a power loss.
+// After a failed sync, the kernel may keep pages that are marked clean but were never written. A restarted
+// broker can read those pages, and syncing them again does nothing. Even so, any data that the restarted
+// broker reports as synced must survive a power loss.
 func TestCachedPagesOfAFailedSyncDoNotCountAsDurable(t *testing.T) {
 	cached := 0
 	for seed := range uint64(40) {

@@ -17,7 +17,7 @@ func TestATruncationToTheLogStartKeepsOnlyWhatALeaderCanConfirm(t *testing.T) {
 			epochs := l.Path() + "/" + checkpoint.LeaderEpochFile
 			before, _ := m.d.ReadFile(epochs)
 			must(l.DeleteRecords(tk, 15))
-			if stale { // a clean start reads no batch that could confirm the file
+			if stale { // restart with an outdated epoch checkpoint, which a clean start does not compare with the batches
 				check(l.Dir().CloseClean(tk, 1))
 				m.d.WriteFile(epochs, before)
 				removeDeleted(m, l.Path())

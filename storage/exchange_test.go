@@ -46,7 +46,7 @@ func copyStep(t *task.T, l, f *Log) (bool, error) {
 		h := must(cutFirst(b))
 		check(l.RestartCopy(t, f, h, before))
 		if f.LogEndOffset() != h {
-			return false, nil // the log was cut meanwhile, and nothing was done
+			return false, nil // the log was truncated meanwhile, so the future log was not restarted at h
 		}
 		_, err = f.AppendFollower(t, b)
 	}
@@ -345,7 +345,7 @@ const moveCrashSeeds = 150
 // Each run crashes at a different disk call of a move. The next startup must find the complete log.
 func TestACrashAtEachDiskCallOfAMoveLeavesTheLog(t *testing.T) {
 	seen := map[string]int{}
-	for seed, power := range []bool{true, true, false} { // the seed determines the number of disk calls, so each seed is tried at all its calls
+	for seed, power := range []bool{true, true, false} { // the seed affects which disk calls are made, so keep it fixed while trying each call
 		for call, fired := 0, true; fired; call++ {
 			fired = moveCallRun(t, uint64(seed), call, power, seen)
 			if t.Failed() {
@@ -414,8 +414,8 @@ func moveCallRun(t *testing.T, seed uint64, call int, power bool, seen map[strin
 	return fired
 }
 
-// Each run fails a different disk call of the old or the new directory. One of them must still have the
-// complete log.
+// Each run fails a different disk call of the old or the new directory. One of the two directories must still
+// have the complete log.
 func TestADirectoryFailureDuringAMoveLosesNoRecords(t *testing.T) {
 	for _, failing := range []int{0, 1} {
 		fired := true
@@ -486,7 +486,7 @@ type failingDisk struct {
 	prefix string
 	left   int // calls before the failure; negative disables it
 	crash  func()
-	failed string // the file whose open failed; a write tries it twice
+	failed string // the file whose open failed; the retry of that open must fail too
 }
 
 func (f *failingDisk) hit(path string) error {

@@ -142,8 +142,8 @@ func TestAVoterThatStoppedDoesNotHideWhatIsCommitted(t *testing.T) {
 	}
 }
 
-// The checker does not skip to a snapshot while some log still has the records after the committed end, unless
-// a majority has committed more.
+// The checker replays the log in preference to loading a newer snapshot, as long as some voter's log continues
+// from the committed end. It skips to the snapshot only once a majority has committed more.
 func TestALogThatContinuesIsNotSkipped(t *testing.T) {
 	var v checker.Verdict
 	q := three(&v)

@@ -54,7 +54,7 @@ func TestANodeThatCannotJoinReportsOneError(t *testing.T) {
 	file, data := d.formatExtraBroker(8, clusterID)
 	expectError(t, 1, []string{"start", "--config", file, "--set", "node.id=9"}, data, "has node.id 8, and this node is 9")
 
-	for id := range 3 { // one of them leads the quorum
+	for id := range 3 { // duplicate each node's id in turn, so that the quorum leader's id is covered too
 		file, _ = d.formatExtraBroker(id+1, clusterID)
 		expectError(t, 1, []string{"start", "--config", file}, fmt.Sprint(id+1), "give each node a node.id of its own")
 	}
@@ -91,7 +91,7 @@ func (d *devCluster) unregister(id int32) {
 }
 
 // A paused broker is unregistered, and a successor starts from a copy of its directory. When the first broker
-// resumes, it exits because its incarnation is stale.
+// resumes, it exits because another process has registered with its id.
 func TestAStaleIncarnationReportsOneError(t *testing.T) {
 	t.Parallel()
 	d := startDev(t, 1, "-1s", longSession)

@@ -83,7 +83,7 @@ func TestCompactedRecordsAreNotReportedAsLost(t *testing.T) {
 			time.Sleep(2 * time.Second)
 			c.produceEach(value)
 		}
-		c.expectStored("2") // a fetch returns records of only one segment
+		c.expectStored("2") // "3" is in the next segment, and a fetch returns records of only one segment
 		c.Node(follower).Start()
 		c.MoveLeader(topic, 0, follower)
 		c.expectNoFindings()

@@ -8,7 +8,8 @@ import (
 	"testing"
 )
 
-// The test uses a hole as its uncached range, because no file system caches a hole that has never been read.
+// The test uses a hole in a sparse file as its uncached range, because no file system caches a hole that has
+// never been read.
 func TestCachedTellsWrittenPagesFromUnreadOnes(t *testing.T) {
 	const mib = 1 << 20
 	raw, err := os.Create(t.TempDir() + "/f")

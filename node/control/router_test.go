@@ -123,8 +123,8 @@ func TestARequestFindsTheControllerWhileItMoves(t *testing.T) {
 // errLost simulates a lost response.
 var errLost = errors.New("connection reset")
 
-// After a lost response, the router retries at the same controller with the same number. The next request gets
-// a new number.
+// The router numbers its requests, so that the controller can recognize a retry. After a lost response, the
+// router retries at the same controller with the same number. The next request gets a new number.
 func TestARetryAfterALostResponseKeepsItsNumber(t *testing.T) {
 	c := &controllers{leader: control.Leader{ID: 1, Epoch: 5, Addr: "one"}}
 	c.answer = func(*task.T, string, clock.Instant) (int16, error) {
@@ -147,7 +147,8 @@ func TestARetryAfterALostResponseKeepsItsNumber(t *testing.T) {
 	}
 }
 
-// Concurrent requests use different sequences.
+// Concurrent requests take their numbers, by which the controller recognizes retries, from different
+// sequences.
 func TestConcurrentRequestsUseSeparateSequences(t *testing.T) {
 	c := &controllers{leader: control.Leader{ID: 1, Epoch: 5, Addr: "one"}}
 	c.answer = func(tk *task.T, _ string, _ clock.Instant) (int16, error) {

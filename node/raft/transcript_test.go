@@ -13,7 +13,7 @@ import (
 	"seedlog/clock"
 )
 
-// transcript plays a file in testdata against the core of node 1. Each command has its own line, with its
+// transcript plays a file in testdata against the Core of node 1. Each command has its own line, with its
 // effects indented below it. UPDATE=1 go test ./node/raft regenerates the effects. The commands are:
 //
 //	boot voters=1,2,3 level=1 state=EPOCH,LEADER,VOTED log=1*3,2*2 snapshot=END,EPOCH
@@ -213,7 +213,7 @@ func (st *transcript) reply(a args) Reply {
 	return r
 }
 
-// step passes an event and its follow-up events to the core, as the host does.
+// step passes an event and its follow-up events to the Core, as package quorum does in a real node.
 func (st *transcript) step(e Event) {
 	st.queue = append(st.queue, e)
 	for len(st.queue) > 0 {

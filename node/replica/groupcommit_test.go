@@ -8,7 +8,8 @@ import (
 	"seedlog/node/meta"
 )
 
-// A sync waits only for as many producers as the previous sync served.
+// A sync is delayed so that several producers can share it. It waits only for as many producers as the
+// previous sync served.
 func TestASyncWaitsForThePreviousSyncsProducers(t *testing.T) {
 	onDisk(t, t.TempDir(), meta.Empty(), func(h *host) {
 		h.apply(topicOf("orders", 7, 0)...)

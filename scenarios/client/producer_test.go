@@ -6,8 +6,9 @@ import (
 	"seedlog/checker/history"
 )
 
-// After an out-of-order error, the broker's log is inspected only if it has not been reloaded since the batch
-// was last sent. The rejection counts as following a restart only if the broker reloaded that log.
+// After an out-of-order error, the simulated producer looks for the batch in the broker's log, unless the
+// broker has restarted or reloaded that log since the batch was last sent. The history marks the rejection as
+// Restarted only if the broker has reloaded that particular log.
 func TestAnOutOfOrderErrorInspectsTheBrokersLog(t *testing.T) {
 	for _, c := range []struct {
 		name          string

@@ -32,7 +32,7 @@ func TestReactionsToTheResponseForOneOfTwoBatches(t *testing.T) {
 		p, q := &Producer{Client: &Client{Library: c.library, History: history}}, new(queue)
 		for range 2 {
 			q.batches = append(q.batches, &batch{queue: q, records: make([]client.Record, 1), sequence: -1})
-			q.take(q.ready(c.library, p.identity, 0), c.library, p.identity) // the second does not wait for the first
+			q.take(q.ready(c.library, p.identity, 0), c.library, p.identity) // the second batch is sent without waiting for the first batch's response
 		}
 		p.complete(q.batches[c.batch], c.err.Code, -1, 0)
 		if got := fmt.Sprintf("alive=%t left=%d epoch=%d bumping=%t", p.Alive(), len(q.batches), p.epoch, p.bumping); got != c.want {

@@ -86,8 +86,8 @@ func TestAThrottleIncludesMovesInProgress(t *testing.T) {
 	}
 }
 
-// If all brokers of a move are down, no rate is set. A request without brokers would set the cluster-wide
-// default, which the end of the move does not remove.
+// If all brokers of a move are down, no throttle rate is set. A config request with an empty list of brokers
+// would set the cluster-wide default instead, and nothing would remove that default when the move ends.
 func TestAThrottleWithoutLiveBrokersSetsNoClusterDefault(t *testing.T) {
 	addr := serve(t)
 	cl, err := kgo.NewClient(kgo.SeedBrokers(addr))

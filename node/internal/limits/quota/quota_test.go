@@ -41,8 +41,8 @@ func TestABucketSavesUpToItsBurst(t *testing.T) {
 	}
 }
 
-// At a quota of 50 percent, 600 ms of work costs 1.2 s. A new bucket holds one window of 1 s, which leaves a
-// debt of 200 ms.
+// At a quota of 50 percent, 600 ms of work uses up the allowance for 1.2 s. A new bucket holds the allowance
+// for one window of 1 s, so the client is throttled for 200 ms.
 func TestRequestTimeIsAPercentageOfOneThread(t *testing.T) {
 	b := NewBucket(Limit{Key{Kind: RequestTime}, RateOf(50)}, config.QuotaWindow{Count: 11, Size: time.Second}, 0)
 	if b.Take(int64(600 * time.Millisecond)); b.Debt() != 200*time.Millisecond {
