@@ -19,7 +19,8 @@ import (
 )
 
 const (
-	// saveEvery is how often the shard's state is saved. It bounds the work that is lost if the process is killed.
+	// saveEvery is how often the campaign's progress is saved. It bounds the work that is lost if the process is
+	// killed.
 	saveEvery = 2 * time.Second
 	// logEvery is the interval of progress lines when standard error is not a terminal.
 	logEvery = 30 * time.Second
@@ -31,15 +32,16 @@ type campaign struct {
 	dir                    string
 	duration, shrinkBudget time.Duration
 	store                  *results.Store // nil if dir is ""
-	// origin is the start time minus the time that the shard ran before it was resumed.
+	// origin is the time from which elapsed time is measured. For a resumed campaign, it is the start time minus
+	// the time that had already been spent.
 	origin time.Time
 
 	mu    sync.Mutex
 	shard *results.Shard
 	guide *guide // nil unless the search is guided
-	// repeat lists the runs that were in progress when the shard was last stopped.
+	// repeat lists the runs that were in progress when the campaign was last stopped.
 	repeat []uint64
-	// offered counts the failure groups that were considered for shrinking.
+	// offered is how many of shard.Groups, the groups of similar failures, nextGroup has looked at.
 	offered       int
 	saved, logged time.Time
 }
@@ -80,7 +82,8 @@ func (c *campaign) run(plan results.Plan, workers int) (err error) {
 	return errors.Join(append(errs, c.save(), c.guide.save(true))...)
 }
 
-// checkWorkers keeps a shard from mixing the results of two versions of the source tree.
+// checkWorkers returns an error if a resumed campaign's worker executable has changed, so that the results of
+// two versions of the source tree are not mixed.
 func (c *campaign) checkWorkers() error {
 	s := c.shard
 	binary := c.build.worker(s.Plan.Mutant).binary
@@ -164,7 +167,7 @@ func (c *campaign) runJob(ctx context.Context, w *worker, j job) error {
 	run := j.run
 	o, err := w.send(request{Run: run, Report: true, Guards: c.guide != nil})
 	if err != nil || o.Kind == "crash" && ctx.Err() != nil {
-		return err // the signal may have ended the worker, so the run stays pending
+		return err // an interrupt may have killed the worker, so repeat the run on resume
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -219,8 +222,8 @@ func (c *campaign) shrink(ctx context.Context, w *worker, g *results.Group, run 
 	return c.save()
 }
 
-// save writes the shard's state to c.store, if there is one. The caller must hold c.mu unless the workers have
-// ended.
+// save writes the campaign's progress to c.store, unless that is nil. The caller must hold c.mu unless the
+// workers have ended.
 func (c *campaign) save() error {
 	c.saved, c.shard.Elapsed = time.Now(), time.Since(c.origin)
 	if c.store == nil {

@@ -27,8 +27,8 @@ import (
 	"seedlog/scenarios"
 )
 
-// coverageCommand implements "campaign coverage". It lists the lines and the guards (see package guard) under
-// node/ and storage/ that the random scenarios do not reach.
+// coverageCommand implements "campaign coverage". It lists the lines and the guards (branches that handle
+// errors or reject requests) under node/ and storage/ that the random scenarios do not reach.
 func coverageCommand(args []string) error {
 	f := flag.NewFlagSet("coverage", flag.ExitOnError)
 	seeds := f.String("seeds", "1-300", "seeds, A-B; each runs on a single broker, on a cluster and in the mix")
@@ -108,7 +108,8 @@ func coverLines(ctx context.Context, plan results.Plan, workers int, profile str
 	}
 	defer os.RemoveAll(tmp)
 	binary := filepath.Join(tmp, "campaign")
-	// A program writes its counters only if its main package is instrumented, too.
+	// -coverpkg includes ./cmd/campaign, because a program writes its coverage counters only if its main package
+	// is instrumented.
 	if out, err := exec.Command("go", "build", "-coverpkg=./node/...,./storage/...,./cmd/campaign", "-o", binary, "./cmd/campaign").CombinedOutput(); err != nil {
 		return fmt.Errorf("building with coverage, which needs the repository's root as the working directory: %w\n%s", err, out)
 	}

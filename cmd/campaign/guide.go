@@ -12,17 +12,19 @@ import (
 	"seedlog/sim/guard"
 )
 
-// saveCorpusEvery is longer than saveEvery because the file is large, and losing some of it is harmless.
+// saveCorpusEvery is the interval between saves of the corpus. It is longer than saveEvery, the interval for
+// results, because the corpus file is large, and losing its newest entries is harmless.
 const saveCorpusEvery = time.Minute
 
-// guide holds the corpus of a coverage-guided campaign, and the path of the file that it is saved in.
+// guide holds the corpus of a coverage-guided campaign (the runs worth varying, as in a fuzzer), and the path
+// of the file that the corpus is saved in.
 type guide struct {
 	*corpus.Corpus
 	path  string // "" if the corpus is not saved
 	saved time.Time
 }
 
-// newGuide checks that the build with counters behaves like the running executable, and starts an empty
+// newGuide checks that the executable with coverage counters behaves like the running one, and starts an empty
 // corpus.
 func newGuide(b *build, plan results.Plan) (*guide, error) {
 	probe, _ := plan.Run(0)
@@ -62,7 +64,8 @@ func (g *guide) save(atEnd bool) error {
 	return results.WriteJSON(g.path, g.Corpus)
 }
 
-// checkSameTrace checks that a run has the same trace in the running executable and in the shared one.
+// checkSameTrace checks that a run has the same trace in the running executable and in b.shared, the
+// instrumented executable that the workers use.
 func (b *build) checkSameTrace(run scenarios.Replay) error {
 	if b.shared == b.self {
 		return nil
@@ -82,7 +85,8 @@ func (b *build) checkSameTrace(run scenarios.Replay) error {
 	return err
 }
 
-// sites lists the branches that have coverage counters in the worker executable for the named mutant.
+// sites lists the branches that have coverage counters, in the executable that runs the named mutant (a
+// deliberate bug).
 func (b *build) sites(mutantName string) ([]guard.Site, error) {
 	w := b.worker(mutantName)
 	defer w.close()

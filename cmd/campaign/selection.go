@@ -73,7 +73,7 @@ func withSelection(f *flag.FlagSet, args []string, fn func(context.Context, *sel
 	return fn(ctx, s)
 }
 
-// findSeed selects the first seed that fails with the mutant and passes without it.
+// findSeed selects the first seed that fails with the deliberate bug named by -mutant, and passes without it.
 func (s *selection) findSeed(ctx context.Context, budget time.Duration) error {
 	for budget > 0 && ctx.Err() == nil {
 		s.run.Seed++

@@ -2,9 +2,9 @@ package tcp
 
 import "seedlog/net"
 
-// receiveMinBytes is the smallest receive buffer that SetBuffers asks for. Linux doubles the value, and the
-// result holds the window that the TCP handshake has already offered. With a smaller buffer, an established
-// connection can slow to about 100 kB/s.
+// receiveMinBytes is the smallest receive buffer that SetBuffers asks for. By then the TCP handshake has
+// already advertised a window of up to 64 KiB, which just fits because Linux doubles the requested size. With
+// a buffer smaller than that window, the connection can slow to about 100 kB/s.
 const receiveMinBytes = 32 << 10
 
 // SetBuffers implements net.BufferSetter. If the system refuses a size, the buffer stays as it is.

@@ -236,8 +236,8 @@ func notOwned(req kmsg.Request) bool {
 	for _, f := range fields(req, "Topic") {
 		setText(f.Value, Topic)
 	}
-	// Give up on a request with topic ids, and on ShareGroupHeartbeat: a member of a share group may always use
-	// its previous epoch.
+	// Changing topic names has no effect on a request that uses topic ids. And a member of a share group may
+	// always use its previous epoch. Neither request can be made stale this way.
 	return len(encodedFields(req, "TopicID")) == 0 && req.Key() != kmsg.ShareGroupHeartbeat.Int16()
 }
 

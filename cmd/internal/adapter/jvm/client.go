@@ -7,8 +7,8 @@ import (
 	"seedlog/node/sasl"
 )
 
-// ClientProperties applies this process's JVM options to a Kafka client's properties. It adds the settings of
-// ForTLS, and the JAAS file's KafkaClient section as sasl.jaas.config.
+// ClientProperties applies the JVM options in this process's environment to a Kafka client's properties. It
+// adds their TLS settings (see [Options.ForTLS]), and the JAAS file's KafkaClient section as sasl.jaas.config.
 func ClientProperties(props map[string]string) (map[string]string, error) {
 	protocol, _ := config.ParseProtocol(props["security.protocol"])
 	if protocol == config.Plaintext {

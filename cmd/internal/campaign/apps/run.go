@@ -21,7 +21,7 @@ const (
 	phaseTimeout = 3 * time.Minute
 )
 
-// Faults injects a seed's faults for a duration, and returns when the cluster has recovered.
+// Faults injects random faults, chosen by seed, for the duration d. It returns when the cluster has recovered.
 type Faults func(seed uint64, d time.Duration) error
 
 type run struct {

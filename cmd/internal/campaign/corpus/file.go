@@ -15,7 +15,7 @@ import (
 // format is the version of the file. A file of another version is ignored and replaced.
 const format = 1
 
-// maxInherited bounds the runs that are carried from build to build.
+// maxInherited limits how many runs a new corpus takes over from the corpus of an earlier build; see [Open].
 const maxInherited = 2000
 
 var errFormat = errors.New("it has another format")
@@ -42,8 +42,9 @@ func Read(path string) (*Corpus, error) {
 
 // Open returns the corpus of a build from a file, or a new one if there is no file yet.
 //
-// A seed produces the same run only within one build, so the counts of another build are discarded. That
-// build's rare runs are still likely to be unusual, so they are kept to be run again.
+// A seed produces the same run only within one build. So if the file is from another build, its coverage
+// counts are discarded. Its runs that took rare branches are still likely to be unusual, so they are kept to
+// be run again.
 func Open(path, build string, sites []guard.Site) (*Corpus, error) {
 	old, err := Read(path)
 	switch {
@@ -63,7 +64,8 @@ func Open(path, build string, sites []guard.Site) (*Corpus, error) {
 	return c, nil
 }
 
-// rareRuns lists the run of each rare outcome, the rarest first.
+// rareRuns lists, for each branch outcome that few runs have reached, a run that reached it. The rarest
+// outcome comes first.
 func (c *Corpus) rareRuns() (runs []scenarios.Replay) {
 	for _, o := range slices.SortedStableFunc(slices.Values(c.Outcomes), func(a, b Outcome) int { return a.Runs - b.Runs }) {
 		if c.isRare(o) {

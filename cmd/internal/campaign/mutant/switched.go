@@ -176,8 +176,9 @@ func (s *source) declarations() map[string]ast.Decl {
 	return all
 }
 
-// prologue is a statement that runs fn's body and returns, if the mutant is on. The body becomes a
-// function literal that redeclares the parameters, so that its labels and := keep their scope.
+// prologue returns the source of a statement that, if the named mutant is selected, runs the patched function
+// fn's body and returns. The body is wrapped in a function literal that redeclares the parameters, so that its
+// labels and := declarations have the same scope as in fn.
 func (s *source) prologue(mutant string, fn *ast.FuncDecl) string {
 	fields := slices.Clone(fn.Type.Params.List)
 	if fn.Recv != nil {
@@ -198,7 +199,8 @@ func (s *source) prologue(mutant string, fn *ast.FuncDecl) string {
 	return fmt.Sprintf("if _mutant.On(%q) { func() { %s }(); return };", mutant, &body)
 }
 
-// lineDirective returns a directive that keeps this source's line numbers in stack traces and guard sites.
+// lineDirective returns a line directive, so that stack traces and coverage reports show this source's line
+// numbers for the inserted code.
 func (s *source) lineDirective(at token.Pos) string {
 	return fmt.Sprintf("/*line :%d:1*/", s.lines.Line(at))
 }

@@ -36,7 +36,8 @@ func (c contractRun) onProcesses(clientLog, faultLog io.Writer) ([]contract.Op, 
 	r := newClusterRun(c.seed, c.duration, false)
 	logOrigin(faultLog, r.began)
 	defer func() { fmt.Fprintln(faultLog, strings.Join(r.steps, "\n")) }()
-	// Use relays, which lose no packets. A retransmission could outlast a client's request timeout.
+	// Connect the nodes through TCP relays, which lose no packets. With packet loss, a retransmission could
+	// outlast a client's request timeout.
 	r.rules = links.NewRules(3, stream(c.seed, "loss"))
 	network, err := links.NewRelays(r.rules, 3)
 	if err != nil {

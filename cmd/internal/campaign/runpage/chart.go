@@ -25,9 +25,9 @@ type chart struct {
 	Height    int
 	Ticks     []mark
 	Lanes     []*lane
-	// Violation is the position of the violation, or 0 if the chart has none.
+	// Violation is the x position of the moment at which the run failed, or 0 if that is not in the chart.
 	Violation int
-	// Low and High are the offsets at the bottom and top of each lane.
+	// Low and High are the log offsets at the bottom and top of each lane (a horizontal band of the chart).
 	Low, High int64
 }
 

@@ -41,8 +41,8 @@ func (p Page) closeUp(partition string, entries []timeline.Entry) *closeUp {
 	case p.Violation == "":
 		return nil
 	case cited >= 0 && p.Healed > 0:
-		// The violation was found after the faults had ended, possibly long after its cause. Zoom in on the operation
-		// that it cites instead.
+		// The violation was found after the faults had ended, possibly long after its cause. So zoom in on the client
+		// operation that the violation's message refers to.
 		end, what = entries[cited].At, "the affected operation"
 	}
 	length := cmp.Or(p.Zoom.Length, DefaultZoom)

@@ -57,7 +57,7 @@ func (v Verdict) Counts() bool { return v == Named || v == Repeats || v == Secon
 type Judge struct {
 	// Execute executes a run, with the patch if the run names the mutant.
 	Execute func(scenarios.Replay) (Result, error)
-	// Expect lists the invariants that the patch names.
+	// Expect lists the invariants that the patch file says its bug will violate.
 	Expect []string
 
 	// unconfirmed maps each failure that was seen only once to the run that had it.
@@ -72,8 +72,8 @@ func (j *Judge) Decide(run scenarios.Replay, result Result, failure string) (Ver
 		return NotRun, nil
 	}
 	// similar() tests the results of unpatched runs: any failure with the same name shows that the patch is not
-	// the cause. same() tests the results of the patched runs that should confirm the failure. If result.Broad is
-	// set, it compares signatures instead of names.
+	// the cause. same() tests the results of the patched runs that should confirm the failure. If the name is too
+	// general for that (result.Broad), same() compares Result.Signature instead.
 	similar := func(other Result) bool { return slices.Contains(other.Failures, failure) }
 	same, cause := similar, failure
 	if result.Broad {

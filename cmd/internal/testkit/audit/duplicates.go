@@ -1,11 +1,11 @@
 package audit
 
-// A record is a duplicate if a producer without idempotence sent it again before it was acknowledged, and
-// the log has it twice. Records are compared one by one, because clients form new batches for a retry.
-// Some also set new timestamps, so each record is tracked twice: with and without its timestamp.
+// A record is a duplicate if a producer without idempotence sent it again before it was acknowledged, and the
+// log has it twice. Records are compared one by one, because clients form new batches for a retry. Some
+// clients also set new timestamps, so each record is tracked twice: with and without its timestamp.
 //
-// Equal records may also be intended. A record that was acknowledged twice, or that was in flight twice on
-// one connection, is therefore never reported.
+// An application may also send equal records on purpose. A record that was acknowledged twice, or that was in
+// flight twice on one connection, cannot be a retry, and is never reported.
 
 import (
 	"fmt"
@@ -19,7 +19,7 @@ import (
 )
 
 const (
-	// generationRecords is the capacity of each of the two generations of recentRecords.
+	// generationRecords is the capacity of each of the two maps in recentRecords.
 	generationRecords = 65536
 	// inflatedMaxBytes is how much of a compressed batch is read.
 	inflatedMaxBytes = 64 << 20
@@ -42,7 +42,8 @@ type resentRecord struct {
 	client    string
 }
 
-// recentRecords is a cache that evicts the least recently sent records, a generation at a time.
+// recentRecords is a cache of recently sent records. When the map `young` is full, it replaces the map `old`,
+// whose records are forgotten.
 type recentRecords struct{ young, old map[recordHash]*sentRecord }
 
 func (r *recentRecords) get(h recordHash, from int64) *sentRecord {

@@ -90,7 +90,8 @@ type step struct {
 	short, long time.Duration
 }
 
-// plan is an endless sequence of steps. Each round has every kind once, so short runs see all kinds too.
+// plan is an endless sequence of steps. It uses every kind of fault once before it repeats any, so short runs
+// see all kinds too.
 type plan struct {
 	rand     *rand.Rand
 	interval time.Duration

@@ -129,7 +129,7 @@ func (c *Cluster) Dial(ctx context.Context, network, address string) (stdnet.Con
 // Start starts every stopped node and waits until all serve.
 func (c *Cluster) Start(ctx context.Context) error {
 	first := !c.started.Swap(true)
-	for _, n := range slices.Backward(c.nodes) { // launch node 1 last: it may call an election at once
+	for _, n := range slices.Backward(c.nodes) { // launch node 1 last: it may start an election at once, and needs the others' votes
 		if err := n.launch(first && n.id == 1 && len(c.nodes) > 1); err != nil {
 			return err
 		}

@@ -16,7 +16,7 @@ func Command() *cobra.Command {
 		benchLimitsCommand(), benchClusterCommand(), benchProduceCommand(), benchConsumeCommand(), benchReplayCommand(), benchTxnCommand())
 }
 
-// series holds one measurement for each round.
+// series holds one measurement for each repetition of a benchmark.
 type series []float64
 
 func (s series) sorted() series { return slices.Sorted(slices.Values(s)) }
@@ -34,7 +34,7 @@ func (s series) median() float64 { return s.quantile(0.5) }
 func (s series) min() float64    { return s.quantile(0) }
 func (s series) max() float64    { return s.quantile(1) }
 
-// dividedBy returns the ratio of s to o in each round.
+// dividedBy returns the ratios s[i]/o[i].
 func (s series) dividedBy(o series) series {
 	r := make(series, min(len(s), len(o)))
 	for i := range r {

@@ -225,7 +225,8 @@ type followerLoad struct {
 	failed  error
 }
 
-// smallSegments makes segments small, so that deleting records soon frees their memory.
+// smallSegments makes segments small. The logs are on tmpfs, where deleted records take memory until their
+// whole segment is removed.
 var smallSegments = [][2]string{{"segment.bytes", "16777216"}}
 
 // trimEvery is the interval between deletions of records, which bound the topics' use of tmpfs.

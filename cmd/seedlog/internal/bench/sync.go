@@ -37,7 +37,7 @@ func (r *limitsRun) sync() error {
 	})
 }
 
-// syncRequests returns the number of requests in a round, for a request size.
+// syncRequests returns how many requests of the given size in bytes one measurement sends.
 func (r *limitsRun) syncRequests(size int) int {
 	return int(max(min(r.bytes/int64(size), 4096), 2*limits.WritesPerSync))
 }

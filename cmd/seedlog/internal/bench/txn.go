@@ -124,7 +124,8 @@ func (l *txnLoad) close() (err error) {
 	return err
 }
 
-// round returns the committed transactions per second. Each producer commits at least one.
+// round runs transactions for the given time, and returns the commits per second. Each producer commits at
+// least one transaction.
 func (l *txnLoad) round(ctx context.Context, length time.Duration) (float64, error) {
 	ctx, fail := context.WithCancelCause(ctx)
 	defer fail(nil)

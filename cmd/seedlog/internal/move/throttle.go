@@ -12,8 +12,9 @@ import (
 	"seedlog/cmd/seedlog/internal/cli"
 )
 
-// throttleSetting is a broker setting reserved for this package's commands. They therefore never overwrite a
-// throttle that an operator has set, and can safely remove one that an earlier run left behind.
+// throttleSetting is the broker setting through which this package's commands throttle reassignments. Nothing
+// else uses it. So the commands never overwrite an operator's own throttle, and can safely remove a value that
+// an earlier run left behind.
 const throttleSetting = "reassignment.throttled.rate.override"
 
 // cleanUpMax is the timeout for removing the throttle. It is separate from the command's context, because the

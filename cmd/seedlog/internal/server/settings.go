@@ -92,7 +92,7 @@ func (f *NodeFlags) Load(log *slog.Logger) (*config.Config, error) {
 		return nil, err
 	}
 	cfg, unknown, err := config.Parse(props)
-	for _, name := range unknown { // a misspelt name may be the cause of err
+	for _, name := range unknown { // warn before checking err, whose cause may be a misspelt name
 		log.Warn("unknown setting, ignored", "name", f.source.Printable(name))
 	}
 	if err != nil {

@@ -93,7 +93,7 @@ func (f *formatFlags) format(w io.Writer, cfg *config.Config) error {
 	if err != nil {
 		return err
 	}
-	before := make(map[string]bool) // formatted already, which --ignore-formatted allows
+	before := make(map[string]bool) // the directories that were already formatted, as --ignore-formatted allows
 	for _, d := range append([]string{cfg.MetadataLogDir}, cfg.LogDirs...) {
 		_, err := os.Stat(filepath.Join(d, "meta.properties"))
 		before[d] = err == nil
@@ -184,7 +184,7 @@ func (f *formatFlags) voters(cfg *config.Config, spec *quorum.FormatSpec) error 
 	case !f.standalone && !cfg.Alone():
 		return cli.Usagef("Because controller.quorum.voters is not set on this controller, you must specify one of the following: --standalone, --initial-controllers, or --no-initial-controllers.")
 	}
-	if len(listeners) == 0 { // a single node, whose controller gets no connections
+	if len(listeners) == 0 { // a single node needs no controller listener, so list its broker listeners
 		listeners = cfg.AdvertisedBrokers()
 	}
 	l := listeners[0]

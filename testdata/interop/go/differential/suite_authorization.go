@@ -255,7 +255,8 @@ func prepareShareGroups(p *pair) {
 		for _, g := range []string{"~idle", "~reset"} {
 			b.retry(kmsg.AlterShareGroupOffsets, 0, `GroupID:`+g+` Topics:[{Topic:~empty Partitions:[{}]}]`)
 		}
-		// Kafka leaves a partition out of its responses until it has read the group's state.
+		// Poll, because Kafka leaves a partition out of its ShareFetch responses until it has loaded the group's
+		// state.
 		b.await("share state", func() bool { return len(only(flatten(b.do(kmsg.ShareFetch, 2, fetchIdle)), "TopicID")) > 0 })
 		b.do(kmsg.ShareAcknowledge, 2, `GroupID:~idle MemberID:m ShareSessionEpoch:-1`)
 	})

@@ -7,7 +7,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// Each broker ignores the other's settings for the object store. $directory is the broker's own directory.
+// tieringSettings has the object store settings of both Kafka and Seedlog; each ignores the other's.
+// $directory is the broker's own directory.
 const tieringSettings = `remote.log.storage.system.enable=true
 remote.storage.dir=$directory/remote
 remote.log.storage.manager.class.name=org.apache.kafka.server.log.remote.storage.LocalTieredStorage
@@ -21,7 +22,8 @@ log.retention.check.interval.ms=200
 log.initial.task.delay.ms=200
 transaction.state.log.num.partitions=1`
 
-// The suite does not enable tiering again after disabling it: Kafka then evicts segments without uploading them.
+// tieringAllowed lists the accepted differences from Kafka. One more is avoided by not testing it: if tiering
+// is disabled and enabled again, Kafka evicts segments without uploading them.
 var tieringAllowed = []allowance{
 	{"ListOffsets v11: tiered, time -3", "*", "Kafka looks for the largest timestamp only in the local segments."},
 }

@@ -24,8 +24,8 @@ type shareRound struct {
 	lastAt   atomic.Int64 // when the last acceptance was confirmed
 }
 
-// share runs the "share" workload, and counts the records that the broker has confirmed as accepted. The round
-// ends early if the group reaches the log end.
+// share runs the "share" workload, and counts the records that the broker has confirmed as accepted. The
+// measurement ends early if the group reaches the log end.
 func share(o *options) result {
 	round := o.newShareRound()
 	var firstAt atomic.Int64
@@ -80,7 +80,7 @@ func (s *shareRound) consume(c *wire.Conn, member string, end time.Time) (t tall
 		got := &resp.Topics[0].Partitions[0]
 		gen.Fatal(kerr.ErrorForCode(got.ErrorCode))
 		gen.Fatal(kerr.ErrorForCode(got.AcknowledgeErrorCode))
-		if len(got.AcquiredRecords) > 0 || !s.atEnd.Load() && time.Now().Before(end) { // skips an empty long poll that outlasted the round
+		if len(got.AcquiredRecords) > 0 || !s.atEnd.Load() && time.Now().Before(end) { // do not count a final empty response, whose long wait would distort the rate
 			s.accepted.Add(held)
 			s.lastAt.Store(time.Now().UnixNano())
 		}

@@ -71,8 +71,9 @@ func (w *writer) connect(opts ...kgo.Opt) *kgo.Client {
 	return cl
 }
 
-// superseded writes stale records and then live ones with the same keys. Compacting them leaves both kinds of
-// empty batch: those at the end of a segment, and those kept as a producer's last batch.
+// superseded writes stale records and then live ones with the same keys. Compaction then removes the stale
+// records, but keeps an empty batch in two cases: at the end of a segment, and for a producer's last batch.
+// The records are written so that both cases occur.
 func (w *writer) superseded(cl *kgo.Client) {
 	plain := w.connect(kgo.DisableIdempotentWrite())
 	for i := 0; i < w.N; i += perRound {

@@ -31,7 +31,7 @@ type Source struct {
 	token              string
 	refreshAt, expires time.Time
 	refreshing         bool
-	err                error // of the last request
+	err                error // the error of the last token request
 }
 
 // NewSource checks the settings. It requests no token yet.

@@ -11,8 +11,8 @@ import (
 // decodedMax limits the number of decoded stores that a Loader caches.
 const decodedMax = 64
 
-// Loader decodes each store once, however many listeners use it: deriving a store's keys from its
-// password can take a second. The zero value is ready for concurrent use.
+// Loader decodes each key store or trust store only once, however many listeners use it, because deriving a
+// store's keys from its password can take a second. The zero value is ready for concurrent use.
 type Loader struct {
 	mu      sync.Mutex
 	decoded map[storeID]func() decodedStore
@@ -25,7 +25,7 @@ type storeID struct {
 	trust                 bool
 }
 
-// decodedStore is shared, and never changed.
+// decodedStore is the result of decoding a store. Listeners share it, so it must not be changed.
 type decodedStore struct {
 	pairs   []keystore.KeyPair
 	trusted []*x509.Certificate

@@ -70,11 +70,12 @@ func (c *Config) listedSuites() []*tls.CipherSuite {
 
 func (c *Config) forbids(suite uint16) bool { return !slices.Contains(c.tls.CipherSuites, suite) }
 
-// hideForbiddenSuites applies ssl.cipher.suites to TLS 1.3, for which crypto/tls has no setting. It edits
-// hello.CipherSuites: crypto/tls chooses from that slice, but hashes the original message. This behavior is
-// undocumented, so verifyClient checks the outcome.
+// hideForbiddenSuites applies ssl.cipher.suites to TLS 1.3, for which crypto/tls has no setting. It overwrites
+// the forbidden entries of hello.CipherSuites. That works because crypto/tls chooses the suite from that
+// slice, while the handshake's transcript hash covers the original message. This behavior is undocumented, so
+// verifyClient checks the outcome.
 func (c *Config) hideForbiddenSuites(hello *tls.ClientHelloInfo) (*tls.Config, error) {
-	const nullSuite = 0 // is never negotiated
+	const nullSuite = 0 // a suite ID that crypto/tls never chooses
 	// Restore the offered suites before the server replies. After a HelloRetryRequest, crypto/tls requires the
 	// second ClientHello to match this one.
 	if conn, ok := hello.Conn.(interface{ BeforeNextWrite(func()) }); ok {

@@ -38,7 +38,7 @@ type Config struct {
 
 // store is the content of a key store or trust store.
 type store struct {
-	source string // for errors; "" if none is configured
+	source string // where the store came from, for error messages; "" if no store is configured
 	data   []byte
 }
 
@@ -103,7 +103,7 @@ func readStore(s config.Security, location string, inline ...string) (store, err
 }
 
 func readFile(path string) ([]byte, error) {
-	// Opening a pipe would wait for a writer.
+	// Check the file's type first, because opening a named pipe would block until it has a writer.
 	if info, err := os.Stat(path); err == nil && (!info.Mode().IsRegular() || info.Size() > maxStoreBytes) {
 		return nil, fmt.Errorf("%s is not a regular file of at most %d MiB", path, maxStoreBytes>>20)
 	}
@@ -210,10 +210,11 @@ func (c *Config) verifiesHosts() bool {
 func (c *Config) client(host string, verifiesHost bool) *tls.Config {
 	cfg := c.tls.Clone()
 	cfg.ServerName = host
-	// The built-in verification can neither skip the host name nor match a common name.
+	// Verify in VerifyConnection instead. Kafka can check a certificate without its host name, and accepts a host
+	// name in the common name. The built-in verification of crypto/tls can do neither.
 	cfg.InsecureSkipVerify = true
 	cfg.VerifyConnection = func(state tls.ConnectionState) error {
-		if !c.policy.AllowsSuite(tls.CipherSuiteName(state.CipherSuite)) { // a TLS 1.3 client always offers all suites
+		if !c.policy.AllowsSuite(tls.CipherSuiteName(state.CipherSuite)) { // crypto/tls offers all TLS 1.3 suites, even forbidden ones
 			return fmt.Errorf("the server chose %s, which %s does not allow: disable it on the server too, or set ssl.enabled.protocols=TLSv1.2",
 				tls.CipherSuiteName(state.CipherSuite), algorithms.Disabled)
 		}
