@@ -88,7 +88,7 @@ func TestALongNameIsNotMultiplied(t *testing.T) {
 	r.raw().find("g")
 	long := strings.Repeat("a", 32_000)
 	fetch := fetchRequest(7, long, [16]byte{}, 0)
-	fetch.SessionEpoch, fetch.MaxWaitMillis = 0, 0 // requests a session, which is denied because it would retain the name
+	fetch.SessionEpoch, fetch.MaxWaitMillis = 0, 0 // ask for a fetch session; the broker declines, as a session would keep the long name
 	one := fetch.Topics[0].Partitions[0]
 	commit := kmsg.NewPtrOffsetCommitRequest()
 	commit.Version, commit.Group, commit.Generation = 2, long, -1

@@ -44,7 +44,7 @@ func TestAnUnreadableBatchThatFillsTheOffsetMapReplacesNothing(t *testing.T) {
 		}
 		must(l.Append(tk, 0, miscountedBatch(tk, pairs...), Client))
 		sealKeyed(tk, l)
-		l.SetConfig(Config{Compact: true, SegmentBytes: 100}) // the segments are not merged
+		l.SetConfig(Config{Compact: true, SegmentBytes: 100}) // so small that compaction does not merge the segments
 		_, err := (&Compactor{MapBytes: 200, MapLoadPPM: 900_000}).Compact(tk, l, false)
 		expectErr("compaction", err, record.ErrInvalid)
 		expect("first record", readCommitted(tk, l)[0], keyed{0, "a", "1"})

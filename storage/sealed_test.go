@@ -64,8 +64,9 @@ func TestARollAtTheRecoveryPointLowersIt(t *testing.T) {
 	}
 }
 
-// An empty segment is replaced if the next offsets overflow its relative offsets. The previous segment may be
-// unsynced, and its sync then needs a snapshot at the new base offset.
+// An empty segment is replaced if the next offsets overflow its relative offsets. The previous segment may
+// still await its sync, which includes the producer snapshot named after the next segment's base offset. So
+// the replacement must write a snapshot at its own base offset.
 func TestAnEmptySegmentIsReplacedBehindAnUnsyncedOne(t *testing.T) {
 	m := newMachine(t, 3)
 	m.boot(func(tk *task.T, env Env) {
@@ -122,8 +123,9 @@ func TestATruncationToTheRecoveryPointLowersIt(t *testing.T) {
 	})
 }
 
-// A checkpoint that races with Exchange may store the future log's recovery point under the log's name. That
-// point must be valid for a log that is still being appended to.
+// Exchange completes a move between log directories by putting the future log in the current log's place. A
+// concurrent checkpoint may store the future log's recovery point under the current log's name. That point
+// must therefore be valid for a log that is still being appended to.
 func TestAFutureLogsRecoveryPointStaysValidAfterExchange(t *testing.T) {
 	m := newMachine(t, 5)
 	m.boot(func(tk *task.T, env Env) {

@@ -134,8 +134,9 @@ func TestALogForgetsTheRemoteLogOfAnotherGeneration(t *testing.T) {
 	}
 }
 
-// The first segment's name implies the log start only while the topic is not tiered. So a startup must
-// checkpoint the log start before tiering can be enabled.
+// A log without tiering need not checkpoint a raised log start at once, because it is the first segment's base
+// offset. A tiered log may start below its first local segment, so a startup must checkpoint the log start
+// before tiering can be enabled.
 func TestAStartStoresTheLogStartBeforeTieringIsEnabled(t *testing.T) {
 	m := newMachine(t, 1)
 	m.boot(func(tk *task.T, env Env) {
@@ -169,7 +170,7 @@ func TestADeletionDoesNotLowerAStartThatDisablingHasRaised(t *testing.T) {
 		g := t.Group().Sub("disable")
 		defer g.Stop()
 		g.Go("disable", func(t *task.T) {
-			t.Sleep(t.Now().Add(time.Microsecond)) // the deletion is writing its checkpoint
+			t.Sleep(t.Now().Add(time.Microsecond)) // wait until the deletion is writing its checkpoint
 			l.SetConfig(Config{TierGeneration: 1})
 		})
 		check(l.MoveLogStart(t, 5))

@@ -50,7 +50,8 @@ func TestReplicasFindLostAndChangedLogs(t *testing.T) {
 		r.Losses()
 	}
 	again := func(r *Replicas, node int32) { r.State.apply([][]byte{brokerRec(node, 90, 0)}, 90) }
-	// alone makes node the only ISR member and fences it. Its log extends beyond the reported high watermark.
+	// alone makes the given node the only ISR member and fences it. The node's log extends beyond the reported
+	// high watermark.
 	alone := func(r *Replicas, node int32) {
 		r.See(node, "t-0", id, 0, entries(12, 0), 10)
 		r.State.apply([][]byte{changeRec(id, []int32{node}, nil, nil, nil, nil, -1), fenceRec(node, int64(node), 1)}, 50)
@@ -396,7 +397,8 @@ func TestADeletedTopicsDirectoryIsIgnored(t *testing.T) {
 	}
 }
 
-// A leader with an empty log has no producer state.
+// A Loss has Empty set if the new leader's log has no batches. Other checks need to know, because such a
+// leader has no producer state.
 func TestAnEmptyLeadersLossIsReported(t *testing.T) {
 	for _, c := range []struct {
 		start int64
@@ -423,8 +425,8 @@ func TestAnEmptyLeadersLossIsReported(t *testing.T) {
 	}
 }
 
-// LedAnew reports a restarted log for each epoch that its node then leads, until the log is removed or a crash
-// undoes the restart.
+// If a node's log is emptied and restarted at a later offset, LedAnew reports that offset for each epoch that
+// the node then leads. It stops doing so once the log is removed or a crash undoes the restart.
 func TestALeaderWithARestartedLogIsReported(t *testing.T) {
 	var v checker.Verdict
 	r := replicated3(&v, 1)

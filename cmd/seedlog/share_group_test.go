@@ -44,7 +44,7 @@ func TestStreamsGroupCommands(t *testing.T) {
 	b, conn := runningBroker(t, "offsets.topic.num.partitions=1", "group.streams.initial.rebalance.delay.ms=0")
 	expect := commandChecker(t, b.Addr)
 	expect("topic create t -p 2", 0, "Created")
-	expect("group seek other --to start --topic t", 0, "t 0 - 0") // the coordinator is ready after this
+	expect("group seek other --to start --topic t", 0, "t 0 - 0") // this also waits until the group coordinator is ready
 	beat := kmsg.NewPtrStreamsGroupHeartbeatRequest()
 	beat.Group, beat.MemberID, beat.ProcessID, beat.RebalanceTimeoutMillis = "app", "m", new("p"), 60_000
 	beat.ActiveTasks, beat.StandbyTasks, beat.WarmupTasks = []kmsg.TaskIDs{}, []kmsg.TaskIDs{}, []kmsg.TaskIDs{}

@@ -17,8 +17,8 @@ import (
 	"seedlog/sim/simnet"
 )
 
-// requirePlain enables PLAIN with sessions of 10 seconds. The service responds to requests other
-// than ApiVersions with the principal in angle brackets.
+// requirePlain enables PLAIN with sessions of 10 seconds. For every request except ApiVersions, the test
+// service's response is the client's principal in angle brackets.
 func requirePlain(e *env) {
 	start := func(*task.T) sasl.Server {
 		return sasl.PlainServer(map[string]string{"alice": "secret", "bob": "secret"})

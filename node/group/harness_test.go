@@ -15,7 +15,7 @@ import (
 	"seedlog/node/event"
 )
 
-// host drives a shard as node/coord does, with a log in memory. After every append it checks that replaying
+// host drives a [Shard] as node/coord does, with a log in memory. After every append it checks that replaying
 // the log, whole and compacted, gives the live state (I27 in docs/invariants.md).
 type host struct {
 	t       failer
@@ -174,7 +174,8 @@ func timerText(k TimerKey) string {
 	return fmt.Sprintf("%s timer %s %s", [...]string{"session", "join", "sync", "retention", "group"}[k.Kind], k.Group, k.Member)
 }
 
-// checkReplay checks that replaying the log, whole or compacted, yields the live hard state.
+// checkReplay checks that replaying the log, whole or compacted, yields the same persistent state as the
+// running Shard has.
 func (h *host) checkReplay() {
 	live := h.shard.Dump()
 	for _, log := range [][]Record{h.log, compact(h.log, len(h.log)), compact(h.log, len(h.log)/2), h.shuffled(compact(h.log, len(h.log)))} {
@@ -187,8 +188,8 @@ func (h *host) checkReplay() {
 	}
 }
 
-// checkGroups compares the groups' working fields, which Dump does not print, between the live and the
-// replayed shard.
+// checkGroups compares the groups of the running Shard with those of the replayed one, in the fields that Dump
+// does not print.
 func (h *host) checkGroups(replayed *Shard) {
 	for id, want := range replayed.groups {
 		got := h.shard.groups[id]

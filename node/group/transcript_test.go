@@ -15,8 +15,8 @@ import (
 // To regenerate the expected output in testdata/*.txt, run "go test ./node/group -run Transcripts -update".
 var update = flag.Bool("update", false, "rewrite the transcripts in testdata")
 
-// TestTranscripts runs the scripts in testdata. Each unindented line is a step, and the indented lines below
-// it are the shard's expected effects.
+// TestTranscripts runs the scripts in testdata. Each unindented line is an input to a [Shard], and the
+// indented lines below it are the expected output.
 func TestTranscripts(t *testing.T) {
 	files, err := filepath.Glob("testdata/*.txt")
 	if err != nil || len(files) == 0 {

@@ -129,7 +129,7 @@ func TestTheDeltaToASnapshotListsExactlyTheChanges(t *testing.T) {
 	})
 }
 
-// A broker that registers again in the same incarnation keeps its epoch, but its other fields may change.
+// A broker that registers again without having restarted keeps its epoch, but its other fields may change.
 func TestAnAmendedRegistrationIsInTheDelta(t *testing.T) {
 	image := func(r RegisterBrokerRecord) *Image {
 		r.BrokerID, r.BrokerEpoch, r.IncarnationID = 1, 5, UUID{7}

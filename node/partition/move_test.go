@@ -21,8 +21,9 @@ func (l *batchLog) EndOffsetForEpoch(e int32) (int32, int64) {
 	return found, end
 }
 
-// A copy has caught up once it reaches the log end of the previous step. It would never reach the current end
-// of a busy log.
+// In a move between log directories, the copy counts as caught up once it reaches the offset at which the
+// source log ended at the previous call of Move.Next. The copy would never reach the current end of a busy
+// log.
 func TestAMoveIsAnnouncedAtThePreviousLogEnd(t *testing.T) {
 	var m Move
 	epochs := &batchLog{epochs: []int32{0, 0, 0, 0, 0, 0}}
@@ -47,7 +48,8 @@ func TestAMoveIsAnnouncedAtThePreviousLogEnd(t *testing.T) {
 	step(50, 50, true, MoveAnnounce)
 }
 
-// Of two logs that a crash left, the one that changed after the swap is used.
+// A crash during a move between log directories can leave both the source log and its copy. They were equal
+// when the copy replaced the source, so Newer must choose the log that has changed since.
 func TestTheNewerOfTwoLogsIsChosen(t *testing.T) {
 	base := Held{LatestEpoch: 3, LogEnd: 100, LogStart: 10}
 	with := func(edit func(h *Held)) Held { h := base; edit(&h); return h }

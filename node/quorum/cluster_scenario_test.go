@@ -416,8 +416,8 @@ func raise(t *testing.T, c *cluster, m *member, dry bool) (code int16, why strin
 }
 
 // A static quorum raises kraft.version under load. Only the leader can do so, and only once it knows every
-// voter's directory ID. Voters can then be added and removed, even one that is still in the static
-// configuration.
+// voter's directory ID. Voters can then be added and removed. That includes removing a voter that the static
+// configuration still lists.
 func TestStaticVotersBecomeDynamic(t *testing.T) {
 	c := newCluster(t, 21, 3, sched.Calm())
 	c.static, c.snapshotBytes = true, 4<<10

@@ -31,7 +31,7 @@ func TestNoHistoryOfFaultsSplitsTheQuorum(t *testing.T) {
 		})
 	}
 	if !full {
-		return // a few seeds may miss some of the events below
+		return // with so few seeds, some of the events required below might not occur
 	}
 	for _, name := range []string{
 		"quorum-quorum-lost", "metadata-log-truncated", "metadata-snapshot-installed", "quorum-voter-added", "quorum-voter-removed",
@@ -67,7 +67,7 @@ func swarm(t *testing.T, seed uint64) map[string]int {
 	}
 	voters := len(c.members)
 	if r.IntN(3) > 0 {
-		c.add().observer = r.IntN(4) == 0 // otherwise a controller that may be added as a voter
+		c.add().observer = r.IntN(4) == 0 // a member that is not an observer may later be added as a voter
 	}
 	c.up(voters)
 	for range 12 {

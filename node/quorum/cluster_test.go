@@ -82,7 +82,7 @@ type incarnation struct {
 	image *meta.Image
 	// deleted lists the deleted topics that the listener has seen.
 	deleted []meta.UUID
-	term    int32 // the epoch of the writer task's latest term, or -1
+	term    int32 // the epoch of this process's latest leadership (see incarnation.write), or -1
 	err     error
 }
 
@@ -263,7 +263,7 @@ func (inc *incarnation) serve(t *task.T, ln net.Listener) {
 	conn.Serve(t, conn.Config{Name: "CONTROLLER", Budget: conn.NewBudget(inc.rt, 64<<20)}, ln, inc)
 }
 
-// MaxFrame, Supports and Serve make the incarnation a conn.Service.
+// MaxFrame implements conn.Service.
 func (inc *incarnation) MaxFrame(int16, int16) int32 { return 1 << 20 }
 
 // Supports implements conn.Service.

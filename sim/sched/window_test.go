@@ -10,8 +10,8 @@ import (
 	"seedlog/sim/sched"
 )
 
-// sample returns one draw from each of ten windows of a stream. The extra argument is the number of additional
-// draws that it makes and discards in the third window.
+// sample draws one random number in each of ten consecutive periods of length sched.Window, from the generator
+// that open returns. In the third period it also draws `extra` numbers, and discards them.
 func sample(t *testing.T, open func(*sched.Scheduler) *rand.Rand, extra int, schedule uint64, branches ...sched.Branch) (draws []uint64) {
 	s, _ := world(t, sched.Calm())
 	r := open(s)

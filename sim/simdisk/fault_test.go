@@ -76,7 +76,7 @@ func TestFailedSyncForgets(t *testing.T) {
 			m.d.Arm(&Injection{Fault: SyncForgets})
 			isErr(t, "sync", f.Sync(tk), disk.ErrIO)
 			must(f.WriteAt(tk, filled('v', 512), 6144))
-			check(f.Sync(tk)) // succeeds, and proves nothing
+			check(f.Sync(tk)) // succeeds even if the data of the failed sync never reached the disk
 			b := make([]byte, 4096)
 			must(f.ReadAt(tk, b, 2048))
 			switch {
@@ -104,7 +104,8 @@ func TestFailedSyncForgets(t *testing.T) {
 	want(t, seen, "still cached", "evicted")
 }
 
-// After a failed sync, unsynced data may be gone from the page cache, so it must not be sent.
+// After a failed sync, unsynced data may be gone from the page cache. File ranges that were handed out for
+// sending that data must then become invalid.
 func TestAFailedSyncCutsTheRanges(t *testing.T) {
 	for _, fault := range []Fault{SyncError, SyncForgets} {
 		m := newMachine(t, 1, Config{})

@@ -40,7 +40,7 @@ func franzBatch(t testing.TB, codec record.Codec, records []record.Record, pid i
 		for _, h := range r.Headers {
 			k.Headers = append(k.Headers, kmsg.Header{Key: h.Key, Value: h.Value})
 		}
-		k.Length = int32(len(k.AppendTo(nil)) - 1) // a length of 0 takes one byte
+		k.Length = int32(len(k.AppendTo(nil)) - 1) // subtract the Length field itself, which is still 0 and takes one byte
 		body = k.AppendTo(body)
 		maxTs = max(maxTs, r.Timestamp)
 	}
@@ -208,7 +208,7 @@ func TestEveryCodecRoundTrips(t *testing.T) {
 		o.BaseOffset = rapid.Int64Range(0, 1<<40).Draw(t, "base")
 		o.LeaderEpoch = r.Int32N(100)
 		records := recordtest.Records(r, 1+r.IntN(60))
-		if rapid.Bool().Draw(t, "large") { // a value that spans more than one decompression window
+		if rapid.Bool().Draw(t, "large") { // a value larger than the chunks in which batches are decompressed
 			records[0].Value = bytes.Repeat([]byte("0123456789abcdef"), 5000+r.IntN(5000))
 		}
 		b := record.NewBuilder(o, comp)

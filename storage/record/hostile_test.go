@@ -169,7 +169,7 @@ func recordOf(n int32) []byte {
 		}
 		b = append(b, byte(u))
 	}
-	put(n + 10) // attributes, deltas, key and value lengths, headers
+	put(n + 10) // the record's length: the value plus 10 bytes for the other fields
 	b = append(b, 0, 0, 0, 1)
 	put(n)
 	return b
@@ -212,7 +212,7 @@ func TestImpossibleSnappyLengthsAreRejected(t *testing.T) {
 }
 
 func TestAWrongSnappyLengthIsNotAllocated(t *testing.T) {
-	claim := []byte{0x80, 0x80, 0x80, 0x08, 0, 0} // 16 MiB, within the bound
+	claim := []byte{0x80, 0x80, 0x80, 0x08, 0, 0} // declares 16 MiB of data, which is within the size limit
 	batch := put16(21, int16(record.Snappy))(plain(claim))
 	d := new(record.Decompressor)
 	var before, after runtime.MemStats

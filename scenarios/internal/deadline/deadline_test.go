@@ -9,8 +9,8 @@ import (
 	"seedlog/scenarios/internal/script"
 )
 
-// overdue reports whether a duty that is never done fails a run in which the broker is paused at intervals of
-// pauseEvery.
+// overdue gives a broker a deadline that it never meets, and pauses the broker at intervals of pauseEvery. It
+// reports whether the missed deadline fails the run.
 func overdue(t *testing.T, pauseEvery time.Duration) (failed bool) {
 	ran := false
 	harness.Execute(harness.Scenario{Name: "duty", Run: func(r *harness.Run) {

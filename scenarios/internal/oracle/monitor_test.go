@@ -255,8 +255,9 @@ func TestWhatTheDiskDropsIsSeenFirst(t *testing.T) {
 	}
 }
 
-// A clean shutdown does not count toward the crashes that permit a data loss. A shutdown is clean only if
-// every directory has a clean-shutdown marker with the broker's current epoch.
+// The checks permit a data loss if too many replicas have crashed. A clean shutdown must not count as such a
+// crash. A shutdown is clean only if every directory has a clean-shutdown marker with the broker's current
+// epoch.
 func TestACleanStopIsNoCrash(t *testing.T) {
 	const marker = `{"version":0,"brokerEpoch":7}`
 	for _, c := range []struct {
@@ -370,9 +371,9 @@ func TestASnapshotTakesTheLogsPlace(t *testing.T) {
 	}
 }
 
-// After a permitted data loss, a broker that has not led since may still report the old log. The monitor
-// accepts such a broker's high watermark only if it does not reach into the lost offsets. It always accepts
-// the current leader's.
+// After a permitted data loss, a broker that has not led since may still report the high watermark of the old
+// log. The monitor must ignore such a report if it reaches into the lost offsets. It always accepts the
+// current leader's report.
 func TestOldLeadersResponsesAreIgnoredAboveALoss(t *testing.T) {
 	const log, name, cutAt, epoch = 0, "t-0", 9, 3
 	for _, c := range []struct {
@@ -389,7 +390,7 @@ func TestOldLeadersResponsesAreIgnoredAboveALoss(t *testing.T) {
 		{client.Told{Below: 8, Asked: 20, Epoch: 3, By: "b1:9092"}, true, client.Stranded, false},
 		{client.Told{Below: 8, Asked: 20, Epoch: -1, By: "b2:9092"}, true, client.Leading, true},
 		{client.Told{Below: 8, Asked: 8, Epoch: -1, By: "b2:9092"}, true, client.Leading, false},
-		{client.Told{Below: 8, Asked: 20, Epoch: -1, By: "b3:9092"}, true, client.Stranded, false}, // it leads again only from event 21
+		{client.Told{Below: 8, Asked: 20, Epoch: -1, By: "b3:9092"}, true, client.Stranded, false}, // b3 leads again only from event 21, after this request
 		{client.Told{Below: 8, Asked: 20, Epoch: 1, By: "b2:9092"}, true, client.Following, false},
 		{client.Told{Below: 4, Asked: 20, Epoch: -1, By: "b1:9092"}, true, client.Leading, true},
 		{client.Told{Below: 4, Asked: 20, Epoch: 1, By: "b1:9092"}, true, client.Leading, false},

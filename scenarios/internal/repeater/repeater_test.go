@@ -59,7 +59,8 @@ func TestOneAcceptedPartitionShowsAmongRefusedOnes(t *testing.T) {
 	}
 }
 
-// Whatever its API and fields, a redirected request names nothing that another client uses.
+// Before the repeater resends a request that may take effect, it replaces the topic, group and transactional
+// id with its own. Whatever the API, the result must name nothing that another client uses.
 func TestRedirectedRequestsLeaveOtherClientsAlone(t *testing.T) {
 	used := "used"
 	for seed := range uint64(200) {

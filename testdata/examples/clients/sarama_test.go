@@ -83,7 +83,8 @@ func TestSaramaRetryIsReported(t *testing.T) {
 	reportsRetry(t, "sarama", saramaProduce)
 }
 
-// Sarama holds a mutex while it waits for a response, which stops virtual time.
+// Sarama holds a mutex while it waits for a response. synctest's virtual time does not advance while another
+// goroutine waits for that mutex, so such a test must fail with an explanation instead of hanging.
 func TestSaramaInVirtualTimeFailsInsteadOfHanging(t *testing.T) {
 	if os.Getenv("HANG") != "" {
 		synctest.Test(t, func(t *testing.T) {

@@ -22,8 +22,8 @@ func TestConnectionsOfAClientShareItsBucketAfterASweep(t *testing.T) {
 	}
 	var first, second Memo
 	for _, now := range []clock.Instant{0, clock.Instant(2 * keepUnused)} {
-		u.Charge(limit(time.Duration(now).String()), 0, now) // a new client causes the sweep
-		u.ChargeAgain(&first, limit("alice"), 1000, now)     // a new bucket holds one window
+		u.Charge(limit(time.Duration(now).String()), 0, now) // adding a new client makes u drop its unused token buckets
+		u.ChargeAgain(&first, limit("alice"), 1000, now)     // uses up a new bucket, which starts with one second's quota
 		if delay := u.ChargeAgain(&second, limit("alice"), 500, now); delay != 500*time.Millisecond {
 			t.Errorf("at %d: the delay is %v, want 500ms", now, delay)
 		}

@@ -7,8 +7,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 )
 
-// stampedWorld returns a test world whose shard has seen the metadata up to offset 100, and a key to use in
-// it.
+// stampedWorld returns a test fixture whose [Shard] has seen the metadata up to offset 100, and the key of a
+// share-partition for the test to use.
 func stampedWorld(t *testing.T) (*world, Key) {
 	w := newWorld(t, 500)
 	w.cfg.MetadataOffset = 100
@@ -16,8 +16,8 @@ func stampedWorld(t *testing.T) (*world, Key) {
 	return w, Key{"g", topicA, 0}
 }
 
-// tidy lengthens the log with the records of another share-partition, runs the upkeep jobs, and reloads the
-// pruned log.
+// tidy lengthens the log with the records of another share-partition. It then runs the periodic jobs, which
+// delete the log's obsolete records, and reloads the Shard from what remains.
 func (w *world) tidy() {
 	busy := Key{"busy", topicA, 0}
 	w.want(nil, Initialize, busy, State{})

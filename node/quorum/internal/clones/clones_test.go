@@ -7,8 +7,8 @@ import (
 	"seedlog/node/raft"
 )
 
-// exchange simulates one round trip: the Registry checks a process's request, and the process stores the new
-// ticket.
+// exchange simulates one request and response: the Registry checks p's request, and p stores the ticket from
+// the response, to send it with its next request.
 func exchange(r *Registry, p *Process, now clock.Instant) (v Verdict) {
 	v, p.Ticket = r.Check(raft.ReplicaKey{ID: 3}, *p, now)
 	return v

@@ -122,7 +122,7 @@ func TestTrustedCertificates(t *testing.T) {
 		{"rare/mac-only.p12", "", "ca", "CN=brainpool"},
 		{"rare/mac-only.p12", "wrong", "", ""},
 		{"rare/roots.jks", "store-secret", "ca", "CN=brainpool"},
-		{"rare/unmarked.p12", "store-secret", "", ""}, // Java finds no entry in it
+		{"rare/unmarked.p12", "store-secret", "", ""}, // Java finds no trusted certificate in this store either
 		{"rare/trusted.pem rare/negative.pem", "", "ca negative", ""},
 		{"rare/brainpool.pem ca.pem", "", "ca", "CN=brainpool"},
 		{"ca.pem rare/ed448.pem", "", "ca", "CN=ed448"},
