@@ -29,15 +29,16 @@ type brokerRole struct {
 	groups      *coord.Coordinator
 	txns        *txnrpc.Broker
 	shares      *shareGroups
-	shards      *hosted.Listener // loads and unloads the coordinators' shards as leadership moves
+	shards      *hosted.Listener // loads and unloads each coordinator partition's state as its leadership moves
 
 	tasks   *task.Group                 // coordinators, heartbeats and other background work
 	serving *task.Group                 // connections of the broker listeners; nil until the broker serves
 	service task.Published[api.Service] // nil until the broker serves
 }
 
-// newBrokerRole creates the broker's components. If one depends on a component that is created later, it gets
-// a callback that reads the field of b. That is safe because no callback runs before the quorum starts.
+// newBrokerRole creates the broker's components. If component A needs a component B that is created later, A
+// gets a callback that looks B up in the brokerRole. That is safe because no callback runs before the quorum
+// starts.
 func newBrokerRole(s *services, h *handles) *brokerRole {
 	b, e := &brokerRole{services: s}, s.env
 	b.impairments = newImpairmentMonitor(e, s.security, s.diskCalls, func() { b.lifecycle.heartbeatNow() })

@@ -91,9 +91,9 @@ func (b *brokerLifecycle) heartbeatRequest() *kmsg.BrokerHeartbeatRequest {
 	return req
 }
 
-// reportCordons adds the cordoned directories to a heartbeat (KIP-1066), unless there are none and the
-// registration shows none. It adds nothing until the broker is ready, because the broker may not have read its
-// dynamic settings yet.
+// reportCordons adds the cordoned directories to a heartbeat (KIP-1066). An empty list is sent only to clear
+// the cordons in the broker's registration. Nothing is added until the broker is ready, because it may not
+// have read its dynamic settings yet.
 func (b *brokerLifecycle) reportCordons(req *kmsg.BrokerHeartbeatRequest) {
 	image, settings := b.env.image.Load(), b.env.settings.Load()
 	own := image.Broker(req.BrokerID)

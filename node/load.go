@@ -49,7 +49,7 @@ func (l *logDirs) loadDir(t *task.T, d *openDir, image *meta.Image) error {
 	cfg := l.env.settings.Load()
 	d.SetRecoveryThreads(cfg.NumRecoveryThreads)
 	d.SetCatalog(newCatalog(l.storedTopics, image))
-	defer d.SetCatalog(nil) // lets the old metadata be collected
+	defer d.SetCatalog(nil) // Drop the reference, so that this metadata image can be garbage collected.
 	logs, err := d.Load(t, func(topic string, _ [16]byte) storage.Config {
 		settings := cfg.Topic(image.Config(meta.TopicResource, topic).Map())
 		return replica.LogConfig(cfg, &settings)

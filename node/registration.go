@@ -38,7 +38,7 @@ func (b *brokerLifecycle) register(t *task.T) error {
 		case err == nil:
 			return nil
 		case errors.Is(err, kerr.UnsupportedVersion) && !t.Sleep(t.Now().Add(b.requestTimeout())):
-			return errStopped // during the sleep, the metadata replay can stop the node with an error that names the unsupported level
+			return errStopped // The sleep lets the metadata replay stop the node with a better error, which names the unsupported level.
 		case errors.Is(err, ErrRefused) && (!errors.Is(err, kerr.DuplicateBrokerRegistration) || t.Now() >= giveUpAt):
 			return err
 		case !t.Sleep(t.Now().Add(pause)):
@@ -119,7 +119,7 @@ func (b *brokerLifecycle) previousEpoch() int64 {
 	return previous
 }
 
-// registeredIn reports whether the image has the registration of this incarnation.
+// registeredIn reports whether the image has the registration that this broker made since it last started.
 func (b *brokerLifecycle) registeredIn(image *meta.Image) bool {
 	own := image.Broker(b.env.cfg.NodeID)
 	return own != nil && own.IncarnationID == b.incarnation

@@ -13,7 +13,7 @@ type Env struct {
 	RT     task.Runtime
 	Disk   disk.Disk
 	Events Observer   // may be nil
-	Rand   *rand.Rand // roll jitter and the names of deleted directories
+	Rand   *rand.Rand // generates the jitter of segment rolls and the names of deleted directories
 }
 
 // TimestampType is message.timestamp.type.
@@ -28,7 +28,7 @@ const (
 
 // Config holds the topic settings that a log uses. A zero limit means Kafka's default, except where noted.
 type Config struct {
-	SegmentBytes       int32 // segment.bytes; unchecked here
+	SegmentBytes       int32 // segment.bytes; this package does not validate the value
 	IndexIntervalBytes int32 // index.interval.bytes
 	SegmentIndexBytes  int32 // segment.index.bytes
 	SegmentMs          int64 // segment.ms
@@ -74,7 +74,7 @@ const (
 	DefaultMaxMessageBytes      = 1048588
 )
 
-// withDefaults fills the zero limits in.
+// withDefaults returns c with Kafka's defaults in place of the limits that are zero.
 func (c Config) withDefaults() Config {
 	set32 := func(v *int32, d int32) {
 		if *v <= 0 {

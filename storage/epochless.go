@@ -2,7 +2,8 @@ package storage
 
 // This file compares replicas whose records predate leader epochs: messages of magic 0 and 1, and batches that
 // compaction converted from them. No leader writes such records any more, so replicas differ only in how many
-// they have. The leader epoch cache cannot show this, because it may list an epoch for them.
+// they have. The comparison reads batch headers, because the leader epoch cache may list an epoch even for
+// records that have none.
 
 import (
 	"errors"

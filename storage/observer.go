@@ -30,7 +30,8 @@ const (
 	// LogCreated, LogDeleted: a partition's folder was created or deleted.
 	LogCreated
 	LogDeleted
-	// BallastReleased: the disk was full, and Bytes of ballast were freed so that deletions can proceed.
+	// BallastReleased: the disk was full, so the ballast file, which only reserves space, was freed to let
+	// deletions proceed. Event.Bytes is the freed space.
 	BallastReleased
 	// LogMoved: the log, which ends at Offset, has moved to the directory Dir.
 	LogMoved

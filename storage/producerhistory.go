@@ -9,9 +9,9 @@ import (
 	"seedlog/storage/producer"
 )
 
-// ProducerHistory gives access to a log's producer state below its first segment. Those batches are gone, so a
-// log that restarts at its leader's log start, or has lost its snapshots, imports the state from another
-// replica.
+// ProducerHistory gives access to the producer state that results from the batches below a log's first
+// segment. Those batches are gone and cannot be replayed. So a log that restarts at its leader's log start, or
+// has lost its snapshots, imports the state from another replica.
 type ProducerHistory struct{ Log *Log }
 
 // Missing reports whether the log's producer state may lack unexpired producers. If so, it also returns the

@@ -11,9 +11,9 @@ import (
 	"seedlog/storage/producer"
 )
 
-// searchBatch searches the log for a retried batch that a snapshot of Kafka or an earlier release may have
-// omitted. It reads batch headers one segment at a time, newest first, and adds the batches that it finds to
-// the state of every producer.
+// searchBatch searches the log for a batch that a producer is retrying. The producer state may lack that batch
+// if it was loaded from a snapshot that Kafka or an earlier release wrote. searchBatch reads batch headers one
+// segment at a time, newest first, and adds the batches that it finds to the state of every producer.
 func (w *writer) searchBatch(t *task.T, a *producer.Append) error {
 	w.mu.Lock()
 	from, missing := w.producers.SearchFrom(a)

@@ -190,8 +190,8 @@ func (v *readView) locate(t *task.T, s *segment.Segment, offset, n int64, bound 
 }
 
 // pin adds the file range [pos, pos+n) of s to f, which keeps the file open. It returns errMoved if the log
-// was truncated since the snapshot: a truncation invalidates only the ranges that exist at that time, so it
-// would have missed this one.
+// was truncated since v was created. A truncation invalidates only the ranges that are already pinned, so a
+// range pinned afterwards could serve the wrong bytes.
 func (v *readView) pin(t *task.T, s *segment.Segment, pos, n int64, f *Fetched) error {
 	var r *disk.Range
 	err := s.WithLog(t, func(file disk.File) error {

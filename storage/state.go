@@ -7,7 +7,8 @@ import (
 	"seedlog/storage/producer"
 )
 
-// writer is a Log whose Gate the caller holds: see Log.enter. Its methods are those that need the Gate.
+// writer is a Log whose Gate, the lock that serializes changes to the log, is held by the caller: see
+// Log.enter. The methods that need this lock are defined on writer.
 //
 // If writer.staged is not nil, it holds batches that are accepted but not yet written (see stage.go). They
 // belong at the end of the active segment, have the latest leader epoch, and are already applied to the
@@ -34,9 +35,9 @@ type offsetState struct {
 	leo         position
 	stagedEnd   int64 // the offset after the staged batches, or 0
 	hw          position
-	lso         position // of the last stable offset, if resolved
+	lso         position // the position of the last stable offset, if known
 	recent      recent
-	truncations int64 // the log's "generation"; a read or sync is retried if it changes meanwhile
+	truncations int64 // the log's "generation"; a read or sync is retried if this count changes while it runs
 	audited     int64 // Audit has reported all lower generations
 }
 

@@ -99,7 +99,8 @@ func (s *syncer) until(t *task.T, done func() bool) error {
 
 // exclusive runs the callback, which syncs files, while no other task syncs. If the callback fails, exclusive
 // takes the log offline: the kernel reports a failure only once, so a second sync would succeed although
-// writes were lost. The caller holds the Gate, so the files still exist even if the log is being deleted.
+// writes were lost. The caller holds the log's Gate (its write lock), which keeps a concurrent deletion from
+// removing the files.
 func (s *syncer) exclusive(t *task.T, sync func(*task.T) error) error {
 	s.mu.Lock()
 	for s.syncing && s.service.err == nil {
@@ -282,9 +283,12 @@ func (s *syncer) startWriteback(t *task.T, r writtenRange) {
 	s.release()
 }
 
-// recoveryPoint returns the offset from which recovery must verify the log. Below it, batches are durable, and so are
-// the derived files of segments that end at or below it. While the log is open, the point stays one below the end of a
-// non-empty active segment, because that segment may roll before its indexes are synced. The caller holds mu.
+// recoveryPoint returns the offset from which recovery must verify the log. The batches below this offset are
+// durable, and so are the derived files, such as indexes, of each segment that ends at or below it.
+//
+// While the log is open, the result is at least one below the end of a non-empty active segment. Otherwise, if
+// that segment rolled, it would end at the recovery point, and recovery would trust its unsynced indexes. The
+// caller holds mu.
 func (s *syncer) recoveryPoint() int64 {
 	at := min(s.state.synced, s.state.pointMax)
 	if !s.service.closed && at == s.offsets.leo.offset && at > s.offsets.leo.base && s.offsets.leo.base >= 0 {

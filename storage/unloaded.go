@@ -7,9 +7,9 @@ import (
 	"seedlog/storage/internal/segment"
 )
 
-// A log is unloaded if its recovery met damage. Its end and its producers are unknown, so it is
-// offline. Survey still lists its segments and epochs, for its own repair and for that of other
-// replicas. Log.synced holds its recovery point.
+// A log is "unloaded" if its recovery found damage. Its end offset and producer state are then unknown, so it
+// is offline, and Log.synced holds its recovery point. Log.Survey, the scan for damage, still lists the log's
+// segments and epochs. They are needed to repair this log, and to let other replicas repair theirs from it.
 
 // Unloaded reports whether the log is offline because its recovery met damage.
 func (l *Log) Unloaded() bool {
@@ -26,8 +26,8 @@ func (l *Log) repairable() error {
 	return l.Err()
 }
 
-// surveyUnloaded reads the segments until one has holes. It starts with the newest, because recovery reads
-// only the newest segments.
+// surveyUnloaded scans the segments of an unloaded log until it finds a damaged one. It starts with the
+// newest: recovery reads only the newest segments, so that is where it found the damage.
 func (l *Log) surveyUnloaded(t *task.T) error {
 	w := l.enter(t)
 	defer l.gate.Leave(t)
@@ -61,7 +61,7 @@ func (w *writer) resetSegments(t *task.T, segs []*segment.Segment) {
 	w.truncations++
 	w.mu.Unlock()
 	for _, s := range old {
-		_ = s.Close(t) // nothing is unsynced
+		_ = s.Close(t) // An unloaded log has no unsynced data, so a failure loses nothing.
 	}
 }
 
@@ -90,7 +90,8 @@ func (l *Log) Reload(t *task.T) error {
 	return nil
 }
 
-// truncateUnloaded lowers the recovery point to a hole, and removes everything from there on.
+// truncateUnloaded lowers the recovery point to the start of the damaged range h, and removes everything from
+// there on.
 func (l *Log) truncateUnloaded(t *task.T, s *segment.Segment, h segment.Hole) error {
 	w := l.enter(t)
 	defer l.gate.Leave(t)

@@ -25,7 +25,7 @@ func (f *file) noteWrite(off int64) {
 // Cached implements disk.CacheProber with cachestat, or with mincore before Linux 6.5.
 func (f *file) Cached(off, n int64) bool {
 	if off >= f.freshFrom.Load() && f.wroteAt.Load() == time.Now().Unix() {
-		return true // written in this second, so readers at the tail need no system call
+		return true // The range was written in this second. Assuming that it is cached saves tail readers a system call.
 	}
 	page := int64(unix.Getpagesize())
 	off, n = off/page*page, n+off%page

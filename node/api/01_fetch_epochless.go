@@ -18,8 +18,9 @@ func (op *fetchOp) compareEpochless(t *task.T, target *fetchsession.Target, resu
 	state := op.image.Partition(key.Topic, key.Partition)
 	unclean := state != nil && state.UncleanEpoch > max(requested.LastFetchedEpoch, 0)
 	switch {
-	// A missing epoch alone must not truncate the follower's log: a follower that runs Apache Kafka also sends
-	// none after losing its leader epoch checkpoint.
+	// A Fetch without a last fetched epoch does not prove that the follower has old messages: a follower that runs
+	// Apache Kafka also omits the epoch after losing its leader epoch checkpoint. So this case requires further
+	// evidence before it makes the follower truncate.
 	case requested.LastFetchedEpoch < 0 && op.Version >= 12 && (unclean || log.EpochAt(log.LogStartOffset()) < 0):
 		end, err := storage.EpochlessEnd(t, log, requested.Offset)
 		if end < requested.Offset {

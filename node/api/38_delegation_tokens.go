@@ -57,7 +57,7 @@ func (s *Service) createToken(t *task.T, r *conn.Request, req *kmsg.CreateDelega
 }
 
 func (s *Service) renewToken(t *task.T, r *conn.Request, req *kmsg.RenewDelegationTokenRequest) kmsg.Response {
-	req.HMAC = slices.Clone(req.HMAC) // the controller may read it after a timeout has freed the frame
+	req.HMAC = slices.Clone(req.HMAC) // The HMAC points into the request's buffer, which a timeout frees while the controller may still read it.
 	resp, code := s.changeToken(t, r, req)
 	if code != 0 {
 		return &kmsg.RenewDelegationTokenResponse{ErrorCode: code, ExpiryTimestamp: -1}

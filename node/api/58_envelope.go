@@ -34,7 +34,7 @@ func (s *Service) envelope(t *task.T, r *conn.Request, req *kmsg.EnvelopeRequest
 	inner.Key, inner.Version, inner.Body, inner.Caller = opened.Key, opened.Version, opened.Body, c
 	decoded, held, err := s.decode(t, e, &inner)
 	if errors.Is(err, errBusy) || errors.Is(err, errStopping) {
-		return fail(kerr.NotController.Code) // nothing was done, and the broker tries again
+		return fail(kerr.NotController.Code) // The request had no effect, and this code makes the broker retry.
 	} else if err != nil {
 		return fail(kerr.UnsupportedVersion.Code)
 	}

@@ -1,12 +1,12 @@
 package api
 
-// BrokerRegistration registers an incarnation of a broker and returns its epoch. Only controller listeners
-// serve it.
+// BrokerRegistration registers a broker process and returns its broker epoch. Only controller listeners serve
+// this API.
 //
 // Changes by version:
 //
-//	0  flexible     1  ZooKeeper migration flag     2  log directories (KIP-858)
-//	3  the epoch before a clean stop (KIP-966)             4  feature ranges may start at 0
+//	0 flexible   1 ZooKeeper migration flag   2 log directories (KIP-858)
+//	3 the epoch before a clean stop (KIP-966)   4 feature ranges may start at 0
 
 import (
 	"github.com/twmb/franz-go/pkg/kmsg"

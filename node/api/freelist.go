@@ -2,7 +2,7 @@ package api
 
 import "seedlog/clock/task"
 
-// freeMax is the most unused objects that one freeList keeps. There are two lists for each core.
+// freeMax is the most unused objects that one freeList keeps. There are two lists for each CPU core.
 const freeMax = 16
 
 // keepParts is the largest number of partitions for which a request's slices are kept for reuse.

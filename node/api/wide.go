@@ -14,8 +14,8 @@ import (
 // instead.
 
 const (
-	// A Fetch of more than wideFetchBytes is wide. wideFetchGrowth is its memory per byte, including the response
-	// and the garbage from growing slices.
+	// A Fetch of more than wideFetchBytes is wide. It needs wideFetchGrowth bytes of memory per byte of the
+	// request, including the response and the garbage from growing slices.
 	wideFetchBytes  = keepParts * wire.FetchPartMin
 	wideFetchGrowth = 48
 	// wideFetchWaitMs is how long a wide Fetch may wait for records; it equals the default fetch.max.wait.ms. The

@@ -103,7 +103,7 @@ func (c *Config) Topic(overrides map[string]string) Topic {
 		t.SegmentBytes = int32(v)
 	}
 	if t.Tiering = r.tiering(); t.Tiering.Enabled {
-		t.CleanupCompact = false // only a changed broker default can combine compaction with tiering
+		t.CleanupCompact = false // Tiering excludes compaction. Both can be set only if a broker default was changed afterwards.
 	}
 	if t.FlushMs == 0 {
 		t.FlushMessages = 1 // no record may stay unsynced

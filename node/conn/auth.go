@@ -15,8 +15,8 @@ import (
 // Anonymous is the principal of a client that did not have to authenticate.
 const Anonymous = "User:ANONYMOUS"
 
-// Limits on a client that has not authenticated. Its frames never take memory from the Budget,
-// so it cannot make other clients wait.
+// Limits on a client that has not authenticated. Its frames never take from the request memory that all
+// connections share (see Budget), so it cannot make other clients wait.
 const (
 	// authTimeout bounds the TLS handshake and the SASL exchange together.
 	authTimeout = 15 * time.Second

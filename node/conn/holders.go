@@ -37,8 +37,8 @@ func (h *holders) init(rt task.Runtime, what string, limit int) {
 	h.mu.Init(rt, "conn.holders")
 }
 
-// add records memory that a connection holds. It closes the connections of earlier holdings until the total is
-// within the limit or none of them is left.
+// add records memory that a connection holds. While the total exceeds the limit, it evicts earlier holdings
+// and closes their connections. It never evicts the new holding.
 func (h *holders) add(added holding) {
 	var evicted []holding
 	h.mu.Lock()

@@ -30,7 +30,7 @@ type server struct {
 
 	mu          task.Mutex
 	conns       []*Conn
-	spare       []*Conn // the connections without a slot, oldest first
+	spare       []*Conn // the connections accepted beyond the listener's limit (Config.SpareConnections), oldest first
 	reclaimAt   clock.Instant
 	perIP       map[string]int
 	accepted    int64

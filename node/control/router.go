@@ -143,14 +143,15 @@ type forward struct {
 	until      clock.Instant
 	local      func() (kmsg.Response, error)
 	repeatable bool
-	// sequence supplies the Attempt by which the controller of f.epoch recognizes a retry. It is always nil for a
-	// repeatable request. For other requests it is nil while no controller can have applied the request.
+	// sequence supplies the Attempt by which the controller of f.epoch recognizes a retry. It is set only while a
+	// controller may have applied the request. A repeatable request, which is safe to apply twice, never has one.
 	sequence *sequence
 	epoch    int32
 	sent     bool // an attempt with the sequence's current number may have been applied
 }
 
-// sequence issues the numbers of one Attempt.Line.
+// sequence numbers requests that are sent one after another. Its name (Attempt.Line) and a number together
+// identify a request, so that the controller can recognize a retry.
 type sequence struct {
 	line string
 	last uint64

@@ -162,8 +162,9 @@ func (s *State) elrEnds() []meta.Record {
 }
 
 // partitionInRecovery returns a partition whose last known leader is available, and whose election waits for
-// log reports (see recovery.go). The ELR feature must not be disabled at such a time. That would clear the
-// last known ELR, and a diverged replica could then win the election because its log has a later leader epoch.
+// log reports (see recovery.go). The ELR feature must not be disabled at such a time, because that clears the
+// last known ELR. The election uses that list to keep a diverged replica from winning merely because its log
+// has a later leader epoch.
 func (s *State) partitionInRecovery() (topic string, index int, found bool) {
 	for t := range s.image.Topics() {
 		for i, p := range t.Partitions {

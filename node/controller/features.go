@@ -44,8 +44,8 @@ func (s *State) updateFeatures(r *kmsg.UpdateFeaturesRequest, in Input) Decision
 	return Decision{Records: records, Response: resp, KRaftVersion: level}
 }
 
-// quorumLevel returns the requested level of kraft.version, or 0. The quorum writes that level in a control
-// record, because only the quorum knows its voters.
+// quorumLevel returns the requested level of kraft.version, or 0. Unlike other features, this level is written
+// by the Raft layer, in a control record, because only that layer knows the voters.
 func quorumLevel(r *kmsg.UpdateFeaturesRequest) int16 {
 	for _, u := range r.FeatureUpdates {
 		if u.Feature == meta.KRaftVersionFeature {
@@ -166,8 +166,8 @@ func (s *State) checkLevel(u kmsg.UpdateFeaturesRequestFeatureUpdate, kind int8,
 	return s.checkDependencies(u, proposed)
 }
 
-// checkDependencies rejects an update that would leave one feature without the level of another that it
-// requires. The dependent feature need not be one that the request changes.
+// checkDependencies rejects an update after which a feature A would require a higher level of a feature B than
+// B has. This applies whether the update changes A or B.
 func (s *State) checkDependencies(u kmsg.UpdateFeaturesRequestFeatureUpdate, proposed map[string]int16) *apiError {
 	for _, d := range meta.Dependencies() {
 		if proposed[d.Feature] < d.Level || proposed[d.On] >= d.OnLevel {

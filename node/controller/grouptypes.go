@@ -6,9 +6,10 @@ import (
 	"seedlog/node/meta"
 )
 
-// onlyListed returns an error message if the update raises share.version or streams.version while some broker
-// does not implement those group types. A broker's registration may list the level without implementing it.
-// Otherwise onlyListed returns "". The last two arguments are the current and the requested level.
+// onlyListed returns an error message if an update raises share.version or streams.version while some broker
+// does not implement those group types, and "" otherwise. The usual check of supported levels is not enough,
+// because a broker's registration may list a level that the broker does not implement. The last two arguments
+// are the current and the requested level.
 func (s *State) onlyListed(feature string, now, next int16) string {
 	if next > now && (feature == meta.ShareVersionFeature || feature == meta.StreamsVersionFeature) {
 		if id, found := s.image.BrokerWithoutGroupTypes(); found {
@@ -18,7 +19,8 @@ func (s *State) onlyListed(feature string, now, next int16) string {
 	return ""
 }
 
-// lacksGroupTypes reports whether a broker with these features would disable share or streams groups that are in use.
+// lacksGroupTypes reports whether share or streams groups are in use, but a broker with these features does
+// not implement them. Registering such a broker would disable those groups.
 func (s *State) lacksGroupTypes(features meta.Levels) bool {
 	shares := s.image.ShareGroupsEnabled() && s.image.Topic(meta.ShareStateTopic) != nil
 	return !features.ServesGroupTypes() && (shares || s.image.StreamsGroupsEnabled() && s.image.StreamsGroupsUsed())

@@ -16,8 +16,8 @@ func (s *State) dead(b *meta.Broker, now clock.Instant) bool {
 	return b.Fenced && x != nil && now >= x.until.Add(timeout)
 }
 
-// placementBrokers returns the brokers that a plan may use. It omits dead ones, so that plans move their
-// replicas elsewhere.
+// placementBrokers returns the brokers on which a rebalance may place replicas. It omits dead brokers (see
+// State.dead), so that the rebalance moves their replicas elsewhere.
 func (s *State) placementBrokers(now clock.Instant) (brokers []placement.Broker) {
 	for b := range s.image.Brokers() {
 		if s.dead(b, now) {

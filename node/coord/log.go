@@ -7,8 +7,8 @@ import (
 	"seedlog/storage/producer"
 )
 
-// Errors of a [Log]. Any other error means that this broker can no longer lead the partition, and ends the
-// shard.
+// Errors of a [Log]. Any other error means that this broker can no longer lead the partition, so it stops the
+// partition's coordinator (its "shard").
 var (
 	// ErrTooLarge means that the batch is larger than the topic allows.
 	ErrTooLarge = errors.New("the coordinator's batch exceeds max.message.bytes of its topic")
@@ -16,8 +16,8 @@ var (
 	ErrUnavailable = errors.New("the coordinator's partition is not accepting writes")
 )
 
-// Log is one partition of a coordinator's topic, led by this broker in one epoch. Only the
-// shard's task calls it.
+// Log is one partition of a coordinator's topic, led by this broker in one epoch. Only the task that runs that
+// partition's coordinator calls it.
 type Log interface {
 	// Append writes one batch, built with base offset 0, and returns its assigned base offset. It must fail if the
 	// leader epoch has changed.
@@ -38,6 +38,6 @@ type Log interface {
 // TxnLog is a Log that keeps producer state. Other Logs accept transactional batches without checks.
 type TxnLog interface {
 	// AppendTxn is Append for a transactional batch or a marker. It may also return producer.ErrEpoch,
-	// producer.ErrTxnState and producer.ErrCoordinatorFenced, which do not end the shard.
+	// producer.ErrTxnState and producer.ErrCoordinatorFenced, which do not stop the partition's coordinator.
 	AppendTxn(t *task.T, batch []byte, check producer.TxnCheck) (base int64, err error)
 }

@@ -21,7 +21,8 @@ func SharePartition(image *meta.Image, key sharestate.Key) int32 {
 // ShareEnv holds the dependencies of a ShareCoordinator.
 type ShareEnv struct {
 	RT task.Runtime
-	// Tasks is the task group that the shards run in; stopping it stops them.
+	// Tasks runs the shards. A shard coordinates one partition of __share_group_state. Stopping Tasks stops all
+	// shards.
 	Tasks  *task.Group
 	Events event.Sink
 	// Config returns the newest settings and metadata.
@@ -35,7 +36,7 @@ type ShareCoordinator struct {
 	host[[]sharestate.Op, sharestate.Job]
 }
 
-// NewShare returns a coordinator without shards.
+// NewShare returns a coordinator that does not yet serve any partition of __share_group_state.
 func NewShare(env ShareEnv) *ShareCoordinator {
 	c := &ShareCoordinator{}
 	c.init(env.RT, "share", env.Tasks, env.Events, 0)
@@ -57,7 +58,8 @@ func (c *ShareCoordinator) Do(t *task.T, partition int32, ops []sharestate.Op) (
 	return msg.([]sharestate.Result), 0
 }
 
-// ShareShardEvent wraps an event of the host, such as ShardLoaded, for the share coordinator.
+// ShareShardEvent wraps an event that all coordinators have in common, such as ShardLoaded, and names it as an
+// event of the share coordinator.
 type ShareShardEvent struct{ event.Event }
 
 // Name implements event.Event.
@@ -70,7 +72,8 @@ func (e ShareShardEvent) Level() event.Level { return TxnShardEvent(e).Level() }
 
 type shareEffects = effects[[]sharestate.Op, sharestate.Job]
 
-// shareCore adapts a sharestate.Shard to the host.
+// shareCore adapts a sharestate.Shard to the interface "core", through which this package drives each
+// coordinator's state machine.
 type shareCore struct {
 	shard  *sharestate.Shard
 	config func() sharestate.Config

@@ -5,7 +5,8 @@ import (
 	"seedlog/wheel"
 )
 
-// timers holds the deadlines of one shard on a timing wheel. Each timer is identified by a key.
+// timers holds the deadlines of one partition's coordinator on a timing wheel. Each timer is identified by a
+// key.
 type timers[K comparable] struct {
 	wheel *wheel.Wheel[K]
 	byKey map[K]*wheel.Entry[K]

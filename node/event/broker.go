@@ -56,7 +56,8 @@ func (e PartitionFailed) Fields(f *Fields) {
 	f.Err(e.Err)
 }
 
-// LogStray reports that a log was set aside because the metadata does not assign it to this broker.
+// LogStray reports that the metadata does not assign a log to this broker. The broker no longer uses the log,
+// but has kept its files.
 type LogStray struct{ Dir, Log, TopicID string }
 
 func (LogStray) Name() string { return "log-stray" }

@@ -79,7 +79,8 @@ func typeOf(types []groupType, key []byte) *groupType {
 	return nil
 }
 
-// hosted returns the group's core, or nil for a classic group. g may be nil.
+// hosted returns the state machine of a consumer, share or streams group, or nil for a classic group. g may be
+// nil.
 func (g *group) hosted() hosted {
 	if g == nil || len(g.cores) == 0 {
 		return nil

@@ -2,7 +2,8 @@ package group
 
 import "github.com/twmb/franz-go/pkg/kmsg"
 
-// Counter is a number that several shards share. Add returns the new value.
+// Counter is a number that the coordinators of several __consumer_offsets partitions (see Shard) share. Add
+// returns the new value.
 type Counter interface{ Add(delta int64) int64 }
 
 const memorySetting = "group.coordinator.memory.max.bytes"

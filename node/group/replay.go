@@ -119,7 +119,7 @@ func (s *Shard) replayOffset(at, producer int64, k OffsetKey, value []byte) erro
 		s.setOffset(g, topicPartition{k.Topic, k.Partition}, stored{o, at})
 		return nil
 	}
-	k.Group = g.id // one copy of the string for all keys
+	k.Group = g.id // Share the group's copy of the string among all keys, to save memory.
 	s.dropPending(g, producer, k)
 	s.charge(offsetSize(k.Topic, o.Metadata))
 	s.readers.add(k.Topic, g.id, 1)

@@ -99,8 +99,8 @@ type stored struct {
 type group struct {
 	id string
 
-	// durable is the group's last GroupMetadataValue, or nil. The following fields are derived from it, and
-	// Refused restores them from it.
+	// durable is the group's last GroupMetadataValue, or nil. The following fields are derived from this value. If
+	// the log rejects a change, Shard.Refused resets them to it.
 	durable      []byte
 	generation   int32
 	protocolType string  // empty: a group that only holds offsets
@@ -116,8 +116,8 @@ type group struct {
 	// deleting holds the sorted offsets that remain while the group is deleted in several batches.
 	deleting []OffsetKey
 	// cores holds the state machine of a consumer, share or streams group, whose classic fields stay empty. It
-	// normally has at most one element. There can be more if the group has changed its type and compaction runs
-	// while the shard is loading. The last element is the current one.
+	// normally has at most one element. There can be more if the group has changed its type, and compaction
+	// removes the old type's tombstones while the log is being replayed. The last element is the current one.
 	cores []hosted
 	// bytes is the memory charged for the group, without its offsets.
 	bytes int64
@@ -158,7 +158,7 @@ func (g *group) clear() {
 	g.joinAt, g.syncAt = clock.Never, clock.Never
 }
 
-// unused reports whether the group has neither hard nor soft state left.
+// unused reports whether the group has no state left, either in the log or in memory.
 func (g *group) unused() bool {
 	return g.durable == nil && g.hosted() == nil && len(g.offsets) == 0 && len(g.open) == 0 && len(g.members) == 0 && len(g.pendingJoin) == 0
 }

@@ -1,7 +1,8 @@
 package group
 
-// This file connects streams groups (KIP-1071) to the shard. Package streams makes the decisions. This file
-// stages the resulting records for the log, and times the initial rebalance delay.
+// This file connects streams groups (KIP-1071) to Shard, the coordinator of one __consumer_offsets partition.
+// Package streams makes the decisions. This file stages the resulting records for the log, and times the
+// initial rebalance delay.
 
 import (
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -51,8 +52,8 @@ func (g hostedStreams) remove(s *Shard, member string, st step) {
 
 func (hostedStreams) loaded(*Shard) {}
 
-// wake ends the initial rebalance delay and proposes the first assignment. If the log rejects its records, the
-// next heartbeat computes the assignment again.
+// wake ends the initial rebalance delay and proposes the first assignment. If the log rejects the assignment's
+// records, the next heartbeat computes the assignment again.
 func (g hostedStreams) wake(s *Shard, _ TimerKey) {
 	ch := g.Begin(s.streamsEnv(g.ID))
 	ch.EndDelay()

@@ -90,7 +90,8 @@ func (s *Shard) synced(g *group, id string) {
 	}
 }
 
-// assign writes the leader's assignment; a member that it leaves out gets nothing.
+// assign writes the group leader's assignment to the log. A member that the leader leaves out gets an empty
+// assignment.
 func (s *Shard) assign(g *group, req *kmsg.SyncGroupRequest) {
 	to := map[string][]byte{}
 	for _, a := range req.GroupAssignment {

@@ -28,8 +28,8 @@ func (p *Partition) DirLost(b *Broker) bool {
 	return ok && !HasDir(b.LogDirs, dir)
 }
 
-// HasDir reports whether dir is in dirs, a broker's registered directories. It is also true if dirs is empty
-// or dir is a reserved ID, except that it is always false for DirLost.
+// HasDir reports whether dir counts as one of dirs, a broker's registered directories. DirLost never counts,
+// and the other reserved IDs always do. A real ID counts if it is in dirs, or if dirs is empty.
 func HasDir(dirs []UUID, dir UUID) bool {
 	if ReservedUUID(dir) {
 		return dir != DirLost

@@ -26,7 +26,7 @@ type deletions struct {
 	reader *logReader
 
 	topics []meta.UUID
-	end    int64 // the end offset of the leader's snapshot; topics is obsolete once the listeners reach it
+	end    int64 // the end offset of the leader's snapshot; d.topics is obsolete once the listeners reach this offset
 }
 
 // add appends the topics that are not listed yet.

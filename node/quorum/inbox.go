@@ -51,8 +51,8 @@ type query struct {
 	ok   bool
 }
 
-// request passes a request to the core and waits for the reply, which for a Fetch includes records. It returns
-// false if the node is stopping.
+// request passes a request to the raft.Core and waits for the reply, which for a Fetch includes records. It
+// returns false if the node is stopping.
 func (b *inbox) request(t *task.T, body raft.Message, maxBytes int32) (raft.Reply, []byte, bool) {
 	c := &call{body: body, maxBytes: maxBytes}
 	c.done.Init(b.rt, "quorum.call")
@@ -62,8 +62,8 @@ func (b *inbox) request(t *task.T, body raft.Message, maxBytes int32) (raft.Repl
 	return c.reply, c.records, true
 }
 
-// inspect has the Raft loop call the given function with the core and the core's current time, and waits for
-// that call. It returns false if the node is stopping.
+// inspect has the Raft loop call the given function with the raft.Core and the loop's current time, and waits
+// for that call. It returns false if the node is stopping.
 func (b *inbox) inspect(t *task.T, read func(c *raft.Core, now clock.Instant)) bool {
 	q := &query{read: read}
 	q.done.Init(b.rt, "quorum.query")
@@ -93,8 +93,8 @@ func (b *inbox) enqueue(t *task.T, in inbound) bool {
 	}
 }
 
-// post queues a message even if the inbox is full. It is for this node's own tasks, such as the senders, each
-// of which has only one result outstanding.
+// post queues a message even if the inbox is full. It is for this node's own tasks, such as those that send
+// Raft requests. Each has only one result outstanding, so the queue stays bounded.
 func (b *inbox) post(in inbound) {
 	b.mu.Lock()
 	if !b.closed {

@@ -72,12 +72,13 @@ func (l *loader) loadCore(t *task.T, cfg *Config) (*raft.Core, error) {
 	return raft.New(core)
 }
 
-// logSummary holds the facts about the snapshot and the log that the core needs at startup.
+// logSummary holds the facts about the snapshot and the log that raft.Core needs at startup.
 type logSummary struct {
 	sets   []raft.VoterSet // oldest first
 	levels []raft.Level    // the levels of kraft.version, oldest first
-	// committed is the offset below which the log is known to be committed. The log gives a lower bound even
-	// without a history file, because a controller appends only after its LeaderChange record is committed.
+	// committed is the offset below which the log is known to be committed. It can be derived from the log alone:
+	// a controller appends metadata records only after its LeaderChange record is committed, so each such record
+	// proves that the preceding LeaderChange is committed.
 	committed int64
 }
 

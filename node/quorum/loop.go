@@ -18,8 +18,9 @@ import (
 	"seedlog/storage/checkpoint"
 )
 
-// raftLoop is the task that drives the Raft core. It passes events to the core and performs the resulting
-// effects. Only this task appends to the log, truncates it or writes the election state.
+// raftLoop is the task that drives the core, a raft.Core, which makes Raft's decisions but does no I/O. The
+// loop passes events to the core and performs the resulting effects. Only this task appends to the log,
+// truncates it or writes the election state.
 //
 // Between two messages, the whole log is synced and followUps is empty.
 type raftLoop struct {
@@ -91,8 +92,8 @@ func (l *raftLoop) run(t *task.T) error {
 // one chunk of the log. If there was no work, it waits for some.
 func (l *raftLoop) turn(t *task.T) error {
 	seen := l.inbox.work.Generation()
-	// While the queued messages are handled, keep l.now below the core's next deadline. They may have arrived
-	// before that deadline, and a step at or after it would trigger the timeout.
+	// While the queued messages are handled, keep l.now below the core's next deadline. The messages may have
+	// arrived in time, but the core would time out if it saw them at or after the deadline.
 	began := l.clock.Progress(t.Now())
 	l.now = max(l.now, min(began, l.core.NextDeadline()-1))
 	in := l.inbox.take()
@@ -101,8 +102,8 @@ func (l *raftLoop) turn(t *task.T) error {
 			return err
 		}
 	}
-	// Take the queued appends only after the messages. A voter change among the messages must find the appends
-	// still queued, because it has to write them first.
+	// Take the queued appends only after handling the messages. If a message changes the voters, its handler
+	// writes the queued appends before the voter change, so they must still be in the queue.
 	ops := l.term.takePending()
 	if len(ops) > 0 {
 		// One of the messages may have ended the term in which these appends were queued.
@@ -307,8 +308,9 @@ func (l *raftLoop) respond(t *task.T, a raft.Answer) error {
 	return nil
 }
 
-// readForFetch adds the records that start at offset to the Fetch response in c. The loop reads them itself,
-// because the log could be truncated and refilled by another leader before a different task read them.
+// readForFetch adds the records that start at offset to the Fetch response in c. The read must happen in the
+// loop's task. By the time another task ran, the log could have been truncated and refilled with a new
+// leader's records.
 func (l *raftLoop) readForFetch(t *task.T, offset int64, c *call) error {
 	if offset >= l.log.LogEndOffset() || offset < l.log.LogStartOffset() {
 		return nil

@@ -2,7 +2,7 @@ package quorum
 
 import "seedlog/node/raft"
 
-// raftLog presents the metadata log and its snapshots to the core. Its methods do no I/O.
+// raftLog presents the metadata log and its snapshots to raft.Core. Its methods do no I/O.
 type raftLog struct {
 	log       Log
 	snapshots *snapshotStore

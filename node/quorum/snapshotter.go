@@ -17,8 +17,9 @@ import (
 
 // snapshotter is the task that writes this node's snapshots and applies retention to the log.
 //
-// It writes a snapshot only after every listener has seen its image. A snapshot does not record deletions, so
-// a broker that is killed before it removes a topic's directories must still find the deletion in the log.
+// It writes a snapshot of a metadata image only after every listener has seen that image. A restart replays
+// only the log after the snapshot, and a snapshot does not record deletions. So a snapshot written sooner
+// could hide a topic's deletion from a broker that was killed before it removed the topic's directories.
 type snapshotter struct {
 	disk             disk.Disk
 	path             string

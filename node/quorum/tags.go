@@ -21,7 +21,7 @@ const (
 
 const addressMaxBytes = 300
 
-// objection is why a member refuses another's request.
+// objection is the reason why a quorum member refuses a request from another member.
 type objection int8
 
 const (

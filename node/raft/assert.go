@@ -48,8 +48,8 @@ func (a *Assertions) After(c *Core, e Event, out *Effects, now clock.Instant) (i
 	return "I35", cmp.Or(a.assertLiveVoters(c, r, out.Change), a.assertMajority(c, r.Body, out.Begin != nil, now))
 }
 
-// assertLiveVoters checks that a voter is added or removed only if a majority of the new voters has
-// fetched since the request.
+// assertLiveVoters checks that a voter is added or removed only if a majority of the resulting voter set has
+// fetched since the AddVoter or RemoveVoter request arrived.
 func (a *Assertions) assertLiveVoters(c *Core, r Request, next *Change) error {
 	if c.lead == nil || c.lead.change == nil {
 		return nil
@@ -94,7 +94,7 @@ func (a *Assertions) assertMajority(c *Core, m Message, begins bool, now clock.I
 	if set := c.lastSet().Offset; begins || set != a.voters || a.fetched == nil {
 		a.since, a.voters, a.fetched = now, set, map[int32]clock.Instant{}
 	}
-	previous := a.fetched[c.cfg.Self.ID] // this node's own entry holds the time of its previous step, which reveals a pause
+	previous := a.fetched[c.cfg.Self.ID] // This entry holds the time of the node's previous step. A long gap means that it was paused.
 	a.fetched[c.cfg.Self.ID] = now
 	if now.Sub(previous) > 2*c.cfg.FetchTimeout {
 		a.since = now

@@ -50,8 +50,8 @@ func (c *Core) hasAllCommitted(end EpochEnd, now clock.Instant) bool {
 	return !end.before(c.cfg.Required) && (now >= c.reported.until || !end.before(c.reported.end))
 }
 
-// LacksCommitted reports whether this node knows of committed records beyond its log. It cannot be
-// elected then.
+// LacksCommitted reports whether this node knows of committed records beyond the end of its log. Such a node
+// cannot be elected.
 func (c *Core) LacksCommitted(now clock.Instant) bool { return !c.hasAllCommitted(c.logEnd(), now) }
 
 // CatchingUp reports whether the node started with Config.CatchingUp and has not caught up yet.

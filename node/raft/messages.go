@@ -2,8 +2,8 @@ package raft
 
 import "time"
 
-// Message is a request from another node or an administrator. The host converts it to and from the wire
-// format, and checks the cluster ID, topic and partition.
+// Message is a request from another node or an administrator. The caller of Core (package quorum) converts it
+// to and from the wire format, and checks the cluster ID, topic and partition.
 type Message interface{ message() }
 
 // Vote (key 52) requests a vote or a pre-vote.
@@ -120,7 +120,7 @@ type Reply struct {
 	Snapshot      *SnapshotID
 	HighWatermark int64
 	LogStart      int64
-	// Records is true if a received Fetch response has records. The core never sets it.
+	// Records is true if a received Fetch response has records. Core never sets it in the replies that it sends.
 	Records bool
 	// The supported range of kraft.version, in an ApiVersions response.
 	MinKRaftVersion, MaxKRaftVersion int16

@@ -229,7 +229,8 @@ func (c *catalog) forgetUnclaimed() {
 	c.unclaimed = newUnclaimedLogs()
 }
 
-// withhold takes back a claimed log that must not be served. The next claim returns it again.
+// withhold gives a log from catalog.claim back to the catalog, because the log must not be served. The next
+// catalog.claim for the partition returns that log again.
 func (c *catalog) withhold(k Key, log *storage.Log) {
 	c.mu.Lock()
 	defer c.mu.Unlock()

@@ -44,7 +44,7 @@ type fetcher struct {
 	session   fetchSession
 	req       kmsg.FetchRequest
 	revisit   []Key             // the partitions that were in the last response or are paused
-	lacking   []*followed       // left out of the last request for lack of producer state
+	lacking   []*followed       // the partitions left out of the last request because their logs lack producer state
 	requested map[Key]*followed // the partitions in the last request or its session
 	failures  int               // consecutive failed requests
 	retryAt   clock.Instant     // the earliest time of the next request
@@ -186,7 +186,7 @@ func (f *fetcher) run(t *task.T) {
 		}
 		more := f.buildRequest(t)
 		if len(f.requested) == 0 {
-			f.session.reset() // the request is not sent
+			f.session.reset() // buildRequest has updated the session for a request that will not be sent.
 			f.changed.Wait(t, seen, more)
 			continue
 		}

@@ -39,7 +39,7 @@ func sourceOf(leader int32, k Key, fetchers int32) source {
 	return source{leader, int32(h % uint32(max(fetchers, 1)))}
 }
 
-// fetcherPool owns the fetchers and assigns each follower to one of them, which it stores in
+// fetcherPool owns the fetchers. It assigns a fetcher to each follower replica, and stores that fetcher in
 // Partition.fetchedBy. A fetcher starts when it is first needed, and runs until the broker stops.
 type fetcherPool struct {
 	env       *brokerEnv
@@ -56,8 +56,8 @@ func newFetcherPool(env *brokerEnv) *fetcherPool {
 	return fp
 }
 
-// assign moves p to a fetcher for reg.Leader, or stops fetching if no other broker leads. Call it after the
-// role change, so that late responses of the previous fetcher fail the epoch check.
+// assign moves p to a fetcher for reg.Leader, or stops fetching if no other broker leads. Call it after p has
+// taken its new role and leader epoch, so that p rejects late responses of the previous fetcher as stale.
 func (fp *fetcherPool) assign(p *Partition, reg partition.Registration) {
 	if fp.env.dial == nil {
 		return

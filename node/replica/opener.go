@@ -78,8 +78,9 @@ func (o *logOpener) openNew(t *task.T, a assignment, future *storage.Log, cfg st
 	return log, err
 }
 
-// create creates a log. If the chosen directory fails meanwhile, it tries another. The replica has no
-// directory in the metadata yet, so the controller would not know that the failure affects it.
+// create creates a log. If the chosen directory fails meanwhile, create tries another directory. It cannot
+// leave the failure to the controller: the metadata does not assign the replica to a directory yet, so the
+// controller would not know that the replica is affected.
 func (o *logOpener) create(t *task.T, a assignment, at int, cfg storage.Config) (*storage.Log, error) {
 	for {
 		dir, err := o.catalog.chooseDir(o.env.dirs, o.env.config(), a, at)
@@ -108,11 +109,13 @@ func (o *logOpener) clearName(t *task.T, n partitionName) error {
 	return nil
 }
 
-// mayBeOffline returns an error if a log that was not loaded might be in an offline directory, because an
-// empty replacement would be mistaken for the complete log. It returns nil for a replica that is assigned to
-// an online directory, which can be recreated and fetched. A partition's only replica does not get that
-// exemption, because an operator might have moved its folder. The last argument is this broker's index in
+// mayBeOffline returns an error if a log that was not loaded might be in an offline directory. An empty log
+// created in its place would be mistaken for the complete one. The last argument is this broker's index in
 // state.Replicas.
+//
+// If the metadata assigns the replica to an online directory, the result is nil, because the records can be
+// fetched again from another replica. This does not apply to a partition's only replica, whose folder an
+// operator might have moved to the offline directory.
 func (o *logOpener) mayBeOffline(state *meta.Partition, at int) error {
 	var offline error
 	for _, d := range o.env.dirs {
@@ -133,7 +136,7 @@ func (o *logOpener) mayBeOffline(state *meta.Partition, at int) error {
 // checkLoneFuture handles a future log f, the partial copy made by a move between directories, whose source
 // log is missing. If the metadata assigns the replica to f's directory, or the assignment is unknown, it
 // returns an error: the move may have been about to finish, and f or an empty log would be mistaken for the
-// complete log. Otherwise it sets f aside. f may be nil.
+// complete log. Otherwise it keeps f's files as a stray folder. f may be nil.
 func (o *logOpener) checkLoneFuture(t *task.T, f *storage.Log, state *meta.Partition) error {
 	if f == nil {
 		return nil
@@ -143,7 +146,7 @@ func (o *logOpener) checkLoneFuture(t *task.T, f *storage.Log, state *meta.Parti
 			return fmt.Errorf("%w: %s: %w", storage.ErrOffline, f.Path(), errCopyOnly)
 		}
 	}
-	if f := o.catalog.takeFuture(keyOf(f)); f != nil { // it may be all that is left of the log
+	if f := o.catalog.takeFuture(keyOf(f)); f != nil { // Keep f as a stray folder, because f may be all that is left of the log.
 		if err := deleteLog(t, f, nil); err != nil {
 			o.env.emit(event.PartitionFailed{Topic: f.Topic(), Partition: f.Partition(), Err: err})
 		}

@@ -184,7 +184,7 @@ func (p *Partition) AppendIn(t *task.T, ownEpoch int32, batches []byte, origin s
 // the log satisfies the given TxnCheck.
 func (p *Partition) AppendTxn(t *task.T, ownEpoch int32, batch []byte, origin storage.Origin, allISR bool, check producer.TxnCheck) (storage.AppendInfo, error) {
 	info, _, err := p.appendChecked(t, ownEpoch, batch, origin, allISR, &check)
-	if errors.Is(err, partition.ErrFencedLeaderEpoch) { // the epoch is the broker's own, not a client's
+	if errors.Is(err, partition.ErrFencedLeaderEpoch) { // ownEpoch came from this broker, not from a client, so a stale value means lost leadership.
 		err = fmt.Errorf("%s: %w in epoch %d", p, ErrNotLeader, ownEpoch)
 	}
 	return info, err
@@ -244,8 +244,8 @@ func (p *Partition) appendIn(t *task.T, epoch int32, batches []byte, origin stor
 		return info, err // the sync task advances the high watermark and notifies the waiters
 	}
 	if !p.advanceHighWatermark() {
-		// A concurrent append may have moved the high watermark past this one before p.bytes was updated. Fetches that
-		// wait for a minimum size must count again.
+		// A concurrent append may have moved the high watermark past these batches before they were added to p.bytes.
+		// Fetches that wait for a minimum size then saw too few bytes, so they must count again.
 		p.env.purgatory.Check(&p.Appended)
 	}
 	return info, err

@@ -11,12 +11,12 @@ import (
 	"seedlog/storage"
 )
 
-// reconciler makes the hosted replicas match the metadata. No other part adds or removes a replica, or
-// changes its role, fetcher or settings.
+// reconciler makes the hosted replicas match the metadata. No other part adds or removes a replica, or changes
+// its role, fetcher or settings.
 //
-// gate serializes metadata changes, background log creation, reloads after a repair, and elections that
-// waited for the object store. It is entered before any partition's gates. While it is free, every online
-// partition agrees with env.image; the auditor asserts this.
+// reconciler.gate serializes metadata changes, background log creation, reloads after a repair, and elections
+// that waited for the object store. This lock is taken before any partition's locks. While it is free, every
+// online partition agrees with env.image, which the simulator checks (see startAudit).
 type reconciler struct {
 	env         *brokerEnv
 	catalog     *catalog
@@ -93,8 +93,8 @@ func (r *reconciler) brokersChanged() {
 	}
 }
 
-// registered reports whether the metadata has this broker's registration with r.incarnation. A zero
-// r.incarnation disables the check.
+// registered reports whether the metadata has the registration that this broker made since it last started,
+// which r.incarnation identifies. If r.incarnation is zero, the result is always true.
 func (r *reconciler) registered(image *meta.Image) bool {
 	b := image.Broker(r.env.self)
 	return r.incarnation == meta.UUID{} || b != nil && b.IncarnationID == r.incarnation
@@ -182,7 +182,7 @@ func (r *reconciler) assignFailed(a assignment, err error) {
 	case isDeferred(err) && isDeferred(previous), errors.Is(err, errMissing) && errors.Is(previous, errMissing):
 		// An earlier attempt emitted the event.
 	case errors.Is(err, errMissing):
-		if r.env.expectsRecords(a.state()) { // otherwise the replica may just have been assigned while this broker was down
+		if r.env.expectsRecords(a.state()) { // If no records are expected, the replica may simply have been assigned while this broker was down.
 			r.env.emit(replicaMissing{a.topic.Name, a.index})
 		}
 	default:

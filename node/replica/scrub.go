@@ -7,7 +7,7 @@ import (
 	"seedlog/storage"
 )
 
-// scrub runs the scrubber over the hosted logs.
+// scrub runs the scrubber, which rereads this broker's logs in the background to find damage.
 func (m *maintenance) scrub(t *task.T) {
 	scrubber.Run(t, scrubber.Env{Config: m.env.config, Logs: m.logs, Scrubbed: func(l *storage.Log, bytes int64) {
 		m.env.emit(LogScrubbed{Topic: l.Topic(), Partition: l.Partition(), Bytes: bytes})
@@ -22,7 +22,7 @@ func (m *maintenance) logs(yield func(*storage.Log) bool) {
 	}
 }
 
-// LogScrubbed reports that the scrubber has finished a pass over a log.
+// LogScrubbed reports that the background check for damage has reached the end of a log.
 type LogScrubbed struct {
 	Topic     string
 	Partition int32

@@ -28,9 +28,10 @@ func (r *reconciler) topicSettings(broker *config.Config, image *meta.Image, top
 	return &last.topic
 }
 
-// raiseMinISR applies an increase of min.insync.replicas before the delta's partition changes. The controller
-// may have relied on the higher value to keep a replica that left the ISR eligible to lead. A decrease is
-// applied after the partition changes, by configsChanged.
+// raiseMinISR applies an increase of min.insync.replicas before the delta's partition changes. When an ISR
+// shrinks below the new value, the controller assumes that the high watermark stops, and keeps the removed
+// replicas eligible to lead. With the old value, the leader could commit records that those replicas lack. A
+// decrease is applied after the partition changes, by configsChanged.
 func (r *reconciler) raiseMinISR(d *meta.Delta) {
 	r.eachReconfigured(d, func(p *Partition, next *config.Topic) {
 		if now := *p.Settings(); now.MinInsyncReplicas < next.MinInsyncReplicas {

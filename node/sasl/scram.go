@@ -23,7 +23,7 @@ const (
 )
 
 // maxScramFields limits the number of comma-separated fields in a message, and is checked before the message
-// is parsed. RFC 5802 needs only four.
+// is parsed. The messages of RFC 5802 need only four fields.
 const maxScramFields = 64
 
 // Scram is a SCRAM mechanism (RFC 5802), numbered as in Kafka's requests and records. As in

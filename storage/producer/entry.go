@@ -10,8 +10,8 @@ import (
 // have in flight (KAFKA-5494).
 const BatchesKept = 5
 
-// runMax is half of the sequence space. Sequence numbers wrap around, so one that seems more than runMax
-// behind another is treated as ahead of it.
+// runMax is half of the sequence space. Sequence numbers wrap around, so if a seems to be more than runMax
+// behind b, then a is treated as ahead of b.
 const runMax = 1 << 30
 
 // precedes reports whether sequence a comes before b.

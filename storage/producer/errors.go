@@ -10,9 +10,9 @@ var (
 	// ErrDuplicate means a duplicate of a batch so old that its offsets are forgotten (DUPLICATE_SEQUENCE_NUMBER).
 	// Clients treat it as an acknowledgement.
 	ErrDuplicate = errors.New("producer: duplicate sequence number")
-	// ErrUnconfirmed means that the log does not know the batch's predecessor in sequence, so the batch may have
-	// overtaken it. The client should retry. The code is NOT_ENOUGH_REPLICAS, because all clients then resend the
-	// batch unchanged.
+	// ErrUnconfirmed means that the log does not know the batch that precedes this one in sequence, so the two may
+	// have arrived out of order. The client should retry. The code is NOT_ENOUGH_REPLICAS, because that code makes
+	// all clients resend the batch unchanged.
 	ErrUnconfirmed = errors.New("producer: unconfirmed first sequence")
 	// ErrEpoch: an epoch below the last seen one (INVALID_PRODUCER_EPOCH).
 	ErrEpoch = errors.New("producer: invalid producer epoch")

@@ -10,11 +10,11 @@ import (
 	"seedlog/storage/record"
 )
 
-// Kafka's snapshot format holds only one batch for each producer. Seedlog needs more, but cannot change the
-// layout, because its earlier releases reject any other in the object store. So FullSnapshot puts the
-// additional data in extension entries, which look like producers that expired long ago: they have an unused
-// ID, no timestamp and no open transaction. The epoch field holds the kind of extension, one of these
-// constants. See docs/formats/producer-snapshot.md.
+// Kafka's snapshot format holds only one batch for each producer. Seedlog needs more, but must keep that
+// layout: earlier Seedlog releases also read the snapshots in the object store, and reject any other layout.
+// So FullSnapshot puts the additional data in extension entries, which look like producers that expired long
+// ago: they have an unused ID, no timestamp and no open transaction. The epoch field holds the kind of
+// extension, one of these constants. See docs/formats/producer-snapshot.md.
 const (
 	extBatch      = iota // an earlier batch of the preceding producer, the newest first
 	extProducer          // the preceding producer's Entry.run, its flags, and the time of its last write
@@ -23,8 +23,8 @@ const (
 
 const (
 	flagAbridged = 1
-	// flagLatest means that the state has seen every offset after the producer's last batch, so compaction cannot
-	// have hidden a later batch from it.
+	// flagLatest means that the producer's last known batch is certainly its latest. The State has seen every
+	// offset after that batch, so compaction cannot have removed a later batch unnoticed.
 	flagLatest = 2
 	// An extension stores extTimeBase minus its timestamp in the transaction field. The result is always below
 	// None, which identifies the entry as an extension.

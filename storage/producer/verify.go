@@ -38,8 +38,9 @@ type Attempt struct {
 	Serial           int64 // above 0, and higher in each request
 }
 
-// admitAttempt rejects a marker that arrives after its own retry. A marker is valid in only one leader epoch,
-// so attempts need not be remembered across epochs.
+// admitAttempt rejects a delayed marker that arrives after its own retry. Attempts need not be remembered
+// across leader epochs: each attempt names the leader epoch in which it was sent, and a leader in a later
+// epoch rejects it.
 func (s *State) admitAttempt(id int64, a Attempt) error {
 	if a.Serial == 0 {
 		return nil
@@ -102,7 +103,7 @@ func (s *State) AdmitTxn(h *record.Header, c TxnCheck) error {
 		return fmt.Errorf("%w: producer %d: the batch is not part of an open transaction", ErrTxnState, h.ProducerID)
 	}
 	if r, ok := s.refusals[h.ProducerID]; ok && !c.V2 && r.epoch == v.epoch && r.lowest == v.lowestSeq {
-		return nil // CheckFirst enforces the order instead; its error does not make librdkafka abort the transaction
+		return nil // Leave the order to CheckFirst. Unlike ErrOutOfOrder, its error does not make librdkafka abort the transaction.
 	}
 	// An unknown producer may start at any sequence, but must not skip a batch whose verification failed.
 	if _, known := s.entries[h.ProducerID]; !known && (h.BaseSequence > v.lowestSeq || c.V2 && h.BaseSequence > 0) {
@@ -118,8 +119,9 @@ func (s *State) admitMarker(h *record.Header, v2, open bool) error {
 	if v2 && open && h.ProducerEpoch < math.MaxInt16 {
 		return fmt.Errorf("%w: late marker of producer %d: a transaction of epoch %d is open", ErrEpoch, h.ProducerID, h.ProducerEpoch)
 	}
-	// Revoke the producer's Verification, unless it belongs to the next transaction under protocol version 2.
-	// There the bumped epoch is enough to reject late batches of the ended transaction.
+	// Revoke the producer's Verification, so that late batches of the ended transaction are rejected. Under
+	// protocol version 2, keep a Verification that already belongs to the next transaction: the late batches are
+	// rejected for their older epoch anyway.
 	if v := s.verifying[h.ProducerID]; v != nil && !(v2 && v.epoch >= h.ProducerEpoch) {
 		delete(s.verifying, h.ProducerID)
 	}

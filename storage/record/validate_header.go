@@ -18,7 +18,8 @@ func ValidateHeader(batch []byte, lim Limits) (info Info, ok bool) {
 	if err != nil || lim.RequireKey || !startsAs(h.Codec(), batch[HeaderSize:]) || checkHeader(&h) != nil {
 		return Info{}, false
 	}
-	// The bound on the count keeps a small batch from taking billions of offsets.
+	// Allow at most one record per byte. The records are not counted here, so a small batch could otherwise claim
+	// billions of offsets.
 	if int(h.Count) > len(batch)-HeaderSize || !timestampsSuffice(&h, &lim) || checksum(batch) != h.CRC {
 		return Info{}, false
 	}

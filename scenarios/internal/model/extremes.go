@@ -102,7 +102,7 @@ func (w *extremeWriter) records() []client.Record {
 	return records
 }
 
-// largest returns a record whose uncompressed batch has exactly max.message.bytes, or at most two less.
+// largest returns a record whose uncompressed batch has exactly max.message.bytes, or at most two bytes less.
 func (w *extremeWriter) largest() []client.Record {
 	records := []client.Record{{Timestamp: w.timestamp(), Key: []byte("largest"), Value: make([]byte, w.topic.MaxBatchBytes)}}
 	for excess := 1; excess > 0; {

@@ -17,7 +17,7 @@ type Need struct {
 // than max.compaction.lag.ms.
 func CheckCompaction(t *task.T, l logview.Log) (need Need, err error) {
 	v, nowMs := l.Snapshot(), t.UnixMilli()
-	if !v.Settings.Compact || len(v.Segments) == 0 || l.Err() != nil { // v may be empty although a repair has since reloaded the log
+	if !v.Settings.Compact || len(v.Segments) == 0 || l.Err() != nil { // v has no segments if it was taken just before a repair brought the log back online.
 		return need, nil
 	}
 	delay, err := compactionDelay(t, &v, len(v.Segments)-1, nowMs)

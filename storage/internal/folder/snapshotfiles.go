@@ -113,9 +113,9 @@ func (f *Folder) syncSnapshotIn(t *task.T, dir string, offset int64) error {
 	return files.Sync(t, f.Disk(), layout.SegmentName(dir, offset, layout.SnapshotSuffix))
 }
 
-// ReplaceSnapshot writes a snapshot durably. It replaces each file atomically, because a snapshot at the same
-// offset may already exist, and recovery relies on it if it is below the recovery point. The caller syncs the
-// directory.
+// ReplaceSnapshot writes a snapshot durably. It replaces each file atomically, so that a crash cannot damage
+// an existing snapshot at the same offset: recovery relies on the snapshots below the recovery point. The
+// caller syncs the directory.
 func (f *Folder) ReplaceSnapshot(t *task.T, offset int64, full []byte) error {
 	return f.writeSnapshotFiles(t, offset, full, func(path string, b []byte) error {
 		temp := path + layout.CleanedSuffix // Seedlog and Kafka both remove such leftovers at startup

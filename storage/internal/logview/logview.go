@@ -20,7 +20,7 @@ var ErrInterrupted = errors.New("the log changed during the operation")
 type Log interface {
 	// Snapshot describes the log now. It does not wait.
 	Snapshot() Snapshot
-	// Err returns nil while the log is available for this work.
+	// Err returns nil while the log is available for background work.
 	Err() error
 	// Exclusive calls fn while nothing else changes the log. fn may call only Snapshot and Err.
 	Exclusive(t *task.T, fn func() error) error

@@ -8,8 +8,8 @@ import (
 	"seedlog/storage/internal/segment"
 )
 
-// settle completes or undoes interrupted deletions and swaps, and records which files exist. It is the only
-// step that lists the folder.
+// settle completes or undoes the segment deletions and replacements that a crash interrupted, and records
+// which files exist. It is the only step of loading that lists the log's folder.
 func (p *loading) settle(t *task.T) (err error) {
 	var infos []disk.Info
 	if p.Files == nil {

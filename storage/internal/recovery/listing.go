@@ -39,8 +39,8 @@ func (l Listing) Epochs() epoch.Cache { return l.p.Epochs }
 // Close closes the segments.
 func (l Listing) Close(t *task.T) error { return l.p.close(t) }
 
-// MissingAfter returns a hole for each segment that is missing after segment i. The argument "end" is the
-// offset after segment i's last batch.
+// MissingAfter returns a segment.Hole (a range of unreadable offsets) for each segment that is missing after
+// segment i. The argument "end" is the offset after segment i's last batch.
 func (l Listing) MissingAfter(t *task.T, i int, end int64) (holes []segment.Hole, err error) {
 	bases, dense, err := l.p.missingAfter(t, i, end)
 	return l.holes(bases, l.p.Segments[i+1].Base, dense), err

@@ -25,7 +25,7 @@ func (p *loading) rebuildEpochs(t *task.T) error {
 			return p.badTrusted(s, err)
 		}
 		if !trusted {
-			r.damaged = r.damaged && err == nil // after a partial scan, a checkpoint could lack durable epochs
+			r.damaged = r.damaged && err == nil // Write no checkpoint if the scan stopped early, because it could lack durable epochs.
 			break
 		}
 	}

@@ -62,8 +62,9 @@ func (p *loading) endsEarly(s *segment.Segment, end int64) bool {
 	return known && next < end && p.Folder.Manifest.ReachesEnd(folder.Version{Base: s.Base, End: end, Bytes: s.Size()})
 }
 
-// checkOutdated returns ErrCorrupt if any segment is outdated. In that case it also raises the recovery point
-// above all segments that the manifest covers, because they were durable.
+// checkOutdated returns ErrCorrupt if loading.outdated is true for any segment. In that case it also raises
+// the recovery point above all segments that the manifest covers, because the manifest lists only segments
+// that were durable.
 func (p *loading) checkOutdated(t *task.T) error {
 	for i, s := range p.Segments {
 		if !p.outdated(i) {
@@ -97,8 +98,8 @@ func (p *loading) oldSummaries(n int) bool {
 	return false
 }
 
-// settleManifest updates the manifest to match the loaded log. They differ if the log has lost segments, or
-// has kept outdated segments because it has no peers.
+// settleManifest updates the manifest to match the loaded log. The two differ if the log has lost segments, or
+// has kept outdated segments because there is no other replica to repair them from.
 func (p *loading) settleManifest(t *task.T) error {
 	list, end := folder.Versions(p.Segments, p.manifest.to), p.Segments[0].Base
 	if n := len(list); n > 0 {

@@ -7,7 +7,8 @@ import (
 	"seedlog/storage/internal/segment"
 )
 
-// readSummaries reads the summaries of the log that is being loaded.
+// readSummaries reads the log's summaries. A summary (segment.Summary) holds the stored sizes of a durable
+// segment and its indexes.
 func (p *loading) readSummaries(t *task.T) error {
 	if p.sizes[layout.SummariesFile] == 0 {
 		return nil

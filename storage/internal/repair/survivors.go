@@ -13,8 +13,9 @@ import (
 	"seedlog/storage/record"
 )
 
-// A hole ends only where a long run of intact batches begins, so it may contain intact batches. That is
-// harmless if a peer fills the hole. Salvage has no peer, so it searches each hole for those batches.
+// A hole (segment.Hole) is a damaged range of a segment. It ends only where a long run of intact batches
+// begins, so it may itself contain intact batches. That is harmless if the whole hole is refilled from another
+// replica. Salvage works without another replica, so it searches each hole for those batches.
 
 // survivor is a batch inside a hole that has a valid CRC, and plausible offsets and leader epoch.
 type survivor struct {
@@ -140,7 +141,8 @@ func (s *survivorSearch) intactRun(t *task.T, pos, end int64) (run []survivor, a
 		if ok && next == v.To {
 			v.weight++
 		}
-		// No CRC covers the offset. After a gap, only the next batch shows that it is right.
+		// The CRC does not cover a batch's offset. So if b follows an offset gap, only the next batch can confirm that
+		// b's offset is right.
 		switch unconfirmed = nil; {
 		case !s.fits(&b), !continues && v.From < stated && ok && next != v.To: // b is outside the hole or overlaps its predecessor
 		case b.Pos > s.hole.Pos && (stated < 0 || continues || ok && v.To <= next && next <= s.hole.To):

@@ -38,7 +38,7 @@ func (g *Guard) retry(t *task.T, n int64, call func() error) error {
 			waited += pause
 			pause = min(2*pause+time.Millisecond, descriptorPauseMax)
 		case g.makeRoom(t, n, err):
-			n = 2*n + BlockBytes // another process may be taking what is released
+			n = 2*n + BlockBytes // Free more next time, because another process may be taking the freed space.
 		default:
 			return err
 		}
@@ -101,7 +101,7 @@ func pauseFor(t *task.T, pause time.Duration) {
 		woken = t.Runtime().Park(t, until) == task.Woken || woken
 	}
 	if woken {
-		t.Wake() // the wake was meant for the caller's own wait
+		t.Wake() // The loop consumed a wake-up that was meant for the caller, so issue it again.
 	}
 }
 

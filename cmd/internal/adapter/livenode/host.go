@@ -15,7 +15,7 @@ import (
 	"seedlog/node/meta"
 )
 
-// Host returns this machine as a node's host. Events go to log.
+// Host returns a node.Host that uses this machine's clock, disk and network, and writes events to log.
 func Host(rt *live.Runtime, log *slog.Logger) node.Host {
 	loggers := loggersOf(log)
 	return node.Host{

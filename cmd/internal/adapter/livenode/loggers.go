@@ -119,8 +119,8 @@ func (l *loggers) Levels() map[string]string {
 	return levels
 }
 
-// SetLevel implements event.Loggers. The change is always logged, because it explains the lines that
-// are missing after it.
+// SetLevel implements event.Loggers. The change is logged regardless of the levels, so that a reader of the
+// log knows why some kinds of lines stop appearing.
 func (l *loggers) SetLevel(logger, level string) {
 	l.mu.Lock()
 	defer l.mu.Unlock()

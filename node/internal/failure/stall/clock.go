@@ -14,9 +14,10 @@ import (
 // limitMax is the most that a clock advances during one stall.
 const limitMax = 500 * time.Millisecond
 
-// Clock is the monotonic time of one task, minus its stalls. It stops when the task has not called Progress
-// for a quarter of the timeout given to NewClock (at most limitMax), and resumes at the next call. Ordinary
-// load therefore does not slow it, and no load stops it permanently.
+// Clock is the monotonic time of one task, minus the task's stalls. The clock stops when the task has not
+// called Progress for a quarter of the timeout given to NewClock (at most limitMax), and resumes at the next
+// call. Under ordinary load the calls are more frequent than that, so the clock keeps real time. Even under
+// heavy load, it advances after each call.
 //
 // Arguments named real are the host's monotonic time. All others are times of this clock.
 type Clock struct {

@@ -6,7 +6,7 @@ import (
 	"seedlog/node/meta"
 )
 
-// Env is what a decision depends on besides the group.
+// Env holds the inputs of a [Change], other than the group's own state.
 type Env struct {
 	Image    *meta.Image
 	Settings config.ConsumerGroups // the broker's settings, with the group's overrides applied
@@ -21,7 +21,7 @@ type Change struct {
 	env Env
 }
 
-// Begin starts a decision. The caller must call End.
+// Begin starts a Change, to handle one request or timeout. The caller must call End.
 func (g *Group) Begin(env Env) *Change {
 	c := &Change{Group: g, env: env}
 	c.Change = membership.NewChange(g.Group, env.NowMs, func() { c.refresh(true) })

@@ -22,7 +22,7 @@ func (c *Change) refresh(changed bool) {
 		c.Put(typeEpoch, "", &epochValue{c.Epoch() + 1, hash})
 		c.Put(typePartitionMetadata, "", nil)
 	}
-	if len(c.Outcome.Records) == 0 { // cache the check only if it wrote no records, which the log could reject
+	if len(c.Outcome.Records) == 0 { // The log may still reject new records, and the check must then run again.
 		c.checked = c.env.Image.Offset + 1
 	}
 }

@@ -34,8 +34,8 @@ func (m Progress[K]) HeldSince(k K, epoch int32) bool {
 
 // Rules say how one member moves towards its target.
 type Rules[K comparable] struct {
-	// Owned is the assignment that the member reports, or nil if it omits it. If Owned is empty but not nil,
-	// revocations complete at once.
+	// Owned is the assignment that the member reports, or nil if the heartbeat omits the assignment. If Owned is
+	// empty but not nil, revocations complete at once.
 	Owned Set[K]
 	// Wanted reports whether the member's current subscription covers k. The target assignment may predate that
 	// subscription.

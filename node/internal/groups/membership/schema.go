@@ -44,7 +44,7 @@ type Schema struct {
 // EpochValue is the record that holds the group epoch.
 type EpochValue interface{ GroupEpoch() int32 }
 
-// SetValue is the record that holds a member's target.
+// SetValue is the record that holds a member's target assignment.
 type SetValue[K comparable] interface{ Set() Set[K] }
 
 // ProgressValue is the record that holds a member's current assignment.

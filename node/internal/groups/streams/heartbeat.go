@@ -45,7 +45,8 @@ func (c *Change) Heartbeat(from Client, req *kmsg.StreamsGroupHeartbeatRequest) 
 	m, settings := c.Currents[id], c.env.Settings
 	resp.MemberEpoch, resp.HeartbeatIntervalMillis, resp.Status = m.Epoch, settings.HeartbeatIntervalMs, c.statuses(req)
 	resp.TaskOffsetIntervalMillis, resp.AcceptableRecoveryLag = settings.TaskOffsetIntervalMs, settings.AcceptableRecoveryLag
-	// Unlike Kafka, resend the assignment if the member reports a different one. It may have missed a response.
+	// Unlike Kafka, resend the assignment if the member reports different tasks, because the member may have
+	// missed a response.
 	behind := owned != nil && !maps.Equal(owned, m.Assigned.At(0))
 	if req.MemberEpoch == membership.EpochJoin || behind || !maps.Equal(before, m.Assigned) {
 		a := onWire(m.Assigned)

@@ -47,7 +47,7 @@ type layout struct {
 	// topics that exist now.
 	invalid *membership.Error
 	problem *status
-	// missing holds the internal topics to create. It is not changed, because responses share it.
+	// missing holds the internal topics to create. It must not be modified, because responses share the slice.
 	missing []kmsg.CreateTopicsRequestTopic
 	// partitions is the partition count of each internal topic, and tasks is the task count of each subtopology.
 	partitions, tasks map[string]int32

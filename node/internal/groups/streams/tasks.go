@@ -12,9 +12,9 @@ import (
 type role int8
 
 const (
-	active  role = iota // processes its input
-	standby             // follows its changelog
-	warmup              // follows its changelog in order to take over
+	active  role = iota // processes the task's input
+	standby             // follows the task's changelog
+	warmup              // follows the task's changelog in order to take the task over
 	roles
 )
 

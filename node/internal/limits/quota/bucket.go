@@ -65,7 +65,7 @@ func NewBucket(l Limit, w config.QuotaWindow, now clock.Instant) *Bucket {
 		b.unitCost = 100 * time.Nanosecond // the cost of one nanosecond of work at a quota of one percent
 	}
 	if l.Kind == RequestTime || l.Kind == Accepts {
-		b.debtMax = min(w.Size, delayMax) // as in Kafka: a stalled broker must not lock a client out
+		b.debtMax = min(w.Size, delayMax) // As in Kafka, cap the debt, so that a stall of the broker cannot lock a client out.
 	}
 	return b
 }

@@ -6,7 +6,8 @@ import (
 	"seedlog/node/event"
 )
 
-// removed reports that an operator has removed a set-aside file or folder.
+// removed reports that an operator has removed set-aside data: a file or folder that the node no longer used
+// but had kept, such as a stray log.
 type removed struct{ path string }
 
 func (removed) Name() string             { return "set-aside-removed" }

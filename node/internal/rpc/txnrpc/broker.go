@@ -53,7 +53,7 @@ type Broker struct {
 	serial task.Int64
 }
 
-// New returns a Broker whose coordinator has no shards yet.
+// New returns a Broker whose coordinator does not yet serve any partition of __transaction_state.
 func New(env Env) *Broker {
 	b := &Broker{env: env, self: env.Config().NodeID}
 	peers := peerpool.Env{RT: env.RT, Config: env.Config, Image: env.Image, Dial: env.Dial}

@@ -48,8 +48,9 @@ func (m *Manager) checkRestart(t *task.T, l *listener, cfg *config.Config) error
 	return l.role.checkReplacement(l.TLS(), next.server.TLS)
 }
 
-// Started records the current TLS settings as a minimum that later changes cannot weaken. Until it is called,
-// Reconfigure has no such minimum, so it can apply the dynamic settings that were in the metadata at startup.
+// Started records the current TLS settings as a minimum that later changes cannot weaken. Before Started is
+// called there is no minimum, so that Reconfigure can apply whatever dynamic settings the metadata holds at
+// startup.
 func (m *Manager) Started(t *task.T) {
 	if !m.Secures() {
 		return

@@ -65,8 +65,9 @@ func sizeOf(r *record.Record) int {
 	return size
 }
 
-// build returns a batch with the job's first dead letters, and the last source offset in it. A dead letter
-// that cannot be built ends the batch, and is an error only if it is the first.
+// build returns a batch with the job's first dead letters, and the last source offset in that batch. If a dead
+// letter cannot be built, the batch ends before it. build returns an error only if the batch would then be
+// empty.
 func (w *Writer) build(t *task.T, job Job, settings *config.Topic) (batch []byte, last int64, err error) {
 	opts := record.NewOptions(0)
 	if codec, err := record.ParseCodec(settings.CompressionType); err == nil {
@@ -139,7 +140,7 @@ func (s *source) load(t *task.T, offset int64) error {
 	for s.bytes < batchBytesMax && records.Next() {
 		s.keep(records.Record(), offset)
 	}
-	if h := records.Header(); records.Err() != nil && h.Codec() != record.None { // see record.ValidateHeader
+	if h := records.Header(); records.Err() != nil && h.Codec() != record.None { // Produce may accept a compressed batch with unreadable records; see record.ValidateHeader.
 		s.end = h.NextOffset()
 		return nil
 	}

@@ -17,7 +17,8 @@ const (
 	Renew
 )
 
-// Ack acknowledges the offsets from First to Last, with one type for all or one for each.
+// Ack acknowledges the offsets from First to Last. Types holds either a single type for all of them, or one
+// type per offset.
 type Ack struct {
 	First, Last int64
 	Types       []int8
@@ -101,7 +102,8 @@ func (w *Window) Acknowledge(h Holder, acks []Ack, deadline clock.Instant) (Writ
 	if onlyRenewed {
 		return 0, outcome, nil
 	}
-	// Even if nothing has changed, the client relies on a start offset that may not be stored yet.
+	// Return the pending write even if this call changed nothing. An acknowledgement may have succeeded because it
+	// is below the start offset, and that start offset may not be stored yet.
 	return w.pendingWrite(), outcome, nil
 }
 

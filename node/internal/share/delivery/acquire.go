@@ -37,7 +37,8 @@ func (w *Window) Next() (offset int64, ok bool) {
 const offsetsMax = 32_000
 
 // room is how many more offsets the window may cover under Rules.MaxLocks. An acknowledgement makes room only
-// once it is stored, because a failed write makes its records available again.
+// once the share coordinator has stored it, because the acknowledged records become available again if that
+// write fails.
 func (w *Window) room() int64 { return w.Rules.MaxLocks - (w.end - w.storedStart) }
 
 // Reach returns the last offset needed to acquire the given number of records, if every offset has a record.

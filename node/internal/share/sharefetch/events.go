@@ -67,8 +67,8 @@ func (e DeadLetterFailed) Fields(f *event.Fields) {
 	f.Err(e.Err)
 }
 
-// DeadLettersDropped means that records were archived without their dead letters, because an operator has removed the
-// group's dead-letter topic from its settings.
+// DeadLettersDropped means that records were archived without being written to a dead-letter topic, because an
+// operator has removed that topic from the group's settings.
 type DeadLettersDropped struct {
 	Subject
 	First, Last int64

@@ -115,7 +115,8 @@ const (
 	leftReady          // the entry is in a queue of its partition, or in fetch.resting
 )
 
-// prepare connects an entry to its partition, and queues it there if it has nothing to read.
+// prepare looks up e's partition. If there is nothing to read, it puts e in one of the partition's wait
+// queues.
 func (f *fetch) prepare(e *entry) verdict {
 	led, epoch, code := f.resolve(e.key)
 	if code != 0 {

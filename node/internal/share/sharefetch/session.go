@@ -38,7 +38,7 @@ type session struct {
 
 	changed     task.Signal
 	mu          task.Mutex
-	ready       []*entry // may have records or an error; visited in this order
+	ready       []*entry // the entries that may have records or an error, in the order in which a fetch visits them
 	parked      bool     // a fetch waits for an entry to become ready
 	offers      []offer  // the offers received while parked
 	unconfirmed int      // acknowledgements of the current request that wait for a write
@@ -68,7 +68,7 @@ func (c *Connection) Disconnected(t *task.T) {
 	}
 }
 
-// enter acquires s.turn. If a waiting fetch holds it, that fetch returns early.
+// enter acquires s.turn. If the holder is a fetch that is waiting for records, enter makes it return early.
 func (s *session) enter(t *task.T) {
 	if s.turn.TryEnter(t) {
 		return
@@ -85,7 +85,7 @@ func (s *session) addContender(n int) {
 	s.mu.Unlock()
 }
 
-// take returns a member's session with its turn gate held, or nil.
+// take acquires session.turn of a member's session and returns the session, or nil if there is none.
 func (m *Manager) take(t *task.T, key sessionKey) *session {
 	for {
 		m.mu.Lock()
@@ -117,8 +117,9 @@ func (m *Manager) resume(t *task.T, key sessionKey, epoch int32) (*session, Fail
 	return s, Failure{}
 }
 
-// open creates and acquires a session. A member that starts over on the same connection keeps its locks. On
-// another connection it may have missed a response, so its locks are released.
+// open creates a session and acquires its session.turn. A member that reopens its session on the same
+// connection keeps its record locks. A member that reopens it on another connection may have missed a
+// response, so its locks are released.
 func (m *Manager) open(t *task.T, key sessionKey, c *Connection) (*session, Failure) {
 	for {
 		s := m.take(t, key)
@@ -244,7 +245,7 @@ type offer struct {
 	to   *entry
 }
 
-// wake marks e as ready. If the partition argument is not nil and a fetch is waiting, wake offers that
+// wake marks e as ready. If the argument "from" is not nil and a fetch is waiting, wake offers that
 // partition's records to the fetch and returns true.
 func (s *session) wake(e *entry, from *partition) (offered bool) {
 	s.mu.Lock()

@@ -70,9 +70,9 @@ func (g *Group) keys(topic meta.UUID, partitions []int32) (keys []sharestate.Key
 // NextJob returns the group's pending deletions or, if there are none, its pending initializations.
 //
 // A topic that is new to the group gets start offset -1, so that each partition leader applies
-// share.auto.offset.reset. Partitions added to a known topic start at 0. If the share coordinator already has
-// state for a partition, it keeps it: the group has merely lost its record of that state, and a reset could
-// make consumers skip data.
+// share.auto.offset.reset. Partitions added to a known topic start at 0. An initialization does not overwrite
+// state that the share coordinator already has. In that case the group has merely lost its record of the
+// state, and a reset could make consumers skip data.
 func (g *Group) NextJob(image *meta.Image) Job {
 	var job Job
 	for _, id := range g.topics.ids() {
@@ -125,7 +125,7 @@ func (c *Change) Alter(starts []Start) (job Job) {
 // Forget marks the share state of the given topics for deletion. The group must have no members. Topics for
 // which the group has no state are ignored.
 func (c *Change) Forget(topics []meta.UUID) {
-	if !c.HasEpoch() { // Kafka writes no epoch for a group that never had a member, but needs its tombstone
+	if !c.HasEpoch() { // Kafka omits the epoch record if a group never had a member, but deleting the group needs that record's tombstone.
 		c.raiseEpochAbove(0)
 		c.Assigned()
 	}

@@ -37,7 +37,7 @@ type Record struct {
 	State
 	SnapshotEpoch     int32
 	CreateMs, WriteMs int64
-	// Advanced marks a snapshot of a state that a leader has changed since it was initialized.
+	// Advanced is set in a snapshot if a partition leader has changed the state since the state was initialized.
 	Advanced bool
 }
 

@@ -10,12 +10,12 @@ import (
 // rewriteBytes limits the batch that one run of the rewrite job appends, so that requests can run in between.
 const rewriteBytes = 16 << 10
 
-// Job is a kind of background work that keeps a shard's log short.
+// Job is a kind of background work that keeps the log of a __share_group_state partition short.
 type Job uint8
 
 const (
-	findCold Job = iota // choose the entries whose snapshot holds the log start back
-	rewrite             // append a batch of their snapshots, and tombstones for deleted topics
+	findCold Job = iota // choose the entries whose latest snapshot is old, which keeps the log start from advancing
+	rewrite             // append new snapshots of the chosen entries, and tombstones for deleted topics
 	prune               // move the log start
 )
 
@@ -57,8 +57,9 @@ func (s *Shard) Expired(job Job, now Now) Effects {
 	case rewrite:
 		s.rewrite()
 	case prune:
-		// Prune to the offset that was computed one interval ago. By now the replicas have the newer snapshots on
-		// their disks, so a power loss cannot lose them after the old ones were pruned.
+		// Prune to the offset that was computed one interval ago. The delay gives the replicas time to get the newer
+		// snapshots onto their disks. Without it, a power loss could destroy the newer snapshots after the old ones
+		// were pruned.
 		s.fx.PruneBelow, s.upkeep.prunable = s.upkeep.prunable, s.firstNeeded()
 		s.schedule(prune, s.cfg.PruneMs)
 	}

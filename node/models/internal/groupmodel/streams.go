@@ -75,7 +75,8 @@ func streamsHost(t *model.T, standbys int32) *host {
 	return h
 }
 
-// streamThread is a member that follows its assignments. Its process is the first letter of its id.
+// streamThread is a group member that obeys its assignments. The first letter of its id serves as its process
+// ID.
 type streamThread struct {
 	h               *host
 	id              string

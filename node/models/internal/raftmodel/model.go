@@ -1,5 +1,6 @@
-// Package raftmodel runs up to seven Raft cores on a network that loses, repeats and reorders messages, and on
-// disks that lose what was not synced. It judges votes and commits by what is on those disks.
+// Package raftmodel runs up to seven instances of raft.Core on a network that loses, repeats and reorders
+// messages, and on disks that lose what was not synced. It checks votes and commits against what is on those
+// disks.
 package raftmodel
 
 import (
@@ -32,7 +33,8 @@ func run(t *model.T) {
 	m.isolateLeader()
 }
 
-// isolateLeader cuts the leader off from the other voters, but not from observers. It must resign (KIP-996).
+// isolateLeader cuts the leader off from the other voters, but not from observers. The leader must then resign
+// (KIP-996).
 func (m *cluster) isolateLeader() {
 	leader := m.nodes[m.oracle.leaders[slices.Max(slices.Collect(maps.Keys(m.oracle.leaders)))]-1]
 	voters := leader.storedVoters()
@@ -73,7 +75,8 @@ func (m *cluster) deliver(i int) {
 	to.step(raft.Request{ID: to.nextID, Body: e.body}, nil)
 }
 
-// snapshotSeq marks FetchSnapshot exchanges, which the host starts without the core.
+// snapshotSeq is the sequence number of all FetchSnapshot requests. The model sends these itself, so raft.Core
+// does not number them.
 const snapshotSeq = 1 << 60
 
 func (n *node) arrived(e envelope) {

@@ -98,7 +98,7 @@ func drawState(t *model.T) sharestate.State {
 	return s
 }
 
-// world is a shard with its log and its metadata.
+// world holds the sharestate.Shard under test, with a simulated log and metadata.
 type world struct {
 	t      *model.T
 	shard  *sharestate.Shard

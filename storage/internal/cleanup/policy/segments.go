@@ -70,8 +70,8 @@ func (b Backlog) DirtyPPM() int64 {
 }
 
 // Merge returns how many leading segments of segs to compact into one segment of at most maxBytes. If windowMs
-// is positive, it merges only segments with the same NewestMs/windowMs, because a segment that kept gaining
-// recent records would never expire.
+// is positive, it merges only segments with the same quotient NewestMs/windowMs. A segment expires by its
+// newest timestamp, so old records that kept being merged with recent ones would never expire.
 func Merge(segs []Segment, maxBytes, windowMs int64) int {
 	first, size := segs[0], segs[0].Size
 	for n, s := range segs[1:] {
