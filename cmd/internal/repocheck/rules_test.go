@@ -7,6 +7,7 @@ var pure = []string{
 	"node/quorum/internal/lineage", "node/quorum/internal/clones",
 	"node/placement", "node/internal/retry", "node/internal/remote/remotelog", "node/internal/remote/tiering/plan",
 	"node/internal/security/acl", "node/internal/limits/quota", "node/internal/rpc/logreport", "node/internal/rpc/removal", "node/internal/failure/stall", "node/health",
+	"node/mirror", "node/internal/mirroring/link", "node/internal/mirroring/plan",
 	"wheel", "storage/destroy", "storage/record", "storage/index", "storage/epoch", "storage/producer", "storage/internal/cleanup/policy",
 	"node/internal/share/sharestate", "node/internal/share/sharegroup", "node/internal/share/delivery",
 	"node/partition", "node/raft", "node/meta", "node/controller", "node/group", "node/txn",
@@ -17,6 +18,7 @@ var pure = []string{
 var waiting = []string{
 	"node/quorum/internal/metadir", "node/quorum/internal/offline",
 	"node/api/internal/wire", "node/api/internal/fetchsession",
+	"node/internal/mirroring/source", "node/internal/mirroring/pull", "node/internal/mirroring/manager",
 	"node/internal/failure/failover", "node/internal/failure/watchdog", "node/internal/remote/tiering", "node/internal/remote/tiering/cache",
 	"storage/internal/cleanup", "storage/internal/files", "storage/internal/folder", "storage/internal/layout", "storage/internal/logview",
 	"storage/internal/read", "storage/internal/recovery", "storage/internal/repair", "storage/internal/segment", "storage/internal/space",
