@@ -26,7 +26,7 @@ const (
 	// ClusterOfOne runs one node that is configured as a cluster.
 	ClusterOfOne = "cluster-of-one"
 	// Contract runs applications on a cluster, and checks what they see against the guarantees of
-	// docs/durability.md. No fault excuses a violation.
+	// docs/durability.md. Every violation fails the run, whichever faults were injected.
 	Contract = "contract"
 
 	tieredSuffix = "-tiered"

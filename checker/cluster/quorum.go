@@ -18,7 +18,7 @@ type Quorum struct {
 	v         *checker.Verdict
 	logs      []metadataLog
 	committed []logfile.Batch
-	from      int64               // where committed begins: the end of a snapshot, or 0
+	from      int64               // the first offset of q.committed: the end of a snapshot, or 0
 	crcs      map[[2]int64]uint32 // the CRC of each (offset, epoch) ever seen
 	leaders   map[int32]int32     // by epoch
 	votes     map[voteKey]int32
@@ -58,9 +58,9 @@ func (q *Quorum) Committed() int64 { return max(q.from, ends(q.committed)) }
 // Behind reports whether the records after [Quorum.Committed] exist only in snapshots, so that the caller must
 // use [Quorum.Jump]. It returns the node with the oldest such snapshot; all snapshots are committed.
 //
-// It normally returns false while some voter's log continues past the committed end. The exception is when a
-// majority without that voter has committed more, because the voter's log may then have an uncommitted tail
-// from an older epoch.
+// If some voter's log still continues past the committed end, Behind normally returns false, because the
+// records can be read there. But if a majority without that voter has committed more, its log is not trusted:
+// the continuation may be an uncommitted tail from an older epoch.
 func (q *Quorum) Behind() (id int32, behind bool) {
 	first, end := int64(noOffset), q.Committed()
 	for _, v := range q.voters {

@@ -150,7 +150,7 @@ func replaces(before, after Group, m Member) bool {
 // other member.
 func checkOwners(before, after Group) error {
 	if !before.Consumer {
-		return nil // when a classic group is upgraded, its leader computed the assignments, not the coordinator
+		return nil // The group was classic until now, so its leader computed these assignments, not the coordinator.
 	}
 	ids := slices.Sorted(maps.Keys(after.Members))
 	for _, id := range ids {

@@ -63,7 +63,7 @@ func (g *Group) applyStreamsMember(kind int16, id string, value []byte) error {
 		g.Members[id] = m
 		return r.Complete()
 	}
-	delete(g.Members, id) // its three tombstones are in one batch
+	delete(g.Members, id) // A member's three tombstones are in one batch, so the first can remove it entirely.
 	return nil
 }
 

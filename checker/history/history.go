@@ -115,8 +115,8 @@ type Poll struct {
 	Follower bool
 	// Node is the address of the broker that answered.
 	Node string
-	// Bygone means that the response describes the log from before the last permitted loss: the broker has not led
-	// since that loss, and reported offsets beyond it.
+	// Bygone means that the response describes the log from before the last permitted loss (see [Cut]): the broker
+	// has not led since that loss, and reported offsets that the loss removed.
 	Bygone bool
 }
 

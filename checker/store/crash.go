@@ -76,7 +76,7 @@ func (r Recovered) CheckUntouched(after *Partition) checker.Verdict {
 func (p *Partition) checkSizes(v *checker.Verdict, o Options) {
 	for i := range p.Segments {
 		if slices.ContainsFunc(p.Segments[i].Batches, func(b logfile.Batch) bool { return hasHorizon(&b) }) {
-			continue // setting a delete horizon makes a batch's timestamp deltas take more bytes
+			continue // Compaction may have enlarged the segment: a delete horizon makes a batch's timestamp deltas take more bytes.
 		}
 		if n := int64(len(p.Segments[i].Log)); o.SegmentBytes > 0 && n > o.SegmentBytes {
 			v.Failf(checker.SegmentsRoll, fmt.Sprintf("%s/%020d.log", p.Name, p.Segments[i].Base), "has %d bytes, more than segment.bytes (%d)", n, o.SegmentBytes)

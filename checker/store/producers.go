@@ -110,7 +110,7 @@ func (p *Partition) checkSequences(v *checker.Verdict, o Options) {
 		epoch  int16
 		next   int32
 		last   logfile.Batch
-		lastMs int64 // the oldest timestamp of that batch and the markers after it
+		lastMs int64 // the lowest timestamp among the batch state.last and the markers after it
 	}
 	if strings.HasPrefix(p.Name, "__consumer_offsets-") {
 		return // the coordinator gives every transactional batch sequence 0

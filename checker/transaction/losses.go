@@ -95,8 +95,8 @@ func (h *History) spoiled(x *Txn) bool {
 	return h.overlaps(x, losses) || slices.ContainsFunc(state, func(l checker.Loss) bool { return h.reusesEpoch(x, l) })
 }
 
-// overlaps reports whether records that were written for x may be among the lost ones. Its markers
-// may follow its last request, but precede the writes of the next transaction.
+// overlaps reports whether the losses may include records that were written for x. x's markers may be written
+// after x's last request, so the period at risk lasts until the next transaction's first write.
 func (h *History) overlaps(x *Txn, losses checker.Losses) bool {
 	if len(losses) == 0 {
 		return false

@@ -45,10 +45,10 @@ func epochEnds(t *task.T, e *Env, conn *Conn, topic *Topic, index int32, epochs 
 	return r[0].Partitions, nil
 }
 
-// queryEpochs sends OffsetForLeaderEpoch for a random epoch and the next one, and records the end of the
-// first. The second result shows whether the first epoch is over. committed is a high watermark seen earlier,
-// and losses the value of Recorder.PowerLosses at that time. It does nothing in a cluster, where a replaced
-// leader might respond.
+// queryEpochs sends OffsetForLeaderEpoch for a random epoch e and for e+1, and records the end offset of e.
+// The response for e+1 shows whether e is over. The argument "committed" is a high watermark seen earlier, and
+// "losses" is the value of Recorder.PowerLosses at that time. queryEpochs does nothing in a cluster, where a
+// replaced leader might respond.
 func (c *Consumer) queryEpochs(t *task.T, src *source, p *position, losses int, committed int64) error {
 	if c.Routes != nil {
 		return nil

@@ -15,7 +15,8 @@ type Candidate struct {
 	Host string
 	Port uint16
 	// Directory returns the id of the node's current metadata directory, as an operator would read it on the
-	// machine. DescribeQuorum alone does not show which of a node's two directories is the replaced one.
+	// machine. After a disk replacement, DescribeQuorum lists the node with both its old and its new directory,
+	// and does not say which is current.
 	Directory func() (id [16]byte, ok bool)
 }
 

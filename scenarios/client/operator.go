@@ -88,8 +88,9 @@ func (o *Operator) did(what string, code int16) {
 }
 
 // reassign moves a partition to random brokers, with the same replication factor, and sometimes cancels the
-// move. It marks the partition as replicated in the history even if it has one replica, because the old leader
-// may acknowledge records before it learns that it was replaced.
+// move. It marks the partition as replicated in the history, which tells the checker that records acknowledged
+// by the leader alone may be lost. A move makes that possible even with one replica: the old leader may
+// acknowledge records before it learns that it was replaced.
 func (o *Operator) reassign(t *task.T, conn *Conn, topic *Topic, index int32) error {
 	o.Rec.Replicate(o.partition(topic, index), true)
 	target := make([]int32, 0, max(topic.Replication, 1))

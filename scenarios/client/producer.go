@@ -65,8 +65,8 @@ type outgoing struct {
 	nth      int // its number among the partition's batches
 }
 
-// Run sends new batches until p.Budget reaches 0 or the fault phase ends. It returns once no batch is pending
-// after that, or when the task stops.
+// Run sends new batches until p.Budget reaches 0 or the fault phase ends. It then waits for the outcomes of
+// the pending batches, and returns. It returns early if the task stops.
 func (p *Producer) Run(t *task.T) {
 	p.pid, p.epoch = -1, -1
 	for _, topic := range p.Topics {
@@ -165,7 +165,7 @@ func (p *Producer) disconnected(t *task.T, l *brokerConn) {
 // step sends requests until Depth are in flight, and then reads one response.
 func (p *Producer) step(t *task.T, l *brokerConn) error {
 	p.throttle(t)
-	for sent := 0; sent < p.Depth && len(l.inFlight) < p.Depth; sent++ { // acks=0 requests never count as in flight
+	for sent := 0; sent < p.Depth && len(l.inFlight) < p.Depth; sent++ { // The count "sent" bounds the loop for acks=0, whose requests never count as in flight.
 		request := p.nextRequest(t, l)
 		if len(request) == 0 {
 			break

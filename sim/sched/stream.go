@@ -23,12 +23,13 @@ func split(seed uint64, name string) (uint64, uint64) {
 // Stream returns the named random stream for a seed. Streams with different names are independent.
 func Stream(seed uint64, name string) *rand.Rand { return rand.New(rand.NewPCG(split(seed, name))) }
 
-// streamKind determines when a stream is reseeded. Every kind is reseeded at a branch.
+// streamKind determines when a random stream is reseeded. Every kind is reseeded at a branch, the point at
+// which a replay deliberately departs from the original run.
 type streamKind uint8
 
 const (
 	sequential streamKind = iota
-	timed                 // reseeded in each window
+	timed                 // reseeded in each Window of simulated time
 	noise                 // like timed, and also depends on the schedule argument of StartWindows
 )
 
@@ -125,16 +126,17 @@ func (s *Scheduler) shared(kind streamKind, name string) *rand.Rand {
 	return s.byName[name]
 }
 
-// Rand returns a named stream for this incarnation, reseeded like [Scheduler.Timed]. After its first window,
-// its draws do not depend on how often the machine has restarted.
+// Rand returns a named random stream for this boot of the machine, reseeded like [Scheduler.Timed]. After the
+// stream's first [Window], its draws do not depend on how often the machine has restarted.
 func (rt *Runtime) Rand(name string) *rand.Rand {
 	src := rt.s.traced(timed, rt.name+"/"+name)
 	src.successor[0], src.successor[1] = split(rt.s.seed, rt.machine+"/"+name)
 	return rand.New(src)
 }
 
-// taskStreams are the scheduler's random streams for one kind of task on one machine. Digits in task names are
-// ignored: they count connections and the like, so they shift when a run is shrunk.
+// taskStreams are the scheduler's random streams for one kind of task on one machine. Trailing digits in task
+// names are ignored. They count connections and the like, so they would change when a failing run is replayed
+// with fewer clients or faults.
 type taskStreams struct{ picks, disturbances, holds *source }
 
 func (s *Scheduler) streamsOf(machine, task string) *taskStreams {
@@ -146,7 +148,7 @@ func (s *Scheduler) streamsOf(machine, task string) *taskStreams {
 	return s.byTask[key]
 }
 
-// Entropy returns a source of random bytes for this incarnation's identifiers.
+// Entropy returns a source of random bytes for identifiers. Each boot of a machine gets different bytes.
 func (rt *Runtime) Entropy(name string) func([]byte) {
 	r := rt.s.Stream(rt.name + "/" + name)
 	return func(p []byte) {

@@ -148,7 +148,7 @@ func (d *Disk) CalmDown() {
 }
 
 // due draws whether the fault hits the current call, with probability 1/(s.every+0.5). Each call makes its own
-// draw, so leaving one fault out of a run does not move the next one.
+// draw, so that suppressing one fault in a replay does not change which later calls are hit.
 func (s *faultState) due() bool {
 	return s.every > 0 && s.rng.Uint64() < math.MaxUint64/uint64(2*s.every+1)*2
 }
@@ -202,7 +202,7 @@ func (d *Disk) Damages() []Damage {
 	return list
 }
 
-// Forgotten lists the files whose unsynced data a failed sync forgot, in order.
+// Forgotten lists the files whose unsynced data a [SyncForgets] fault marked as clean, in order.
 func (d *Disk) Forgotten() []string { return slices.Clone(d.forgotten) }
 
 func (d *Disk) sawDamage(s *sector) {

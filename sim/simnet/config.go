@@ -29,7 +29,7 @@ type Config struct {
 	RebindEvery int
 }
 
-// Calm is a configuration without faults. The liveness phase of a run uses it.
+// Calm is a configuration without faults. A run switches to it at the end, to check that the cluster recovers.
 func Calm() Config {
 	return Config{
 		LatencyMinNs: int64(20 * time.Microsecond), LatencyMaxNs: int64(500 * time.Microsecond),

@@ -264,8 +264,8 @@ func (e *end) reset() {
 // retransmit is the retransmission timeout, in nanoseconds.
 const retransmit = int64(500 * time.Millisecond)
 
-// sendReset sends an RST, as a kernel does for an unknown connection. A lost RST is sent again, because the
-// peer would retransmit its unacknowledged data.
+// sendReset sends an RST, as a kernel does for an unknown connection. A lost RST is sent again: in real TCP
+// the peer would retransmit its unacknowledged data, which would trigger another RST.
 func (e *end) sendReset() {
 	switch {
 	case e.peer.broken || e.peer.shutDown:

@@ -14,7 +14,7 @@ type link struct {
 	n        *Net
 	from, to string
 	id       uint64
-	free     clock.Instant // when its bandwidth is free again
+	free     clock.Instant // when the link finishes transmitting the data sent so far
 	block    block
 	since    clock.Instant // when it was blocked
 	hit      bool          // the current cut or clog has delayed some traffic

@@ -35,7 +35,7 @@ import (
 	"seedlog/sim/trace"
 )
 
-// Net is the network of one world. It has no lock: one thing runs at a time.
+// Net is the network of one simulation. It needs no lock, because the simulator runs only one task at a time.
 type Net struct {
 	s        *sched.Scheduler
 	log      *trace.Log
@@ -72,7 +72,7 @@ func (n *Net) Config() Config { return n.cfg }
 // machine is the network state that outlives a machine's processes.
 type machine struct {
 	name      string
-	up        bool // it has power: an unknown connection is answered by a reset
+	up        bool // whether the machine has power; if so, it answers traffic for an unknown connection with a reset
 	lastPort  int
 	listeners map[string]*listener // by address
 }
@@ -99,7 +99,7 @@ func (m *machine) port() int {
 
 func (m *machine) addr(port int) string { return m.name + ":" + strconv.Itoa(port) }
 
-// Iface is the network as one incarnation of a machine's process sees it: a net.Network.
+// Iface is the net.Network of one process on a machine. A restarted process gets a new Iface.
 type Iface struct {
 	n         *Net
 	m         *machine

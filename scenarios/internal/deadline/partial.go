@@ -94,8 +94,8 @@ func (d drill) drawPartial(victim *harness.Server) partialDrill {
 	if replacement == 0 {
 		drills = append(drills, partialDrill{"bridge", partial.Bridge, link, false})
 	} else if c.BrokerSessionTimeoutMs < max(c.ControllerFetchTimeoutMs, c.ControllerRequestTimeoutMs)+c.BrokerHeartbeatMs {
-		// A broker looks for the next controller once its fetch from the old one has timed out. With a shorter
-		// session, that controller would fence healthy brokers first.
+		// The broker session is too short for the other drills. A broker looks for a new controller only after its
+		// fetch from the old controller has timed out. By then the new controller would have fenced healthy brokers.
 		drills = drills[:1]
 	}
 	return drills[d.rng.IntN(len(drills))]

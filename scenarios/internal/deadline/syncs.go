@@ -75,7 +75,8 @@ func (w *watcher) syncBySize(s *harness.Server, b, _ *ledger.Batch) {
 				u.counted = q.bytes
 			}
 		}
-		// Each log may have up to one step of uncounted bytes, both before and after it syncs.
+		// The broker counts each log's bytes only in whole steps (see syncSteps). So allow two extra steps per log:
+		// one before its sync and one after.
 		if u.counted > 0 && !u.due && q.bytes-u.counted >= limit+2*step*int64(len(q.oldest)) {
 			u.due = true
 			w.awaitSync(s, u.Batch, "log.background.sync.bytes", 0)

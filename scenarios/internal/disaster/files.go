@@ -45,7 +45,7 @@ func (fs files) folders() (list []*folder) {
 			continue
 		}
 		if dir := path.Dir(name); len(list) == 0 || list[len(list)-1].path != dir {
-			id, _ := checkpoint.ParsePartitionMetadata(fs[dir+"/partition.metadata"]) // zero while it is being created
+			id, _ := checkpoint.ParsePartitionMetadata(fs[dir+"/partition.metadata"]) // The id is zero if the folder was still being created.
 			list = append(list, &folder{path: dir, topic: id, start: max(base, fs.checkpointedStart(dir))})
 		}
 		f := list[len(list)-1]

@@ -19,7 +19,7 @@ type expectedLog struct {
 	index   int32
 	start   int64
 	batches []logfile.Batch
-	// written is the offset of the record that the drill added, or -1.
+	// written is the offset of the record that writeLogs added after the recovery, or -1.
 	written int64
 }
 

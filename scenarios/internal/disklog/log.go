@@ -96,8 +96,9 @@ func (l *Log) drop(from, to int) {
 }
 
 // untorn returns the length of the longest prefix of batches that continues the given earlier entries, with
-// consecutive offsets and no decrease in epoch. start is the segment's base offset. The CRC does not cover a
-// batch's offset and epoch, so it does not show that a power loss or a failed sync has torn them.
+// consecutive offsets and no decrease in epoch. start is the segment's base offset. This check is needed
+// because the CRC does not cover a batch's offset and epoch, which a power loss or a failed sync may have
+// torn.
 func untorn(before []cluster.Entry, start int64, batches []logfile.Batch) int {
 	next, epoch := int64(-1), int32(math.MinInt32)
 	if n := len(before); n > 0 {

@@ -161,7 +161,7 @@ func (x *fileLoss) inFolder(path string, log *store.Partition, start int64) {
 		case "segment-recovery-point":
 			x.removeOrTruncate(file, 1)
 		case "segment-summaries":
-			if !x.s.DiskLostData() && x.cannotBeTorn(path, log) { // otherwise the node needs this file to distinguish a segment's lost tail from records removed by compaction
+			if !x.s.DiskLostData() && x.cannotBeTorn(path, log) { // If a segment may have lost its tail, the node needs this file to tell that loss from compaction.
 				x.removeOrTruncate(file, 1)
 			} else if b, _ := x.s.Disk.ReadFile(file); len(b) > 0 && x.hits(file) {
 				x.s.Disk.WriteFile(file, b[:x.rng.IntN(len(b))])

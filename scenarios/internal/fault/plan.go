@@ -10,9 +10,9 @@ import (
 	"seedlog/scenarios/internal/harness"
 )
 
-// Plan is the random subset of faults that a run injects. Each has its own random stream, so disabling one
-// does not change the others. A single node must lose nothing to a kill, and no synced record to a power loss.
-// In a cluster, Run.CanLoseData limits the faults.
+// Plan is the random subset of fault kinds that a run injects. Each kind has its own random stream, so
+// disabling one does not change the others. A single node must lose nothing to a kill, and no synced record to
+// a power loss. In a cluster, Run.CanLoseData limits the faults.
 //
 // Each injection makes the next one of its kind a little less likely, so that the workload can finish.
 type Plan struct {

@@ -40,7 +40,8 @@ type Group struct {
 }
 
 // Create creates the group by committing an offset, which keeps the group and its epoch alive while it has no
-// members. It first raises group.version to 1, because that is 0 in a cluster of an old release.
+// members. It first enables the consumer protocol by raising group.version to 1, because a cluster that an old
+// release created has level 0.
 func (g *Group) Create(t *task.T, e *client.Env) {
 	g.History.Group = "mixed" + idSuffix
 	l := link{Env: e, key: g.History.Group}
@@ -105,7 +106,7 @@ func (g *Group) Supervise(t *task.T, e *client.Env) {
 
 func (g *Group) addPartition(t *task.T, l *link) {
 	topic := g.Topics[l.Rand.IntN(len(g.Topics))]
-	if g.streams { // Topics[0] must keep the partition count of its changelog
+	if g.streams { // Topics[0] must not grow, because it must have as many partitions as its changelog topic.
 		topic = g.Topics[1]
 	}
 	count := topic.Partitions + 1

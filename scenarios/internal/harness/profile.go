@@ -61,7 +61,7 @@ type Profile struct {
 	Always, Maybe []Feature
 	// Faults names the fault kinds from which a run picks a few, to inject at short intervals.
 	Faults []string
-	// Length is the longest safety phase, in simulated time.
+	// Length is the longest simulated time for which faults are injected.
 	Length time.Duration
 }
 

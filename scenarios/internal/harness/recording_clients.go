@@ -20,7 +20,8 @@ func (r *Run) noteRequest(name string, req client.Request) {
 	}
 }
 
-// NoteOperation counts an application's operation, and adds it to the timeline, if that is recorded.
+// NoteOperation counts an application's operation. If the run records a timeline, it also adds the entry that
+// describe() returns.
 func (r *Run) NoteOperation(describe func() timeline.Entry) {
 	if r.BlackBox.operations++; r.recording == nil {
 		return

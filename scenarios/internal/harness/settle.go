@@ -136,9 +136,9 @@ func (r *Run) anyOffline() bool {
 	return slices.ContainsFunc(r.Servers, func(s *Server) bool { return s.Offline && !s.Gone })
 }
 
-// withRestarts wraps a condition so that polling it restarts brokers with an offline directory. A disk call
-// that was in progress when the faults ended may still fail. A broker that exits for any other reason is not
-// restarted.
+// withRestarts wraps a condition so that polling it restarts brokers with an offline directory. A directory
+// can go offline even after the faults have ended, because a disk call that was in progress may still fail. A
+// broker that exits for any other reason is not restarted.
 func (r *Run) withRestarts(cond func() bool) func() bool {
 	mending := false
 	return func() bool {

@@ -18,7 +18,7 @@ type Stored struct {
 // Before returns the coordinator's stored state just before b was appended.
 func (b *Batch) Before() Stored { return Tip{Batch: b.Prev}.Stored() }
 
-// Stored returns the stored state at the tip.
+// Stored returns the coordinator's stored state after t.Batch, or an empty state if t has no batch.
 func (t Tip) Stored() Stored {
 	if t.Batch == nil {
 		return Stored{}

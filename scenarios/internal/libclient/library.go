@@ -23,8 +23,8 @@ const (
 	reroute
 	// fail returns an error that the application survives. A transaction must then be aborted.
 	fail
-	// bump increments the producer epoch. A transactional producer aborts its transaction first. An idempotent one
-	// resends its batches.
+	// bump increments the producer epoch. A transactional producer aborts its transaction first. An idempotent
+	// producer resends its batches.
 	bump
 	// sequence handles an out-of-order error: it stands for the Library's nextOutOfOrder or laterOutOfOrder.
 	sequence

@@ -9,7 +9,7 @@ import (
 	"seedlog/sim/simnet"
 )
 
-// clonedNode starts a copy of each running node in turn, which must exit. The nodes include the quorum's
+// clonedNode starts a copy of each running node in turn. Each copy must exit. The nodes include the quorum's
 // leader, the other voters and a broker.
 func clonedNode(w *world) {
 	nodes := w.cluster(4)

@@ -15,7 +15,7 @@ import (
 // ClusterJudge compares the clients' history with the disks of a stopped cluster, whose replicas must be
 // equal. It keeps one partition in memory at a time.
 type ClusterJudge struct {
-	// Nodes are the judges of each node's directories.
+	// Nodes holds one Judge per node, which checks that node's directories.
 	Nodes []*Judge
 	Rec   *client.Recorder
 	// Dead marks the logs whose only replica was destroyed by a permitted loss.
@@ -76,8 +76,9 @@ func (j *ClusterJudge) Verdict() checker.Verdict {
 	return v
 }
 
-// missesCutOffset reports whether o found no committed offset because a permitted loss removed the group's
-// newer records after compaction had removed the older ones.
+// missesCutOffset reports whether o is a read that found no committed offset, for this acceptable reason:
+// compaction removed the group's older records, and then a permitted data loss (checker.Loss) removed the
+// newer ones.
 func (j *ClusterJudge) missesCutOffset(o linear.OffsetOp) bool {
 	return !o.Commit && !o.Unknown && o.Offset < 0 && j.Rec.GroupCut != nil &&
 		slices.ContainsFunc(j.Rec.LossesOfGroup(o.Group), func(l checker.Loss) bool { return l.At <= o.Return }) && j.Rec.GroupCut(o.Group)

@@ -12,8 +12,8 @@ func (g *Monitor) readStart(s *Node, name string) {
 }
 
 // HighestStart returns the highest log start offset that any node has had for the named partition, including
-// the one now on the disk of s. ok is false if the partition is not in the clients' history. A workload may
-// have written such a partition's files directly.
+// the offset now on the disk of s. ok is false if the partition is not in the clients' history. The result is
+// unreliable then, because a workload may have written that partition's files directly.
 func (g *Monitor) HighestStart(s *Node, name string) (start int64, ok bool) {
 	g.readStart(s, name)
 	return g.starts[name], g.r.Rec.Index(name) >= 0

@@ -10,7 +10,8 @@ import (
 	"seedlog/scenarios/client"
 )
 
-// cut is the last permitted loss of a log.
+// cut describes the last time that a log lost records in a way that Kafka's guarantees permit, such as by an
+// unclean election.
 type cut struct {
 	at     history.Stamp
 	epoch  int32
@@ -22,7 +23,7 @@ type cut struct {
 const risesPerCheck = 8
 
 // onResponse records the high watermark that a response showed, and returns the responding broker's role. It
-// does not record one that describes the log as it was before a permitted data loss.
+// ignores a high watermark that describes the log as it was before a permitted data loss.
 func (g *Monitor) onResponse(told client.Told) client.Teller {
 	name := g.r.Rec.Name(told.Log)
 	if told.Below > g.Replicas.HighWatermark(name) {
@@ -43,8 +44,9 @@ func (g *Monitor) onResponse(told client.Told) client.Teller {
 	return g.responderRole(name, told)
 }
 
-// responderRole returns the role of the responding broker. A former leader responds as a follower, whether or
-// not the client knows that. So does every broker in an epoch whose leader has not started yet.
+// responderRole returns the role of the responding broker. A broker counts as a follower unless it has begun
+// to lead in the response's leader epoch, even if the client takes it for the leader. A response without an
+// epoch counts as a leader's.
 func (g *Monitor) responderRole(name string, told client.Told) client.Teller {
 	if told.Epoch < 0 {
 		return client.Leading

@@ -13,8 +13,8 @@ import (
 // Trial is one failure in a healthy cluster under load.
 type Trial struct {
 	Failure Failure
-	// Brokers hold the replicas of a new topic with min.insync.replicas=2. Each leads one partition. The first
-	// is the victim.
+	// Brokers hold the replicas of a new topic with min.insync.replicas=2. Each broker leads one partition. The
+	// failure is injected into Brokers[0], the victim.
 	Brokers [3]int32
 	Lasts   time.Duration
 }

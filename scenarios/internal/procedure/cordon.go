@@ -49,8 +49,9 @@ func (o *Operator) describeDirs(s *harness.Server, topic string) []kmsg.Describe
 }
 
 // checkCordon checks that a new replica is not in the cordoned directory. It returns false if it cannot tell
-// yet. An offline directory stays offline until a restart, so one that is online now was available when the
-// replica was placed.
+// yet. The check applies only if another directory was available when the replica was placed. That is certain
+// if all directories are online now and the broker has not restarted, because an offline directory stays
+// offline until a restart.
 func (o *Operator) checkCordon(s *harness.Server, cordoned, topic string, boots int) bool {
 	dirs := o.describeDirs(s, topic)
 	at := slices.IndexFunc(dirs, func(d kmsg.DescribeLogDirsResponseDir) bool { return len(d.Topics) > 0 })
@@ -61,7 +62,7 @@ func (o *Operator) checkCordon(s *harness.Server, cordoned, topic string, boots 
 		{Dir: cordoned, Topics: []kmsg.AlterReplicaLogDirsRequestDirTopic{{Topic: topic, Partitions: []int32{0}}}},
 	}}).(*kmsg.AlterReplicaLogDirsResponse)
 	if s.Boots != boots {
-		return true // its other directory may have been offline, or an operator may have moved the folder
+		return true // Before the restart, the other directory may have been offline. An operator may also have moved the folder.
 	}
 	o.Run.Count(checker.Placements, 1)
 	switch {

@@ -15,7 +15,7 @@ import (
 	"seedlog/scenarios/internal/oracle"
 )
 
-// watchCheckpoints checks each checkpoint when it is written, since the next process will rely on it.
+// watchCheckpoints checks each checkpoint when it is written, since the node will rely on it after a restart.
 func (w *watcher) watchCheckpoints() {
 	w.watchSegmentPoints()
 	w.l.OnRename(func(s *harness.Server, path string) {
@@ -98,8 +98,8 @@ func syncedTo(s *harness.Server, log *ledger.Log, offset int64) error {
 			return nil
 		}
 	}
-	// A durable later batch is enough. The node may have lost the batch just below offset in a crash, and fetched
-	// again after compaction had removed it.
+	// A durable later batch is enough, because the node may legitimately lack the batch just below offset. It may
+	// have lost that batch in a crash, and the leader may have compacted it away before the node fetched again.
 	if slices.ContainsFunc(log.Batches, func(b *ledger.Batch) bool { return b.Base >= offset && b.DurableOn(s.ID) }) {
 		return nil
 	}

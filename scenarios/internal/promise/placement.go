@@ -116,7 +116,7 @@ func (p *placements) checkMove(m automaticMove, operators int) error {
 		repair = repair && (b == nil || b.Fenced)
 		heard, known := p.heard[[2]int32{m.controller.ID, id}]
 		silent, timeout := p.r.World.Now().Sub(heard), time.Duration(m.settings.DeadBrokerTimeoutMs)*time.Millisecond
-		if b != nil && b.Fenced && known && silent < timeout-timeout/100 { // clocks drift
+		if b != nil && b.Fenced && known && silent < timeout-timeout/100 { // The 1% margin allows for clock drift.
 			return fmt.Errorf("is moved off broker %d, which has been silent for only %v; the timeout is %v", id, silent, timeout)
 		}
 	}

@@ -13,7 +13,8 @@ import (
 	"seedlog/scenarios/internal/ledger"
 )
 
-// requireTransaction is like requireStored, for the state of one transactional id.
+// requireTransaction checks that the response is backed by __transaction_state: the stored state of the
+// transactional id must satisfy test(). See requireStored.
 func (m *message) requireTransaction(id string, test func(*coordinator.Transaction) bool) {
 	m.requireStored(checker.TransactionResponses, checker.TransactionStateDurable, id, m.l.TransactionLog(id), func(tip ledger.Tip) error {
 		if t := tip.Stored().Transactions[id]; !test(t) {
@@ -83,7 +84,7 @@ func transactionEnded(m *message, req *kmsg.EndTxnRequest, resp *kmsg.EndTxnResp
 		case resp.ProducerID == req.ProducerID:
 			return ownedBy(t, resp.ProducerID, resp.ProducerEpoch) && resp.ProducerEpoch == req.ProducerEpoch+1
 		}
-		return t.NextProducerID == resp.ProducerID || t.ProducerID == resp.ProducerID // the epoch was exhausted
+		return t.NextProducerID == resp.ProducerID || t.ProducerID == resp.ProducerID // The epochs ran out, so the producer got a new ID.
 	})
 }
 

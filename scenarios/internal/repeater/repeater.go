@@ -52,7 +52,8 @@ func (r *Repeater) Run(t *task.T) {
 	}
 }
 
-// createTopic creates the sandbox's topic, which a redirected request may have deleted.
+// createTopic creates the sandbox topic. Repeated requests that change state are redirected to this topic to
+// keep them harmless, so a repeated DeleteTopics may have deleted it.
 func (r *Repeater) createTopic(t *task.T) {
 	resp, _ := r.send(t, oneOf(r.Rand, r.run.Servers...).Addr(), r.Name, &kmsg.CreateTopicsRequest{Version: 7, TimeoutMillis: longestWaitMs,
 		Topics: []kmsg.CreateTopicsRequestTopic{{Topic: Topic, NumPartitions: 1, ReplicationFactor: int16(min(2, len(r.run.Servers)))}},
@@ -68,15 +69,16 @@ func (r *Repeater) repeat(t *task.T, o *original) {
 	case !o.fromNode:
 		r.sendHarmless(t, o)
 	default:
-		// Keep the client id: it holds the number of a node's request, by which the controller recognizes a duplicate.
+		// Keep the client id. A node numbers its requests to the controller in that field (see control.Attempt), and
+		// the controller recognizes a duplicate by the number.
 		if r.send(t, o.listener, o.clientID, o.request()) != nil {
 			r.run.World.Probe("repeated-duplicate")
 		}
 	}
 }
 
-// sendStale sends a stale copy of o, and checks that the node rejects it. It returns false if no entry of
-// fences applies to the request.
+// sendStale sends a copy of o that is changed to look outdated, and checks that the node rejects the copy. The
+// table "fences" lists the possible changes. sendStale returns false if none applies to the request.
 func (r *Repeater) sendStale(t *task.T, o *original) bool {
 	version := r.drawVersion(o)
 	if subject(r.inVersion(o, version)) != subject(o.request()) {
@@ -97,8 +99,8 @@ func (r *Repeater) sendStale(t *task.T, o *original) bool {
 	return false
 }
 
-// subject returns the group ids and transactional ids that req encodes, concatenated. They can be lost when
-// the version changes, because versions that batch several ids use other fields.
+// subject returns the group ids and transactional ids that req encodes, concatenated. Encoding a request in
+// another version can drop these ids, because the versions that batch several ids keep them in other fields.
 func subject(req kmsg.Request) (names string) {
 	for _, f := range encodedFields(req, "Group", "TransactionalID") {
 		name, _ := text(f.Value)
@@ -139,7 +141,7 @@ func (r *Repeater) judge(o *original, f *fence, req kmsg.Request, resp kmsg.Resp
 }
 
 // sendHarmless sends a client's request again. Unless the request is read-only, it is first redirected to the
-// sandbox.
+// sandbox: resources that no workload uses.
 func (r *Repeater) sendHarmless(t *task.T, o *original) {
 	req, listener := r.inVersion(o, r.drawVersion(o)), o.listener
 	if r.Rand.IntN(4) == 0 {
@@ -242,7 +244,8 @@ func (r *Repeater) send(t *task.T, listener, clientID string, req kmsg.Request) 
 	}
 	codes := append(outcomes(resp), 0)
 	r.OnRequest(client.Request{Key: kmsg.Key(req.Key()), Code: codes[0]})
-	// Kafka's coordinators have no better code for records that their log refuses as too large.
+	// UNKNOWN_SERVER_ERROR is allowed only if a coordinator's log has refused records as too large since the
+	// request was sent. Kafka returns the same code in that case.
 	if slices.Contains(codes, kerr.UnknownServerError.Code) && r.capture.tooLargeAt < sentAt {
 		r.Rec.Failf(checker.KafkaErrorCodes, listener, "%s returns UNKNOWN_SERVER_ERROR", describe(req))
 	}

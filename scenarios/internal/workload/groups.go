@@ -21,7 +21,8 @@ type mixedGroups struct {
 	rng       *rand.Rand // nil if the run does not have this workload
 	group     groupclient.Group
 	committer groupclient.Committer
-	// transactions is the workload that is set up before this one. If active, it creates __transaction_state.
+	// transactions is the transactions workload, which is set up before mixedGroups. If the run has that workload,
+	// __transaction_state gets created.
 	transactions *transactions
 }
 
@@ -68,7 +69,7 @@ func (w *mixedGroups) Setup(r *harness.Run, c *Clients) {
 // client with the same request timeout.
 func addMembers(r *harness.Run, c *Clients, g *groupclient.Group, name string, members int) (add func(string, func(*task.T, *client.Env))) {
 	add = func(text string, run func(*task.T, *client.Env)) {
-		e, tasks := r.Env(g.Session + 3*time.Second) // longer than a rebalance
+		e, tasks := r.Env(g.Session + 3*time.Second) // The request timeout must be longer than a rebalance.
 		c.Add(tasks, text, func(t *task.T) { run(t, &e) })
 	}
 	add("group "+name, g.Supervise)

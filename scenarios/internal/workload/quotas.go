@@ -15,7 +15,7 @@ import (
 
 const (
 	meteredClient = "metered"
-	// meteredRate is the highest byte rate that the metered client is given.
+	// meteredRate is the highest byte-rate quota that this workload sets for the client id meteredClient.
 	meteredRate = 2000
 	// driftMargin allows for a broker's clock that runs faster than a client's.
 	driftMargin = 1.25

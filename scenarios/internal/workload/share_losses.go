@@ -40,9 +40,10 @@ func (w *shareLosses) watch(r *harness.Run) {
 	})
 }
 
-// The of method returns the losses of the __share_group_state partition that stores the given share-partition.
-// If that log was pruned between a loss's First and Last, older records may have been deleted in favour of
-// snapshots that were then lost. Such a loss is returned with First set to 0.
+// The method "of" returns the losses of the __share_group_state partition that stores the given
+// share-partition. A loss normally affects only the state written between its times First and Last. But if the
+// log was pruned in that period, older state may have survived only in new snapshots, which were then lost.
+// Such a loss is returned with First set to 0.
 func (w *shareLosses) of(r *harness.Run, group string, topic *client.Topic, partition int32) checker.Losses {
 	index := coord.Partition(coordinator.ShareKey(group, topic.ID, partition), max(w.partitions, 1))
 	losses := r.LossesOf(fmt.Sprintf("%s-%d", shareStateTopic, index))

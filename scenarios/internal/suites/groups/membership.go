@@ -134,8 +134,8 @@ func sendHeartbeat(s *script.Script, t *task.T, p *client.Plain, member string, 
 	return resp.(*kmsg.HeartbeatResponse).ErrorCode
 }
 
-// livingMember checks that either heartbeats or commits keep a member in its group. After a broker restart its
-// session starts again, and can still expire.
+// livingMember checks that either heartbeats or commits keep a member in its group. After a broker restart the
+// member's session starts again, and can still expire.
 func livingMember(r *harness.Run) {
 	r.Set("group.min.session.timeout.ms", "100")
 	script.Single(r, func(s *script.Script) {

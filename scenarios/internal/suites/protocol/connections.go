@@ -103,7 +103,7 @@ func sharedMemory(r *harness.Run) {
 			}
 			p := client.Open(t, deaf.Env)
 			defer p.Close()
-			for i := range 3 { // the first Produce may overtake the Fetch
+			for i := range 3 { // Produce several times, because the first request may arrive before the Fetch.
 				if !produce(t, p, i) {
 					return
 				}

@@ -138,7 +138,7 @@ func failedOverReassignment(r *harness.Run) {
 		s.Must(slices.Equal(p.Adding, []int32{6}) && slices.Equal(p.Removing, []int32{5}) && p.Leader == 4, checker.ReassignmentsWork,
 			"the controller failover changed the reassignment: adding %v, removing %v, leader %d", p.Adding, p.Removing, p.Leader)
 		s.Produce(4, topic, -1, 5, nil)
-		s.Wait(2 * time.Second) // a request that node 4 forwarded to the killed controller would have an unknown outcome (decision 0015)
+		s.Wait(2 * time.Second) // Let node 4 learn of the new controller. A request forwarded to the killed one would have an unknown outcome.
 		s.Reassign(topic, nil)
 		s.Until("the reassignment is cancelled", 20*time.Second, func() bool {
 			p := s.Partition(topic)

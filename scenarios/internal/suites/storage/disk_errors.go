@@ -16,9 +16,9 @@ import (
 	"seedlog/sim/simdisk"
 )
 
-// unreadableDirectory starts a broker that cannot read one directory's meta.properties. It serves the other
-// directory, and leaves the affected partitions to other brokers. When the directory is readable again, its
-// replicas catch up.
+// unreadableDirectory starts a broker that cannot read one directory's meta.properties. The broker must serve
+// its other directory, and leave the affected partitions to other brokers. When the directory is readable
+// again, the replicas in it must catch up.
 func unreadableDirectory(r *harness.Run) {
 	r.Set("log.dirs", strings.Join(script.TwoDirs, ","))
 	script.Cluster(r, script.SixNodes(1), func(s *script.Script) {
@@ -153,8 +153,8 @@ func writeError(r *harness.Run) {
 }
 
 // failedCreation fails a directory while a partition is being created in it. Other directories are unaffected,
-// and the partition is created in one of them. It stays there when the failed directory returns with its
-// partial folder.
+// and the partition is created in one of them. The partition must stay there when the failed directory comes
+// back with the half-created folder.
 func failedCreation(r *harness.Run) {
 	r.Set("log.dirs", strings.Join(script.TwoDirs, ","))
 	script.Single(r, func(s *script.Script) {

@@ -48,7 +48,7 @@ func bytesOnDisk(s *script.Script, topic *client.Topic, suffix string) (n int64)
 func retentionByTime(r *harness.Run) {
 	r.Set("log.retention.check.interval.ms", "1000")
 	r.Set("log.retention.hours", "1")
-	r.Set("log.retention.minutes", "1") // overrides the hours
+	r.Set("log.retention.minutes", "1") // takes precedence over log.retention.hours
 	script.Single(r, func(s *script.Script) {
 		plain := s.Topic("plain", 1)
 		rolled := s.Topic("rolled", 1, [2]string{"segment.ms", "20000"})
@@ -72,7 +72,7 @@ func retentionByTime(r *harness.Run) {
 		for _, topic := range all {
 			expectRetained(s, "62 s after the last write", topic, 0, 0)
 		}
-		s.AlterConfigs(kmsg.ConfigResourceTypeBroker, "", [2]string{"log.retention.ms", "5000"}) // overrides the minutes
+		s.AlterConfigs(kmsg.ConfigResourceTypeBroker, "", [2]string{"log.retention.ms", "5000"}) // takes precedence over log.retention.minutes
 		produceAged(s, plain, 0, nil)
 		s.Wait(7 * time.Second)
 		expectRetained(s, "with log.retention.ms", plain, 0, 0)

@@ -56,8 +56,8 @@ type recreating struct {
 func (x *recreating) strike() {
 	rng := x.Rand("recreation/strikes")
 	p := fault.Alternate(x.Run, rng, "kill", "power-loss", "kill-in-recovery", "clean-restart", "kill-several")
-	// A metadata snapshot does not mention deleted topics, so their directories must be deleted before it is
-	// written.
+	// Sometimes kill a node right after it writes a metadata snapshot. A snapshot does not mention deleted topics,
+	// so the node must have removed their directories by then, or they would be left behind.
 	x.OnEvent = func(s *harness.Server, e event.Event) {
 		if e.Name() == "metadata-snapshot" && rng.IntN(8) == 0 {
 			p.After(0, func() {
@@ -189,7 +189,8 @@ func (x *recreating) leftovers() (out []string) {
 }
 
 // unseenDeletion kills a broker whose slow disk is still deleting a topic's directories, after a snapshot has
-// replaced its metadata log. The next process must not treat those directories as stray.
+// replaced its metadata log. The snapshot does not record the deletion, but the restarted broker must still
+// delete those directories instead of keeping them as strays.
 func unseenDeletion(r *harness.Run) {
 	r.Set("log.segment.delete.delay.ms", "1")
 	r.Set("metadata.log.max.record.bytes.between.snapshots", "1000")
