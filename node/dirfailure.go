@@ -8,8 +8,9 @@ import (
 	"seedlog/clock/task"
 )
 
-// enforceDirFailureTimeout ends the node if the controller has not acknowledged a failed log directory within
-// log.dir.failure.timeout.ms. Only the controller can move the directory's partitions to other leaders.
+// enforceDirFailureTimeout stops the node if the controller has not acknowledged a failed log directory within
+// log.dir.failure.timeout.ms. Stopping gets the broker fenced, which makes the controller elect other leaders
+// for the directory's partitions.
 func (b *brokerLifecycle) enforceDirFailureTimeout(t *task.T) {
 	timeout := millis(b.env.cfg.LogDirFailureTimeoutMs)
 	deadlines := map[*openDir]clock.Instant{}

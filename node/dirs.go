@@ -16,8 +16,8 @@ import (
 )
 
 const (
-	// ballastBytes is the disk space that each directory preallocates, to release it if another process fills the
-	// disk.
+	// ballastBytes is the disk space that each directory preallocates. If another process fills the disk, the
+	// broker frees this space for its own writes.
 	ballastBytes = 16 << 20
 	// reserveBytes is the free space that producers cannot use.
 	reserveBytes = 64 << 20

@@ -21,7 +21,8 @@ const (
 	// retryMin and retryMax bound the back-off after a failed registration. retryMax also applies to heartbeats.
 	retryMin = 2 * time.Millisecond
 	retryMax = 200 * time.Millisecond
-	// urgentInterval is the heartbeat interval while the broker waits to be unfenced or has more log reports.
+	// urgentInterval is the heartbeat interval while the broker waits to be unfenced, or has yet to tell the
+	// controller where its logs of leaderless partitions end.
 	urgentInterval = 10 * time.Millisecond
 	// shutdownInterval is the heartbeat interval during a controlled shutdown.
 	shutdownInterval = 50 * time.Millisecond
@@ -153,8 +154,9 @@ func (b *brokerLifecycle) becomeReady() {
 	b.due.Raise()
 }
 
-// metadataChanged triggers a heartbeat if the metadata shows this broker as fenced or unregistered, or one
-// of its partitions as leaderless. The heartbeat lets the controller end that state at once.
+// metadataChanged triggers a heartbeat if the metadata shows this broker as fenced or unregistered, or one of
+// its partitions as leaderless. Recovery from each of these states then need not wait for the next regular
+// heartbeat.
 func (b *brokerLifecycle) metadataChanged(d *meta.Delta) {
 	if lostLeader(d, b.env.cfg.NodeID) {
 		b.due.Raise()
@@ -175,8 +177,8 @@ func (b *brokerLifecycle) metadataChanged(d *meta.Delta) {
 	b.due.Raise()
 }
 
-// lostLeader reports whether the delta leaves one of the broker's replicated partitions without a leader.
-// The controller may then need the broker's log report to elect one.
+// lostLeader reports whether the delta leaves one of the broker's replicated partitions without a leader. To
+// elect a leader, the controller may then need the broker to report where its log ends.
 func lostLeader(d *meta.Delta, broker int32) bool {
 	for i := range d.Topics {
 		for _, index := range d.Topics[i].Changed() {

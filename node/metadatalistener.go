@@ -13,8 +13,8 @@ func (f listenerFunc) MetadataChanged(t *task.T, d *meta.Delta) { f(t, d) }
 
 // registeredListener wraps a listener, and passes on no metadata until the image contains the registration of
 // this broker process. Earlier images may be older than the broker's logs, for example after the disk with the
-// metadata log was replaced. Acting on such an image would take live replicas for strays and move them away,
-// and then create an empty log for a replica that the controller believes to have data.
+// metadata log was replaced. If the broker acted on such an image, it would move away the logs that the image
+// does not list yet. When a later image listed those replicas, the broker would create empty logs for them.
 type registeredListener struct {
 	next       quorum.Listener
 	registered func(*meta.Image) bool

@@ -62,8 +62,8 @@ func (o *objectStore) start(g *task.Group) {
 
 // ObjectStoreStats is the state of a broker's object store.
 type ObjectStoreStats struct {
-	// Unusable is the reason that the broker must not use the store, such as a prefix that another cluster owns.
-	// It is nil if there is none. An outage after the first successful check of the store does not set it.
+	// Unusable says why the broker must not use the store, for example because another cluster owns the prefix. It
+	// is nil if the store may be used. Once a check of the store has succeeded, an outage does not set Unusable.
 	Unusable error
 	// BackupFailing is for how long storing metadata or group offsets has failed, and BackupErr says why.
 	BackupFailing time.Duration

@@ -103,8 +103,8 @@ func (d *Dir) CheckpointCleanerOffsets(t *task.T) error {
 }
 
 // writeOffsets replaces a checkpoint file. Logs that are not loaded yet keep their entries. A log start offset
-// or cleaner offset of 0 is omitted. A recovery point of 0 is not, because its entry distinguishes a known log
-// from an unknown one.
+// or cleaner offset of 0 is omitted. A recovery point of 0 is written, so that the next startup can tell a log
+// with nothing synced from a log that the checkpoint does not know.
 func (d *Dir) writeOffsets(t *task.T, file string, stored map[string]int64, of func(l *Log) int64) error {
 	d.checkpoints.Enter(t)
 	defer d.checkpoints.Leave(t)

@@ -21,9 +21,9 @@ func (l *Log) reset() {
 	l.pointMax = noPointMax
 }
 
-// Delete takes a log out of service. Its folder is durably renamed to -delete, and removed after
-// file.delete.delay.ms. Delete also works in an offline directory, because it may be the only way to free
-// space.
+// Delete takes a log out of service. The log's folder is durably renamed with the suffix "-delete", and
+// removed after file.delete.delay.ms. Delete also works in an offline directory, because deleting a log may be
+// the only way to free space.
 func (d *Dir) Delete(t *task.T, l *Log) error {
 	to, err := d.remove(t, l, layout.DeleteDirSuffix)
 	if err != nil {
@@ -43,7 +43,7 @@ func (d *Dir) Stray(t *task.T, l *Log) error {
 
 func (d *Dir) remove(t *task.T, l *Log, suffix string) (to string, err error) {
 	l.markClosed()
-	l.enter(t).refusePendingPoints(t) // a new log could later be created at the same path
+	l.enter(t).refusePendingPoints(t) // a late write of a recovery point could land in a new log at the same path
 	defer l.gate.Leave(t)
 	d = l.Dir() // the log may have just moved to another directory
 	to = d.retiredPath(l, suffix)
@@ -107,7 +107,7 @@ func (d *Dir) CloseClean(t *task.T, brokerEpoch int64) error {
 	if err == nil {
 		err = writeLastEpochs(t, d, logs, brokerEpoch)
 	}
-	// An offline log is still damaged, so the next startup must verify it again.
+	// If a log is offline, it is still damaged. Write no marker then, so that the next startup verifies the log.
 	if err == nil && !corrupt {
 		hasMetadata := slices.ContainsFunc(logs, func(l *Log) bool { return l.topic == MetadataTopic })
 		err = writeCleanMarker(t, d.env.Disk, d.path, brokerEpoch, !hasMetadata)

@@ -1,8 +1,9 @@
 package storage
 
-// A log keeps the leader epoch of the record just below its log start offset. With that epoch, a leader can
-// tell whether a follower whose log ends exactly at the leader's start has diverged, although the leader has
-// deleted all records that they shared. Kafka does not keep this epoch, so it is hidden from clients.
+// A log keeps the leader epoch of the record just below its log start offset. Suppose that the leader's log
+// starts at offset 100 and a follower's log ends there. The logs have no record in common, but the epoch of
+// offset 99 still shows whether the follower has diverged. Kafka does not keep this epoch, so it is hidden
+// from clients.
 
 // epochsFrom returns the lowest offset whose leader epoch the log keeps, given its log start offset. The
 // metadata log does not keep the epoch below its start, because its snapshots record that epoch.

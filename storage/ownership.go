@@ -56,7 +56,7 @@ func (d *Dir) examine(t *task.T, f *logFolder) error {
 	}
 	if err != nil {
 		if unknown && !errors.Is(err, disk.ErrIO) {
-			f.foreign = err.Error() // such as a folder of another user
+			f.foreign = err.Error() // for example, the folder is unreadable because another user owns it
 			return nil
 		}
 		return err
@@ -101,7 +101,7 @@ func (d *Dir) warnForeign(path, why string) {
 	d.env.observe(Event{Kind: ForeignFile, Dir: d.path, Err: fmt.Errorf("%s is left untouched: %s", path, why)})
 }
 
-// IsSystemFile reports whether a log directory still counts as empty if it holds a file of this name. Such
+// IsSystemFile reports whether a file of this name is ignored when deciding if a log directory is empty. Such
 // files are the lock file, the filler files that reserve disk space, and those that file systems and
 // deployment tools create.
 func IsSystemFile(name string) bool {

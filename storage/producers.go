@@ -35,7 +35,7 @@ func (w *writer) checkProducer(t *task.T, h *record.Header, one []byte, origin O
 	if !errors.Is(err, producer.ErrOutOfOrder) {
 		return dup, isDup, err
 	}
-	if err := w.admit(t, 1, false); err != nil { // a full disk probably caused the gap; report that, so the client keeps its epoch
+	if err := w.admit(t, 1, false); err != nil { // if the disk is full, a refused batch probably caused the sequence gap; report the full disk, so that the client keeps its epoch
 		return dup, false, err
 	}
 	if err := w.searchBatch(t, &a); err != nil {

@@ -50,15 +50,16 @@ func (l *Log) ReadForRepair(t *task.T, offset int64, maxBytes int32, f *Fetched)
 	return nil
 }
 
-// Repair fills the holes that Survey found with batches from the peers. It repairs what it can, and
+// Repair fills the damaged ranges that Survey found with batches from the peers. It repairs what it can, and
 // returns ErrNoCopy for the rest.
 func (l *Log) Repair(t *task.T, peers []Peer) error {
 	return l.repairer().Repair(t, repairPeers(peers))
 }
 
 // RepairCompacted is like Repair, for a partition whose replicas may have removed expired tombstones and
-// markers below expiredBelow. Mixing the records of several replicas could then bring back a deleted key, so
-// it may replace all records below expiredBelow with those of one peer.
+// markers below expiredBelow. Mixing replicas could then bring back a deleted key: this log may still have the
+// old value, while the peer has removed the tombstone. RepairCompacted may therefore replace all records below
+// expiredBelow with those of one peer.
 func (l *Log) RepairCompacted(t *task.T, peers []Peer, expiredBelow int64) error {
 	if err := l.repairer().RepairExpired(t, expiredBelow, repairPeers(peers)); err != nil {
 		return err
@@ -67,9 +68,8 @@ func (l *Log) RepairCompacted(t *task.T, peers []Peer, expiredBelow int64) error
 }
 
 // RepairBelow repairs the damaged range that contains offset, but only the part below offset. It is for a log
-// that diverges from the peers at offset. The next Survey finds the rest of the damage. RepairBelow returns
-// false and no error if the peers have the batches, but they cannot be written over the damaged bytes in
-// place.
+// that diverges from the peers at offset. The next Survey finds the rest of the damage. If the peers' batches
+// cannot be written in place over the damaged bytes, RepairBelow returns false and no error.
 func (l *Log) RepairBelow(t *task.T, offset int64, peers []Peer) (repaired bool, err error) {
 	return l.repairer().RepairBelow(t, offset, repairPeers(peers))
 }
@@ -107,7 +107,8 @@ func (l *Log) repairer() repair.Repairer {
 	return repair.New(v, v, &l.folder)
 }
 
-// repairView adapts a Log for package repair. Unlike logView, it also works on an unloaded log.
+// repairView adapts a Log for package repair. Unlike logView, it also works on a log that damage has kept from
+// loading.
 type repairView struct{ logView }
 
 func (v repairView) Err() error                      { return v.l.repairable() }

@@ -23,7 +23,7 @@ const (
 //   - mu is never held during a call to a log.
 type syncScheduler struct {
 	group               *task.Group
-	path                string // the directory's, for task names
+	path                string // the directory's path, used in task names
 	afterMs, afterBytes int64  // DirConfig.SyncMs and DirConfig.SyncBytes
 
 	mu task.Mutex // guards the fields below

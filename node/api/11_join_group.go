@@ -27,7 +27,7 @@ func (s *Service) joinGroup(t *task.T, r *conn.Request, req *kmsg.JoinGroupReque
 		join.Ticket = k
 		return join
 	}, func() {
-		req.Protocols = nil // the group has copies
+		req.Protocols = nil // the group has copied the protocols, so the request's memory can be freed
 		read()
 	})
 	if code != 0 {

@@ -1,14 +1,14 @@
 package api
 
-// DescribeConfigs: effective settings, their sources and synonyms.
+// DescribeConfigs returns effective settings with their sources and synonyms.
 //
 // Changes by version:
 //
-//	1  source and synonyms     3  type and documentation     4  flexible
+//	1 source and synonyms   3 type and documentation   4 flexible
 //
 // Topics, groups and brokers have tables of known settings. Client metrics resources return only the values
-// set on them, and loggers return their levels. A repeated resource gets one result. Otherwise every six bytes
-// of a request could expand into 30 kB.
+// set on them, and loggers return their levels. A resource that a request names repeatedly gets only one
+// result. Otherwise each six-byte repetition could add 30 kB to the response.
 
 import (
 	"slices"

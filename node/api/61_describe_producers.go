@@ -1,12 +1,12 @@
 package api
 
-// DescribeProducers: the producers that a replica remembers, with their open transactions.
+// DescribeProducers lists the producers that a replica remembers, with their open transactions.
 //
 // Changes by version:
 //
-//	0  flexible
+//	0 flexible
 //
-// Followers serve it too. A repeated partition gets one result.
+// Followers serve this request too. A partition that the request names repeatedly gets one result.
 
 import (
 	"github.com/twmb/franz-go/pkg/kerr"

@@ -19,9 +19,9 @@ const (
 	growthFlexible = 128
 )
 
-// growthText is the growth factor for the bytes of a request that are strings, as counted by a wire.Layout. It
-// is lower than the other factors, which matters because real large requests consist mostly of names. It
-// covers a string's copies in the decoded request, an error message and the response buffer.
+// growthText is the growth factor for the bytes of a request that are strings, as counted by a wire.Layout.
+// The factor covers a string's copies in the decoded request, an error message and the response buffer. Real
+// large requests consist mostly of names, so the higher factors above would overestimate their memory.
 const growthText = 24
 
 var (

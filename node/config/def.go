@@ -42,7 +42,7 @@ type Scope uint8
 const (
 	// ReadOnly settings can be changed only by a restart.
 	ReadOnly Scope = iota
-	// PerBroker may be changed for one broker or for all.
+	// PerBroker settings can be changed at run time, for one broker or for all.
 	PerBroker
 	// ClusterWide is like PerBroker, but is meant to be the same on all brokers.
 	ClusterWide

@@ -1,7 +1,7 @@
 package config
 
-// Integrity holds the broker's settings for scrubbing (checking stored data in the background), cold reads and
-// background syncs. Kafka has none of these settings.
+// Integrity holds the broker's settings for scrubbing (checking stored data in the background), cold reads
+// (reads of data that is not in the page cache) and background syncs. Kafka has none of these settings.
 type Integrity struct {
 	ScrubBytesPerSecond int64 // 0 switches the scrubber off
 	ScrubIntervalMs     int64

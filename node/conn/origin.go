@@ -13,10 +13,10 @@ const (
 	// FromClient is any request that is not known to come from a node.
 	FromClient Origin = iota
 	// FromNode is a request that another node sends on its own behalf. It is charged to Config.NodeBudget, so it
-	// does not compete with clients for memory, and it needs no connection slot (see slots.go).
+	// does not compete with clients for memory. It is served even if max.connections is reached (see slots.go).
 	FromNode
-	// Forwarded is a request that a node relays for a client. It is charged to Config.Budget like a client's, but
-	// needs no connection slot.
+	// Forwarded is a request that a node relays for a client. Its memory is charged to Config.Budget, like that of
+	// a client's request, but it is served even if max.connections is reached.
 	Forwarded
 )
 

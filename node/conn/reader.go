@@ -12,8 +12,8 @@ import (
 )
 
 const (
-	// A connection starts with a buffer of smallMin bytes, and moves to one of smallMax once it fills that. Larger
-	// frames get a buffer from the Budget.
+	// A connection starts with a read buffer of smallMin bytes. Once a read fills that buffer, it grows to
+	// smallMax bytes. A larger frame gets its own buffer from the [Budget], the memory that all connections share.
 	smallMin = 1 << 10
 	smallMax = 8 << 10
 )
@@ -73,7 +73,7 @@ func (c *Conn) read(t *task.T, p []byte) (int, error) {
 			return n, err
 		}
 		now := t.Now()
-		if now < c.in.until { // the timeout is not from c.in.until, so do not retry: after a TLS handshake times out, every read returns a timeout
+		if now < c.in.until { // another deadline expired, such as that of the TLS handshake; a retry would time out again at once
 			return n, err
 		}
 		idleAt := c.idleAt(now)

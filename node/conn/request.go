@@ -51,8 +51,8 @@ type Config struct {
 	// request or a response, unless a reply is pending.
 	IdleMaxMs int64
 	// FrameGraceMs (30,000), plus a second per 32 KiB, is the time allowed for a frame over 64 KiB to arrive. Each
-	// MiB of the frame also has its own deadline, computed in the same way. The deadlines exist because such
-	// frames hold memory that others may need.
+	// MiB of the frame also has its own deadline, computed in the same way. Without the deadlines, a slow sender
+	// could hold on to memory that other connections need.
 	FrameGraceMs int64
 	// MaxConnections returns the current max.connections; nil or 0 is unlimited. A client beyond the limit waits
 	// until another connection closes or goes silent, or the limit rises.
@@ -73,7 +73,7 @@ type Config struct {
 	// Origin classifies a request other than Produce by its header. It runs in the reading task. clientID is cut
 	// to 64 bytes and must not be kept. If Origin is nil, all requests are FromClient.
 	Origin func(c *Conn, key, version int16, clientID []byte) Origin
-	// NodeBudget is charged for requests that are FromNode. It defaults to Budget.
+	// NodeBudget limits the memory of requests from the cluster's own nodes (FromNode). It defaults to Budget.
 	NodeBudget *Budget
 	// Security returns how new connections authenticate; nil is PLAINTEXT.
 	Security func() *Security

@@ -6,7 +6,7 @@
 //
 // The controller task handles commands one at a time, each against the state that the earlier ones produced.
 // It does not wait for the disk, so the commands that it handles while the log is being synced are all covered
-// by the next sync. Each caller of Propose waits for its own commit, and gets no response before it. All
+// by the next sync. A call of Propose returns its response only after its records are committed. All
 // decisions are made in package controller.
 package control
 
@@ -96,17 +96,19 @@ func New(rt task.Runtime, q *quorum.Host, cfg *config.Config, rand *rand.Rand) *
 }
 
 // Propose passes req to the controller, and waits until any resulting change is committed. It returns
-// ErrNotController at once if this node is not the active controller; use a [Router] to reach that.
+// ErrNotController at once if this node is not the active controller. A [Router] reaches the active controller
+// on any node.
 //
 // req must be a request that controller.State.Decide handles, with its Version set. The caller must not modify
-// it afterwards. The response has the same version. offset is the last offset that the response depends on,
+// req afterwards. The response has the same version. offset is the last offset that the response depends on,
 // for use with quorum.Host.WaitPublished.
 func (h *Host) Propose(t *task.T, req kmsg.Request, until clock.Instant) (resp kmsg.Response, offset int64, err error) {
 	return h.ProposeIn(t, anyTerm, req, until)
 }
 
-// ProposeIn is like Propose, but returns ErrNotController unless this node leads in the given quorum epoch. A
-// request that was meant for an earlier epoch of this node may have been applied by another leader since.
+// ProposeIn is like Propose, but returns ErrNotController unless this node leads in the given quorum epoch.
+// That keeps a delayed request from being applied twice: since the epoch for which the request was meant, its
+// sender may have retried it with another leader.
 func (h *Host) ProposeIn(t *task.T, epoch int32, req kmsg.Request, until clock.Instant) (resp kmsg.Response, offset int64, err error) {
 	c := &command{req: req}
 	c.decided.Init(t.Runtime(), "control.command")

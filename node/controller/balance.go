@@ -33,7 +33,7 @@ func (s *State) uncleanElectionInterval() time.Duration {
 	return time.Duration(s.brokerConfig().UncleanElectionIntervalMs) * time.Millisecond
 }
 
-// elections returns the records of the elections that are due, and when to call it again.
+// elections returns the records of the elections that are due, and the time of the next check.
 func (s *State) elections(now clock.Instant) (records []meta.Record, next clock.Instant) {
 	x := &s.timers
 	if now >= x.uncleanAt {

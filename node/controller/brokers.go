@@ -13,21 +13,22 @@ import (
 	"seedlog/node/partition"
 )
 
-// session is what the active controller knows of a broker beside its registration. It is
-// not replicated: a new controller gives every broker a fresh one.
+// session is what the active controller knows of a broker besides its registration. Sessions are not
+// replicated: a new controller starts a fresh session for every broker.
 type session struct {
 	epoch int64
 	// until is when the session expires and the broker is fenced, unless a heartbeat arrives first.
 	until clock.Instant
-	// heard is set once this incarnation of the broker has contacted this controller.
+	// heard is set once the broker's current process has contacted this controller.
 	heard bool
 	// offset is the metadata offset in the broker's last heartbeat.
 	offset int64
 	// shutdownOffset is the metadata offset that every active broker must reach before this broker may stop. It is
 	// -1 outside controlled shutdown.
 	shutdownOffset int64
-	// registered is the offset of the broker's latest registration record, if this controller wrote it. It equals
-	// the broker epoch, unless the same incarnation has registered again, which keeps the epoch.
+	// registered is the offset of the broker's latest registration record, if this controller wrote that record.
+	// It normally equals the broker epoch. It is higher if the same process has registered again, because that
+	// writes a new record but keeps the epoch.
 	registered int64
 	// Before the time trustedUntil, a report that the broker's port refuses connections (State.BrokerRefused) does
 	// not end the session.
@@ -121,8 +122,8 @@ func (s *State) Expire(now clock.Instant) (records []meta.Record, next clock.Ins
 	return records, min(next, at)
 }
 
-// registerBroker gives a new incarnation of a broker its epoch, which is the offset of its
-// registration.
+// registerBroker registers a broker. A new incarnation, that is, a newly started process, gets the offset of
+// its registration record as its broker epoch.
 func (s *State) registerBroker(r *kmsg.BrokerRegistrationRequest, in Input) Decision {
 	resp := r.ResponseKind().(*kmsg.BrokerRegistrationResponse)
 	resp.BrokerEpoch = -1
@@ -169,9 +170,9 @@ func (s *State) registerBroker(r *kmsg.BrokerRegistrationRequest, in Input) Deci
 	return Decision{Records: records, Response: resp}
 }
 
-// stopped returns the partition changes for the end of a broker's previous incarnation. After an unclean stop
-// its replicas may have lost acknowledged records, so they are no longer eligible to lead. The same applies to
-// replicas in a directory that the new registration lacks.
+// stopped returns the partition changes that follow from the end of a broker's previous process. After an
+// unclean stop the broker's replicas may have lost acknowledged records, so they are no longer eligible to
+// lead. The same applies to replicas in a directory that the new registration lacks.
 func (s *State) stopped(r *kmsg.BrokerRegistrationRequest, cleanly bool) []meta.Record {
 	id := r.BrokerID
 	intact := func(p *meta.Partition) bool {
@@ -257,8 +258,8 @@ func (s *State) checkFeatures(r *kmsg.BrokerRegistrationRequest) *apiError {
 	return nil
 }
 
-// checkEpoch returns an error unless the broker is registered with the given epoch. This rejects requests from
-// its former incarnations.
+// checkEpoch returns an error unless the broker is registered with the given epoch. This rejects requests that
+// the broker sent before its last restart.
 func (s *State) checkEpoch(broker int32, epoch int64) *apiError {
 	b := s.image.Broker(broker)
 	if b == nil {

@@ -320,9 +320,9 @@ func (s *State) checkBrokerConfig(a alteration) *apiError {
 	return nil
 }
 
-// checkSecurityScope rejects a TLS or SASL setting as a default for all brokers. It must be set for one
-// broker, which checks that it can load the value. As in Kafka, keystore and truststore settings also need a
-// listener prefix.
+// checkSecurityScope rejects a TLS or SASL setting as a default for all brokers. Such a setting must name one
+// broker, so that this broker can check that the value loads. As in Kafka, keystore and truststore settings
+// also need a listener prefix.
 func checkSecurityScope(broker, name string) *apiError {
 	switch {
 	case !config.IsSecurity(name):

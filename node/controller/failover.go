@@ -6,9 +6,9 @@ import (
 	"seedlog/clock"
 )
 
-// earlyFencingPause is how long BrokerRefused ignores further reports about a broker process after ending its
-// session early. A second report about the same process shows that the first was a false alarm. The pause
-// limits how often a bad network link moves leadership.
+// earlyFencingPause is how long BrokerRefused ignores further Refusals for a broker process after ending that
+// process's session early. If the same process seems to die twice, the first time was a false alarm, probably
+// due to a bad network link. The pause limits how often such a link moves leadership.
 const earlyFencingPause = 5 * time.Minute
 
 // Refusal is evidence that a broker process has died: the controller's connection to it was closed at Since,

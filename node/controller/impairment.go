@@ -116,11 +116,11 @@ func (s *State) heldUp(p *meta.Partition, reporters []int32) bool {
 }
 
 // reportsSettled reports whether the failure reports of the brokers in members are stable enough to act on.
-// Each must have sent a heartbeat since the last change of any report. A dead broker sends none, so it is
-// never elected; its session expires instead.
+// Each member must have sent a heartbeat since the last change of any member's report. That keeps a dead
+// broker from being elected: it sends no heartbeat, so nothing happens until its session expires.
 //
 // Also, a fifth of partial.failure.timeout.ms must have passed since that change, and since a paused member
-// last resumed. That gives the others time to make or withdraw their reports.
+// last resumed. That gives the other members time to make or retract their reports.
 func (s *State) reportsSettled(members []int32, now clock.Instant) bool {
 	changed, resumed, heard := clock.Instant(0), clock.Instant(0), clock.Never
 	for _, b := range members {

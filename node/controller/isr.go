@@ -64,7 +64,7 @@ func (s *State) alterOne(r *kmsg.AlterPartitionRequest, topic meta.UUID, x *kmsg
 	}
 	records = s.appendChange(nil, c)
 	if c.elr && !c.isrSuffices() && s.mayHaveStaleMinISR(r.BrokerID) {
-		out.ErrorCode = kerr.OperationNotAttempted.Code // the leader retries; see elr.go
+		out.ErrorCode = kerr.OperationNotAttempted.Code // the leader may not know the current min.insync.replicas yet, and will retry; see elr.go
 		return out, nil, s
 	}
 	after = s.after(records)

@@ -10,8 +10,8 @@ import (
 )
 
 // A crash loses only a replica's last records, but a disk restored from an old copy may lack any number of
-// them. Even a replica that left the ISR long ago may then have a longer log, so the election waits for every
-// replica.
+// records. Even a replica that left the ISR long ago may have a longer log than the restored replica. So after
+// such a restore, a leader election waits to compare the logs of all replicas.
 
 // outdatedDisk reports whether a registering broker's disk looks restored from an old copy. Either its clean
 // shutdown marker is from before the broker's last registration, or its metadata log lacks records that the

@@ -43,7 +43,8 @@ type Env struct {
 	Act func(t *task.T, epoch int32, a group.Action) (done group.Command, ok bool)
 }
 
-// Coordinator is the group coordinator of one broker.
+// Coordinator is the group coordinator of one broker. It runs one shard for each partition of
+// __consumer_offsets that the broker leads. A shard holds that partition's groups and handles their requests.
 type Coordinator struct {
 	host[group.Command, group.TimerKey]
 	legacy bool // see SetLegacyHash; guarded by mu
@@ -56,8 +57,8 @@ func New(env Env, partitions int32) *Coordinator {
 	c.init(env.RT, "group", env.Tasks, env.Events, partitions)
 	c.commitTimeout = cmp.Or(env.CommitTimeout, c.commitTimeout)
 	c.newCore = func(name string, epoch int32) core[group.Command, group.TimerKey] {
-		// Each leader epoch has its own random stream. Otherwise it would generate the same member ids as the previous
-		// epoch.
+		// Each leader epoch has its own random stream. Otherwise the new shard would generate the same member ids as
+		// the shard of the previous epoch.
 		cfg, random := env.Config(), env.Rand(fmt.Sprintf("%s epoch %d", name, epoch))
 		return &groupCore{Shard: group.NewShard(cfg, random), cfg: cfg, config: env.Config, epoch: epoch, act: env.Act}
 	}

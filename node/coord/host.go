@@ -7,7 +7,9 @@ import (
 	"seedlog/node/event"
 )
 
-// host runs the shards of one coordinator.
+// host runs the shards of one coordinator. A shard serves one partition of the coordinator's internal topic
+// while this broker leads that partition. C is the type of the shards' commands, and K identifies their
+// timers.
 type host[C any, K comparable] struct {
 	rt      task.Runtime
 	kind    string // names the coordinator in task names

@@ -14,7 +14,7 @@ type op[C any] struct {
 	txn    *TxnWrite            // nil outside a transaction
 	marker *record.EndTxnMarker // if not nil, it is written instead of handling a command
 	queued clock.Instant        // when the op entered the mailbox; set only in simulation
-	// Under the shard's mu:
+	// The shard's mu guards the fields below.
 	state opState
 	msg   any
 	code  int16
@@ -29,8 +29,8 @@ const (
 	opDone
 )
 
-// do submits an operation and waits for its reply. If the caller's task is stopping, it returns as soon as the
-// shard is not reading the request.
+// do submits an operation and waits for its reply. If the caller's task is stopping, do gives up on the reply,
+// but still waits while the shard is reading the request's memory.
 func (s *shard[C, K]) do(o *op[C]) (any, int16) {
 	t, read := o.t, o.read
 	s.mu.Lock()

@@ -8,7 +8,7 @@ import (
 
 type txnEffects = effects[txn.Command, string]
 
-// txnCore adapts a txn.Shard to the host.
+// txnCore adapts txn.Shard, the transaction coordinator's state machine, to the interface that [host] runs.
 type txnCore struct {
 	shard *txn.Shard
 	env   *TxnEnv

@@ -9,6 +9,7 @@ const RootLogger = "root"
 type Loggers interface {
 	// Levels returns the level in effect for each logger.
 	Levels() map[string]string
-	// SetLevel sets the level of an existing logger. An empty level makes it inherit that of [RootLogger] again.
+	// SetLevel sets the level of an existing logger. With an empty level, the logger inherits the level of
+	// [RootLogger] again.
 	SetLevel(logger, level string)
 }

@@ -9,7 +9,8 @@ import (
 	"seedlog/node/meta"
 )
 
-// Config holds the settings of a shard; times in milliseconds.
+// Config holds the settings of a [Shard], the state machine for the groups of one partition of
+// __consumer_offsets. Times are in milliseconds.
 type Config struct {
 	MinSessionTimeoutMs     int32
 	MaxSessionTimeoutMs     int32
@@ -58,7 +59,8 @@ type Now struct {
 	UnixMs int64
 }
 
-// Ticket matches a reply to its request. The host assigns tickets.
+// Ticket matches a reply to its request. Tickets are assigned by the host, which is the code that runs the
+// shard (package node/coord).
 type Ticket uint64
 
 // Command is an input to [Shard.Handle], such as [Join], [Commit], [ConsumerHeartbeat] or [Expired]. The shard
@@ -188,7 +190,7 @@ type Reply struct {
 	Msg    any
 }
 
-// Effects is the work that the host must do after a step. Order matters only within each list.
+// Effects is the work that the host must do after a call to the Shard. Order matters only within each list.
 type Effects struct {
 	// Records, if any, are appended as one batch. The next call must then be Appended or Refused.
 	Records []Record

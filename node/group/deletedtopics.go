@@ -17,8 +17,8 @@ func (r readers) add(topic, group string, n int32) {
 	}
 }
 
-// obsoleteOffset is a consumer offset for a deleted topic. obsoleteOffset.at is the position of its record in
-// __consumer_offsets, which distinguishes it from a later commit of the same key.
+// obsoleteOffset is a committed offset for a deleted topic. The field `at` is the position of the commit's
+// record in __consumer_offsets, and tells this commit from a later commit of the same key.
 type obsoleteOffset struct {
 	key OffsetKey
 	at  int64

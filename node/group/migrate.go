@@ -87,7 +87,7 @@ func (s *Shard) proposeDowngrade(g *group, v *kmsg.GroupMetadataValue, st stage)
 	s.propose(st)
 }
 
-// owesRebalance reports whether g was downgraded from a consumer group and has not rebalanced since. It needs
-// to, because the partitions of the member whose departure caused the downgrade have no owner. A downgrade's
-// record is recognized by having assignments but no state timestamp.
+// owesRebalance reports whether g was downgraded from a consumer group and has not rebalanced since. A
+// downgrade happens when the last KIP-848 member leaves, and only a rebalance gives that member's partitions a
+// new owner. The record of a downgrade is recognizable because it has assignments but no state timestamp.
 func (g *group) owesRebalance() bool { return g.state == Stable && g.stateAtMs < 0 }

@@ -86,8 +86,9 @@ func (g *hostedShare) wake(s *Shard, k TimerKey) {
 	}
 }
 
-// afterHeartbeat starts the group's timerCheck, unless that timer is already running. If the heartbeat wrote
-// records (recorded is true), it also calls g.proceed, because they may require a new job.
+// afterHeartbeat starts the group's timerCheck, unless that timer is already running. `recorded` is true if
+// the heartbeat wrote records. Those records may call for a new job, so afterHeartbeat then also calls
+// g.proceed.
 func (g *hostedShare) afterHeartbeat(s *Shard, recorded bool) {
 	if _, scheduled := s.deadlines[g.timer(timerCheck)]; !scheduled {
 		s.setDeadline(g.timer(timerCheck), s.cfg.Share.InitializeRetryMs)
@@ -145,7 +146,7 @@ func (g *hostedShare) pause(s *Shard) {
 }
 
 func (c ShareJobDone) handleShare(s *Shard) {
-	g := s.shareGroup(c.Job.Group) // a group is not deleted while its job runs
+	g := s.shareGroup(c.Job.Group) // never nil, because a group is not deleted while its job runs
 	g.jobs.running = false
 	s.changeShareGroup(g.ID, func(ch *sharegroup.Change) { ch.Finish(c.Job.Job, c.Results) }, step{
 		done: func() {

@@ -64,7 +64,8 @@ func (c SharePartitions) handleShare(s *Shard) {
 	s.reply(c.Ticket, keys)
 }
 
-// waiter returns a shareWaiter that builds the reply to t from the results of a job.
+// waiter returns a shareWaiter that answers the request t when a [ShareJob] ends. The function `reply` builds
+// the answer from the job's results.
 func (s *Shard) waiter(t Ticket, reply func([]sharestate.Result) ShareReply) shareWaiter {
 	return shareWaiter{
 		done:   func(results []sharestate.Result) { s.reply(t, reply(results)) },

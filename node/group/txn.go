@@ -35,8 +35,8 @@ func (s *Shard) txnCommit(c TxnCommit) {
 	s.storeOffsets(c.Ticket, req, code, producer, func(r *kmsg.OffsetCommitResponse) any { return txnCommitResponse(c.Req.Version, r) })
 }
 
-// checkTxnCommit validates the member id and generation of a TxnOffsetCommit (KIP-447). If the request has
-// neither, only the producer epoch fences it.
+// checkTxnCommit validates the member id and generation of a TxnOffsetCommit (KIP-447). A request that has
+// neither is accepted here, so only the check of the producer epoch can stop a zombie producer.
 func (s *Shard) checkTxnCommit(req *kmsg.OffsetCommitRequest) int16 {
 	g := s.groups[req.Group]
 	switch {

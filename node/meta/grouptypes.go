@@ -3,9 +3,9 @@ package meta
 // ShareStateTopic stores the delivery state of share groups.
 const ShareStateTopic = "__share_group_state"
 
-// GroupTypesFeature is listed in the registration of a broker that serves share and streams groups. Listing
-// share.version and streams.version is no proof, because an earlier Seedlog release lists those features
-// without serving the groups. GroupTypesFeature is never finalized, and is hidden from clients.
+// GroupTypesFeature is listed in the registration of a broker that serves share and streams groups. The
+// features share.version and streams.version cannot show this ability, because an earlier Seedlog release
+// lists them without serving the groups. GroupTypesFeature is never finalized, and is hidden from clients.
 const GroupTypesFeature = "seedlog.group.types.version"
 
 // WithGroupTypes returns the levels with GroupTypesFeature added.

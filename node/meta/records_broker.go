@@ -51,8 +51,8 @@ func (c *codec) featureRanges(p *[]FeatureRange) {
 	array(c, p, false, 6, func(f *FeatureRange) { f.walk(c) })
 }
 
-// RegisterBrokerRecord registers an incarnation of a broker. Its offset in the log is the
-// broker epoch.
+// RegisterBrokerRecord registers a broker process, which IncarnationID identifies. The record's offset in the
+// log is the broker epoch.
 type RegisterBrokerRecord struct {
 	BrokerID             int32
 	IsMigratingZkBroker  bool // version 2
@@ -163,7 +163,7 @@ func (r *BrokerRegistrationChangeRecord) walk(c *codec) {
 	c.tags(tags...)
 }
 
-// RegisterControllerRecord registers an incarnation of a controller (KIP-919).
+// RegisterControllerRecord registers a controller process, which IncarnationID identifies (KIP-919).
 type RegisterControllerRecord struct {
 	ControllerID     int32
 	IncarnationID    UUID

@@ -55,9 +55,10 @@ type Original struct {
 	EpochEnd int64
 }
 
-// Move is the state of a replica's move to another log directory (KIP-113). A copy is filled from the log, and
-// replaces it when complete. The target directory is reported to the controller before the swap (KIP-858).
-// Otherwise, a restart without that directory could leave an empty log in the ISR.
+// Move is the state of a replica's move to another log directory (KIP-113). The broker copies the log, and
+// swaps the complete copy in. It reports the target directory to the controller before the swap (KIP-858).
+// Otherwise, if the broker restarted without the target directory, the metadata would still name the source
+// directory. The broker would create an empty log there for a replica that is in the ISR.
 //
 //	copying --caught up--> announced --assigned, and caught up--> swapped
 //	   ^                      |

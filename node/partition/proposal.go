@@ -52,8 +52,8 @@ func (p *Proposal) includes(id int32) bool {
 
 // eligible reports whether a follower may be in the ISR. Its broker must be neither fenced nor shutting down
 // (KIP-841), its directory must be online, and its fetch must carry the registered broker epoch (KIP-903). A
-// fetch without an epoch may come from an earlier incarnation whose records are lost. Registered followers
-// always send the epoch, because they use Fetch version 15 or later.
+// fetch without an epoch does not qualify, because the broker may since have restarted and lost records.
+// Registered followers always send the epoch, because they use Fetch version 15 or later.
 func (f *follower) eligible(brokers Brokers) bool {
 	b := brokers.Standing(f.id)
 	return b.Known && !b.Fenced && !b.ShuttingDown && !b.DirLost && f.brokerEpoch == b.Epoch
@@ -141,8 +141,8 @@ func (l *Leader) Answered(to Proposal, code int16, now Registration, at clock.In
 	case 0:
 		// The response has no replica list, so keep the current one. Only a metadata update changes it.
 		now.Replicas = l.reg.Replicas
-		// Keep Adding only if no replica left the ISR. One that left may now be in the ELR, which the response does
-		// not show; see Registration.Adding.
+		// Registration.Adding must be 0 unless the ELR is known to be empty, and the response does not show the ELR. A
+		// replica that left the ISR may have entered the ELR, so keep Adding only if no replica left.
 		if !slices.ContainsFunc(l.reg.ISR, func(id int32) bool { return !slices.Contains(now.ISR, id) }) {
 			now.Adding = l.reg.Adding
 		}
@@ -161,8 +161,8 @@ func (l *Leader) Answered(to Proposal, code int16, now Registration, at clock.In
 	return Unsettled
 }
 
-// unchanged clears the pending proposal if the controller's state equals the leader's, and reports whether it
-// did.
+// unchanged reports whether `now`, the controller's state of the partition, has the epochs and ISR that the
+// leader already has. If so, it clears the pending proposal.
 func (l *Leader) unchanged(now Registration) bool {
 	same := now.LeaderEpoch == l.reg.LeaderEpoch && now.PartitionEpoch == l.reg.PartitionEpoch && slices.Equal(now.ISR, l.reg.ISR)
 	if same {

@@ -16,8 +16,8 @@ type graph struct {
 func newGraph(l *layout) *graph {
 	n := len(l.brokers)
 	g := &graph{layout: l, edges: make([][]int8, n), held: make([][]int, n), next: make([]int, n)}
-	// pending[c][b] lists, by rack, the destinations that still need an edge from broker b. c is the result of
-	// layout.copies for the replica that would move.
+	// pending[c][b] lists, by rack, the destinations that still need an edge from broker b. c is 1 for moving a
+	// replica whose data b would have to copy, and otherwise 0; see layout.copies.
 	pending := [2][][][]int32{make([][][]int32, n), make([][][]int32, n)}
 	for _, from := range l.open {
 		g.edges[from], g.held[from] = slices.Repeat([]int8{forbidden}, n), make([]int, 0, l.load[from])

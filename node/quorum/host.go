@@ -45,7 +45,7 @@ type Host struct {
 	publisher *publisher
 	filter    *peerFilter
 	server    *server
-	joiner    joiner // each AutoJoin runs a copy
+	joiner    joiner // a template, which each call of AutoJoin copies
 }
 
 // Run takes part in the quorum until t's group stops, and then returns nil. It returns an error if the node

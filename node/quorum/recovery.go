@@ -76,7 +76,8 @@ func ExportNode(t *task.T, d disk.Disk, n StoppedNode) (*NodeExport, error) {
 // RecoverySpec holds the operator's input to PlanRecovery.
 type RecoverySpec struct {
 	Exports []*NodeExport
-	// Lost must list exactly the voters and brokers without an export, so that none is forgotten.
+	// Lost must list exactly the voters and brokers without an export. This keeps the operator from leaving out a
+	// surviving node by accident.
 	Lost []int32
 	// Voters lists the new quorum's voters. The default is the surviving voters or, if there are none, all
 	// surviving controllers.

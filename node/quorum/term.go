@@ -159,8 +159,8 @@ func (s *termState) takePending() []appendOp {
 }
 
 // reserve allocates offsets for n control records, and returns the first as base. It also removes and returns
-// the pending batches, which the caller must write first. The controller's next Append then fails with
-// ErrMoved.
+// the pending batches, which the caller must write first. The controller's next Append fails with ErrMoved,
+// because the offset that the controller expects is now taken.
 func (s *termState) reserve(n int, log Log) (pending []appendOp, base int64) {
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -129,8 +129,8 @@ func (c *Core) onJoinerNoResponse(s *step) {
 	c.finishChange(kerr.RequestTimedOut.Code, fmt.Sprintf("node %d does not answer", c.lead.change.voter.Key.ID), s)
 }
 
-// caughtUp reports whether a replica had the whole log within the last fetch timeout. A voter that is far
-// behind would hold back the high watermark.
+// caughtUp reports whether a replica had the whole log within the last fetch timeout. Only such a replica may
+// become a voter, because a voter that is far behind could hold back the high watermark.
 func (c *Core) caughtUp(k ReplicaKey, s *step) bool {
 	r := c.replica(k)
 	return r != nil && r.caughtUp != clock.Never && s.now.Sub(r.caughtUp) <= c.cfg.FetchTimeout

@@ -24,12 +24,13 @@ type auditor struct {
 
 // audited is what the auditor remembers about a partition.
 type audited struct {
-	// The first two fields are derived from the last two: the broker's configuration and the topic's overrides.
+	// settings and minInSync are cached values. They were derived from the broker's configuration and the topic's
+	// overrides, which the next two fields hold.
 	settings  storage.Config
 	minInSync int
 	broker    *config.Config
 	overrides meta.Config
-	// These are the last partition epoch seen, and the time of the last audit that had not seen that epoch yet.
+	// epoch is the newest partition epoch seen. `before` is the time of the last audit before that epoch appeared.
 	epoch  int32
 	before clock.Instant
 }
@@ -108,8 +109,9 @@ func (a *auditor) partition(p *Partition) {
 		if p.log.LatestEpoch() != state.LeaderEpoch {
 			p.assert("I12", fmt.Errorf("the leader of epoch %d has not recorded its start", state.LeaderEpoch))
 		}
-		// The high watermark may legitimately lag in two cases: if only the passing of time allows it to advance, or
-		// if another task synced the log while the partition's sync task waits up to gatherMax for more producers.
+		// The high watermark is allowed to lag in two cases. First, only the passing of time may have enabled it to
+		// advance, so the trial below uses an earlier time. Second, another task may have synced the log while the
+		// partition's sync task is still waiting for more appends (gatherTarget > 0).
 		trial, w := *p.leader, p.surroundings()
 		w.Now = want.before
 		if hw, moves := trial.AdvanceHighWatermark(p.ownEnd(), want.minInSync, w); moves && p.gatherTarget == 0 {

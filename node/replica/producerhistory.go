@@ -39,7 +39,8 @@ func (x *followed) lacksHistory() bool {
 	return missing && x.noHistoryAt != q.Offset+1
 }
 
-// fetchHistories requests the producer state of the partitions that buildRequest left out.
+// fetchHistories requests the producer state of the partitions in f.lacking, which are left out of Fetch
+// requests while they lack that state.
 func (f *fetcher) fetchHistories(t *task.T) {
 	list := f.lacking[:min(len(f.lacking), historyQueries)]
 	f.lacking = nil

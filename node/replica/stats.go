@@ -5,7 +5,8 @@ import "time"
 // Stats is a partition's replication state as its leader sees it. It is zero on a follower.
 type Stats struct {
 	Leads, UnderReplicated, UnderMinISR bool
-	// LagRecords and Lag are the results of [partition.Leader.FollowerLag].
+	// LagRecords and Lag say how far the slowest followers are behind, in records and in time since they were last
+	// caught up. See [partition.Leader.FollowerLag].
 	LagRecords int64
 	Lag        time.Duration
 }

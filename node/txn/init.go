@@ -26,8 +26,8 @@ func (c Init) apply(s *Shard, k Ticket) {
 	}
 }
 
-// DelayedInit is an Init that had to wait for the allocation of its UnusedID. Meanwhile the client may have
-// sent a retry that was handled first.
+// DelayedInit is an InitProducerId request ([Init]) that had to wait for a new producer ID to be allocated.
+// Meanwhile the client may have sent a retry that was handled first.
 type DelayedInit Init
 
 func (c DelayedInit) apply(s *Shard, k Ticket) {

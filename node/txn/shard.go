@@ -25,8 +25,8 @@ type Shard struct {
 type entry struct {
 	metadata
 	id string
-	// resumer is the producer that may have missed the last epoch bump. It may repeat Init and get the current
-	// epoch.
+	// resumer is the ID and epoch of a producer that may not have learned of the last epoch bump. That producer
+	// may repeat InitProducerId and get the current epoch instead of being fenced.
 	resumer Producer
 	// deadline is when the id's timer is due, for example to abort a timed-out transaction; see Expired.
 	deadline clock.Instant
@@ -87,7 +87,8 @@ func (s *Shard) Loaded(now Now) Effects {
 	return s.end()
 }
 
-// Handle decides one command. The ticket is ignored if the command has no reply.
+// Handle runs one command and returns what the caller must do as a result. k identifies the request that
+// awaits the reply, and is ignored if the command has no reply.
 func (s *Shard) Handle(k Ticket, c Command, now Now) Effects {
 	s.begin(now)
 	c.apply(s, k)

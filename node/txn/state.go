@@ -122,7 +122,7 @@ func (m *metadata) encode(level int16) []byte {
 		v.UnknownTags.Set(bumpedByTag, binary.BigEndian.AppendUint16(binary.BigEndian.AppendUint64(nil, uint64(p.ID)), uint16(p.Epoch)))
 	}
 	if m.state != empty {
-		v.Topics = []kmsg.TxnMetadataValueTopic{} // Kafka reads null only in the state Empty
+		v.Topics = []kmsg.TxnMetadataValueTopic{} // Kafka accepts a null topic list only in the state Empty
 	}
 	for topic, indexes := range ByTopic(m.partitions) {
 		v.Topics = append(v.Topics, kmsg.TxnMetadataValueTopic{Topic: topic, Partitions: indexes})

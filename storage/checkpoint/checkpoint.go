@@ -87,7 +87,7 @@ func damaged(line int, format string, args ...any) error {
 func Replace(t *task.T, d disk.Disk, name string, content []byte) error {
 	temp := name + tempSuffix
 	if err := writeTemp(t, d, temp, content); err != nil {
-		// If the removal fails too, the next Replace overwrites the file.
+		// If the removal fails too, the next Replace overwrites the temporary file.
 		_ = d.Remove(t, temp)
 		return fmt.Errorf("replacing %s: %w", name, err)
 	}

@@ -5,8 +5,8 @@
 // It decides whether a batch is new, a duplicate or out of order, which transaction a marker ends, and where
 // the first unstable offset is. It does no I/O, and takes times and offsets as arguments.
 //
-// The state equals the latest snapshot plus a replay of the later batches. A log that has lost the snapshot of
-// its deleted batches merges the state of another replica.
+// The state equals the latest snapshot plus a replay of the later batches. If the snapshot is lost and older
+// batches are deleted, a replay is incomplete, so the log merges in the state of another replica.
 //
 //	             Check            write            Apply
 //	append  ──►  ok, repeat  ──►  to the log  ──►  entry, open transaction

@@ -5,8 +5,8 @@
 // input, and decompresses one window at a time. [ValidateProduce] checks a producer's batch once, before it is
 // written unchanged. Readers of stored data rely on the CRC.
 //
-// A batch has this big-endian layout. The CRC-32C covers everything after it. The base offset and leader epoch
-// come before it, so a leader can set them without recomputing it:
+// A batch has this big-endian layout. The CRC-32C covers only the fields after the CRC field, so a leader can
+// set the base offset and leader epoch without recomputing the CRC:
 //
 //	offset  size  field
 //	     0     8  base offset

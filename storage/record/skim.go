@@ -5,14 +5,15 @@ import (
 	"hash/crc32"
 )
 
-// This file is the fast path of record validation. It accepts ordinary, valid records and stops at any other,
-// which walkRecord and walk.record then check. It never rejects a record itself.
+// This file is the fast path of record validation. The fast path accepts ordinary, valid records and never
+// rejects a record. It stops at an unusual or invalid record, and leaves that record to walkRecord and
+// walk.record.
 
 const (
 	// shortMax is above every varint of up to three bytes, before zigzag decoding.
 	shortMax = 1 << 21
-	// skimSlack is the number of bytes that must remain in the buffer after a record for skim to handle it. They
-	// allow its varints to be loaded as whole words without reading past the buffer.
+	// skimSlack is the number of bytes that must remain in the buffer after a record for skim to handle that
+	// record. This margin lets skim load varints as whole words without reading past the buffer.
 	skimSlack = 20
 	// crcPieceBytes is how much is checksummed at a time. It fits the L1 cache, and is a multiple of hash/crc32's
 	// block size.

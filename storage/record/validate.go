@@ -24,7 +24,7 @@ type Limits struct {
 
 // Info describes a validated batch.
 type Info struct {
-	Header Header // as it was sent; Stamp and SetLogAppendTime come later
+	Header Header // as the producer sent it, before the broker assigns offsets or the log append time
 	Count  int32
 	// MaxTimestamp is the largest timestamp of the records, -1 if none has one, and
 	// OffsetOfMaxTimestamp the offset delta of the first record that has it.

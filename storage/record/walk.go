@@ -100,8 +100,8 @@ func walkHeaders(b []byte, p int, headers int32) (end int, bad string) {
 	return p, ""
 }
 
-// next checks the next record of a compressed batch, or returns io.EOF after the last. A record that spans
-// windows is streamed, not buffered.
+// next checks the next record of a compressed batch, or returns io.EOF after the last. The batch is
+// decompressed one window of bytes at a time. A record that spans windows is checked piece by piece.
 func (d *Decompressor) next() (w walked, bad string, err error) {
 	size, n := varint(d.window)
 	if n > 0 && size > 0 && int(size) <= len(d.window)-n {

@@ -5,14 +5,14 @@ import (
 	"seedlog/disk"
 )
 
-// Active is the .log file of an active segment. It is pinned (kept open) while it receives appends, as long as
-// pinned files number less than half of Cache.total. Otherwise it is cached like any other file, so idle
-// partitions need not hold a descriptor. The log's Gate guards it.
+// Active is the .log file of an active segment. The file is pinned (kept open) while it receives appends,
+// unless pinned files already use half of the descriptor limit, Cache.total. An unpinned file is cached like
+// any other, so idle partitions need not hold a descriptor. The log's write lock (its Gate) guards an Active.
 type Active struct {
 	cache   *Cache
 	handle  *Handle
 	pinned  disk.File // nil if it is not kept open
-	written bool      // since the last sweep
+	written bool      // the file was written since the last call of UnpinIfIdle
 }
 
 // Activate opens the .log file of a segment that becomes active. Depending on the mode of h, this creates the

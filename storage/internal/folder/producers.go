@@ -13,9 +13,14 @@ import (
 )
 
 // LoadProducers restores the producer state at the given end offset, from the newest intact producer snapshot
-// and the batches after it. It skips a snapshot above the high watermark hw if a transaction ended between the
-// two. Such a snapshot omits that transaction, which still limits the last stable offset. Batches below the
-// log start offset are replayed too, because a producer's state outlives its batches (KIP-360).
+// and the batches after that snapshot.
+//
+// It skips a snapshot if a transaction marker lies between the high watermark hw and the snapshot's offset.
+// The snapshot omits that transaction as completed, but the transaction limits the last stable offset until
+// the high watermark passes its marker.
+//
+// Batches below the log start offset are replayed too, because a producer's state outlives its batches
+// (KIP-360).
 func (f *Folder) LoadProducers(t *task.T, segs []*segment.Segment, end, hw int64) (*producer.State, error) {
 	offsets, err := f.Snapshots(t)
 	if err != nil {

@@ -20,9 +20,8 @@ type Eviction struct {
 	Below int64
 }
 
-// Holds reports whether the current remote log can contain the offsets below the first local segment. It can
-// if s.Tiered is set, unless segments were evicted to a remote log whose generation differs from
-// s.TierGeneration.
+// Holds reports whether the current remote log can contain the offsets below the first local segment. Tiering
+// must be on, and any evicted segments must have gone to the current generation of the remote log.
 func (e Eviction) Holds(s Settings) bool {
 	return s.Tiered && (!e.Happened || e.Generation == s.TierGeneration)
 }

@@ -23,7 +23,7 @@ func (f *Folder) NewActive(t *task.T, base int64) (*segment.Segment, error) {
 	s := f.Describe(base, f.owner.Settings().SegmentIndexBytes)
 	f.Space().ChargeRoll()
 	if err := s.Activate(t, true); err != nil {
-		return nil, errors.Join(err, s.Close(t)) // the log does not list it, so nothing else would close it
+		return nil, errors.Join(err, s.Close(t)) // the log does not list s yet, so nothing else would close s
 	}
 	return s, nil
 }
@@ -46,8 +46,8 @@ func (f *Folder) IndexedPosition(t *task.T, s *segment.Segment, offset int64, bu
 	return pos, f.Suspect(s, offset, err)
 }
 
-// Suspect examines the error of a read at offset. If it indicates damage, Suspect marks the segment to be
-// scanned for damaged ranges, and returns the error wrapped with ErrCorrupt. Otherwise it returns err.
+// Suspect examines err, the error of a read at offset. If err indicates damage, Suspect marks the segment to
+// be scanned for damaged ranges, and returns err wrapped with ErrCorrupt. Otherwise it returns err unchanged.
 func (f *Folder) Suspect(s *segment.Segment, offset int64, err error) error {
 	if err == nil || !segment.IsDamage(err) || errors.Is(err, segment.ErrCorrupt) {
 		return err
@@ -56,8 +56,8 @@ func (f *Folder) Suspect(s *segment.Segment, offset int64, err error) error {
 	return fmt.Errorf("%w: segment %d: %w", segment.ErrCorrupt, s.Base, err)
 }
 
-// WalkVerified is Extent.Walk for a segment of the log. It reports damage for repair, and returns
-// ErrCorrupt for it.
+// WalkVerified calls [segment.Extent.Walk] on a segment of the log. If the walk finds damage, WalkVerified
+// marks the segment for repair and returns ErrCorrupt.
 func (f *Folder) WalkVerified(t *task.T, s *segment.Segment, offset int64, buf *[]byte, visit segment.Visitor) error {
 	x, err := f.owner.Extent(s)
 	if err != nil {
@@ -100,9 +100,9 @@ func (f *Folder) SyncFiles(t *task.T, segs, sealed []*segment.Segment, from int6
 	return nil
 }
 
-// Discard renames a segment's files to .deleted, so that their names can be reused at once. Housekeeping
-// unlinks them later. If cut is set, the .log is emptied first, which closes the connections that are sending
-// it.
+// Discard renames a segment's files to .deleted, so that their names can be reused at once. A background task
+// unlinks the files later. If `cut` is true, the .log is emptied first, so that any connection that is still
+// sending records from that file fails and closes.
 func (f *Folder) Discard(t *task.T, s *segment.Segment, cut bool) error {
 	s.Unpin(t)
 	handles := s.Handles()
@@ -164,5 +164,6 @@ func (f *Folder) DeleteDue(t *task.T) clock.Instant {
 // ReportRebuilt tells the log that the indexes of a segment were lost or damaged.
 func (f *Folder) ReportRebuilt(s *segment.Segment) { f.owner.IndexRebuilt(s.Base) }
 
-// Extent returns a snapshot of a segment with its bounds and epochs. It fails if the segment has left the log.
+// Extent returns a segment together with its current bounds and leader epochs. It fails if the segment has
+// left the log.
 func (f *Folder) Extent(s *segment.Segment) (segment.Extent, error) { return f.owner.Extent(s) }

@@ -41,9 +41,9 @@ const (
 // time.
 const LockFile = ".lock"
 
-// SummariesFile, in a partition's folder, holds a segment.Summary for each durable segment. Summaries are
-// appended, and a later one replaces an earlier one with the same base offset. Losing one only costs a rescan
-// of its segment.
+// SummariesFile, in a partition's folder, holds a segment.Summary (offsets, size and the like) for each
+// durable segment. Summaries are appended, and the last summary for a base offset counts. If a summary is
+// lost, its segment is scanned again.
 const SummariesFile = "segment-summaries"
 
 // SegmentPointFile, in a partition's folder, holds a recovery point inside a segment.
@@ -93,9 +93,10 @@ const (
 	EpochCopyStem = checkpoint.LeaderEpochFile
 )
 
-// GenerationName returns "<stem>.<number in 20 digits>.deleted". Such names are for files that Kafka and
-// earlier Seedlog releases would not keep up to date: the suffix makes them delete the file at startup. Each
-// write uses a new number, so restoring an old backup over the folder does not overwrite the current file.
+// GenerationName returns "<stem>.<number in 20 digits>.deleted". Such names are for live files that Kafka and
+// earlier Seedlog releases would not keep up to date. Those brokers delete all ".deleted" files at startup, so
+// they leave no stale file behind. Each write uses a new number, so restoring an old backup over the folder
+// does not overwrite the current file.
 func GenerationName(stem string, number int64) string {
 	return stem + "." + FileName(number, DeletedSuffix)
 }

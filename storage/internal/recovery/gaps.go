@@ -24,7 +24,8 @@ import (
 // errSegmentMissing is the cause of damage when the bytes are absent rather than corrupt.
 var errSegmentMissing = errors.New("a segment is missing or has lost its end")
 
-// gapEvidence holds the facts, other than summaries, that help decide whether an offset gap is damage.
+// gapEvidence holds facts that help decide whether an offset gap is damage. They supplement the stored
+// summaries ([segment.Summary]), which record the offsets and size of each durable segment.
 type gapEvidence struct {
 	orphans            []int64 // base offsets with indexes but no .log, ascending
 	searched, thinning bool    // whether showsCompaction has scanned the log, and its result
@@ -122,8 +123,8 @@ func (p *loading) missingAfter(t *task.T, i int, end int64) (bases []int64, dens
 }
 
 // doubtsGap reports whether the offsets [end, next) after s may have been lost rather than compacted away.
-// Only another replica can then tell which. A gap is in doubt if the segment summaries are lost, or if there
-// is evidence that Kafka's cleaner did not create it.
+// Only a comparison with another replica can settle that. A gap is in doubt if the segment summaries are lost,
+// or if there is evidence that Kafka's cleaner did not create the gap.
 func (p *loading) doubtsGap(t *task.T, s *segment.Segment, end, next int64) (bool, error) {
 	if p.Folder.Manifest.Exists() {
 		return !p.manifest.has(folder.Version{Base: s.Base, End: next, Bytes: s.Size()}) || p.endsEarly(s, next), nil
@@ -132,7 +133,7 @@ func (p *loading) doubtsGap(t *task.T, s *segment.Segment, end, next int64) (boo
 		return p.ownFiles, nil
 	}
 	if m, ok := p.summaryOfSize(s); ok && m.End == end && (next > p.Cleaned || p.ranLast()) {
-		return true, nil // the segment and the summaries come from the same old copy
+		return true, nil // the segment and its summary agree, but both may have been restored from an old backup
 	}
 	if active, err := p.copiedWhileActive(t, s); active || err != nil || s.Base < p.Cleaned {
 		return active, err

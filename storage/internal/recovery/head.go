@@ -9,9 +9,9 @@ import (
 )
 
 // The first segment's name does not prove where a log starts, because an earlier segment may have been removed
-// by hand. Kafka and Seedlog both trim the leader epoch checkpoint whenever they raise the log start offset.
-// So an offset must exist if the leader epoch checkpoint covers it and it is not below the checkpointed log
-// start offset.
+// by hand. The leader epoch checkpoint is better evidence: Kafka and Seedlog both trim that file whenever they
+// raise the log start offset. So the log must have every offset that the leader epochs cover, except those
+// below the checkpointed log start offset.
 
 // checkHead returns ErrCorrupt if the first segments are missing.
 func (p *loading) checkHead() error {
@@ -87,9 +87,9 @@ func (p *loading) formerSegments(from, to int64) (bases []int64) {
 		}
 	}
 	for _, base := range p.orphans {
-		// An orphaned index counts even if base < from, provided that it is not below the stored log start. The lower
-		// bound may come from leader epochs that were rebuilt after a compaction, and those begin inside the first
-		// segment.
+		// An index without a .log is evidence of a missing segment even if base < from, as long as base is not below
+		// the stored log start. The reason is that `from` can be too high: it may come from leader epochs that were
+		// rebuilt after a compaction, and such epochs begin inside the first segment.
 		if kept := !p.StartsLost && base >= max(p.Start, p.Eviction.Below); (kept || from <= base) && base < to {
 			bases = append(bases, base)
 		}
@@ -113,7 +113,7 @@ func (p *loading) checkStart() {
 		return // the epochs begin below the first segment, so it is the epochs that are outdated
 	}
 	if p.Start <= p.Point && p.oldSummaries(segment.Floor(p.Segments, p.Start)) {
-		return // an old copy of the folder restored deleted segments together with their epochs
+		return // restoring an old backup brought back deleted segments together with their epochs
 	}
 	if p.Start = earliest.Start; p.Start > 0 && !p.adopted() {
 		p.Start++

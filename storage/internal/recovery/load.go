@@ -237,8 +237,8 @@ func (p *loading) listSegments(infos []disk.Info) {
 	slices.SortFunc(p.Segments, func(a, b *segment.Segment) int { return int(min(max(a.Base-b.Base, -1), 1)) })
 }
 
-// dropBelowStart removes the segments below the log start offset without reading them. A power loss may have
-// undone the removal of any subset of them.
+// dropBelowStart removes the segments below the log start offset. It does not read them or check them for
+// gaps, because a power loss during their deletion can leave any subset of them behind.
 func (p *loading) dropBelowStart(t *task.T) error {
 	for len(p.Segments) > 1 && destroy.Check(0, p.Segments[1].Base, destroy.RecordedStart{Offset: p.Start}) == nil {
 		if err := p.Folder.Discard(t, p.Segments[0], false); err != nil {
@@ -291,9 +291,9 @@ func (p *loading) verify(t *task.T) error {
 	return nil
 }
 
-// durable reports whether segment i, which must not be the last, lies wholly below the recovery point, and so
-// was synced with its indexes and snapshot. Recovery must not write to such a segment, because another crash
-// could damage it.
+// durable reports whether segment i lies wholly below the recovery point, and so was synced with its indexes
+// and producer snapshot. Segment i must not be the last. Recovery must not write to a durable segment, because
+// a crash during that write could damage the segment.
 func (p *loading) durable(i int) bool { return p.Segments[i+1].Base <= p.Point }
 
 // corrupt is the error for durable bytes that are damaged.
@@ -358,7 +358,7 @@ func (p *loading) extent(i int) *segment.Extent {
 		x.Epochs = p.Epochs.Clone()
 	}
 	if m, ok := p.summaryOf(i); ok {
-		x.End = m.End // a clean stop also summarizes the last segment
+		x.End = m.End // even the last segment has a stored summary after a clean shutdown
 	}
 	return &x
 }

@@ -9,9 +9,11 @@ import (
 )
 
 // correctEpochs adds the leader epochs that are missing from the epoch checkpoint, as when that file was
-// restored from an old backup. A leader without those epochs would make its followers truncate. correctEpochs
-// finds them by reading each durable segment whose summary is missing or disagrees with the checkpoint. No CRC
-// covers a batch's epoch, so the next batch or a summary must confirm it.
+// restored from an old backup. A leader without those epochs would make its followers truncate.
+//
+// It reads each durable segment whose stored summary ([segment.Summary]) is missing or disagrees with the
+// checkpoint. A batch's CRC does not cover its epoch, so a new epoch is trusted only if the next batch or a
+// summary confirms that epoch.
 func (p *loading) correctEpochs(t *task.T) error {
 	if p.noEpochs || p.adopted() {
 		return nil
@@ -51,7 +53,7 @@ func (p *loading) correctEpochs(t *task.T) error {
 		}
 	}
 	if pending.Epoch != epoch.None && p.oldSummaries(len(p.Segments)) {
-		confirm(pending.Epoch) // the summaries are from an old copy, and so is the checkpoint
+		confirm(pending.Epoch) // the summaries come from an old backup, so assume that the checkpoint does too, and trust the batch
 	}
 	if !corrected {
 		return nil

@@ -18,9 +18,9 @@ type resumption struct {
 	resumed *segment.Segment     // the segment whose verification began at the segment point, or nil
 }
 
-// readSegmentPoint reads the segment point and, after a crash, raises the recovery point to it. If the segment
-// point does not match the log's batches, its file is removed. If the file stayed, later appends could happen
-// to match it, and would be taken for durable.
+// readSegmentPoint reads the segment point and, after a crash, raises the recovery point to that position. A
+// segment point that does not match the log's batches is deleted. Otherwise later appends could happen to
+// match the stale point, and the next recovery would take them for durable.
 func (p *loading) readSegmentPoint(t *task.T) error {
 	if _, exists := p.sizes[layout.SegmentPointFile]; !exists {
 		return nil
@@ -71,7 +71,8 @@ func (p *loading) resume(t *task.T, s *segment.Segment) (pos int64, err error) {
 	}
 	p.resumed, p.End = s, p.inner.End
 	p.startConfirmed = p.startConfirmed || s.Base < p.Start && p.Start <= p.End && p.Epochs.EpochFor(p.End-1) == p.inner.Epoch
-	// The segment point's producer state omits the transactions that ended below its high watermark.
+	// The producer state stored with the segment point omits the transactions that ended below the high watermark
+	// of that time. It is therefore valid only if the log's high watermark is at least as high.
 	p.Committed = max(p.Committed, p.inner.HighWatermark)
 	return p.inner.Bytes, nil
 }

@@ -13,9 +13,9 @@ import (
 var errEpochsLost = errors.New("leader-epoch-checkpoint is lost too, and no copy has the leader epoch of the next local batch; " +
 	"put either file back, or stop the broker and move the partition's folder away, which gives up the records that only this replica has")
 
-// peersByNextBatch selects peers for a log that has lost both a segment and its leader epoch cache. It takes
-// the first local batch after the hole, and returns the peers that have the same epoch at or just before that
-// offset. Those peers have the same history below it.
+// peersByNextBatch selects the replicas to repair from, for a log that has lost both a segment and its leader
+// epoch cache. It takes the first local batch after the damaged range h, and returns the peers that have that
+// batch's epoch at or just before its offset. Those peers' logs match this log below that offset.
 func (r Repairer) peersByNextBatch(t *task.T, h segment.Hole, peers []Peer) (agreeing []Peer) {
 	offset, leaderEpoch := r.firstBatchFrom(t, h.To)
 	for _, peer := range peers {

@@ -43,14 +43,15 @@ type patch struct {
 	deletedBelow int64
 	// compacted is set if the peers' batches are larger than the hole, which suggests local compaction.
 	compacted bool
-	// markers is the segment's transaction index. Consumers need a marker for each entry.
+	// markers is the segment's index of aborted transactions. The repaired segment must have an abort marker for
+	// each entry, or consumers would never see that transaction end.
 	markers []index.Txn
-	// anchor is the recovery point if the log is unloaded. The patch must not leave an offset gap across it,
-	// because recovery would take such a gap for damage.
+	// anchor is the recovery point, if damage has kept the log from loading. The patch must not leave an offset
+	// gap across the recovery point, because recovery would take such a gap for damage.
 	anchor int64
 	// adopted is set if the patch also replaces intact batches; see RepairExpired. ownMarkers are the transaction
-	// markers among those batches, in order. They are kept, because a producer snapshot may list their
-	// transactions as open.
+	// markers among those batches, in order. The patch keeps these markers, because a producer snapshot may list
+	// their transactions as open, and a replay from that snapshot needs the markers to end them.
 	adopted    bool
 	ownMarkers [][]byte
 
@@ -140,7 +141,7 @@ func (p *patch) take(data PeerData, at int64, emit func([]byte) error) (int64, e
 		if b.IsControl() {
 			data.Aborted = slices.DeleteFunc(data.Aborted, aborted)
 		} else if p.compacted && b.IsTransactional() && slices.ContainsFunc(data.Aborted, aborted) {
-			one = record.AppendEmptyBatch(nil, b.Header) // the local transaction index no longer lists this abort
+			one = record.AppendEmptyBatch(nil, b.Header) // drop the aborted records: consumers would see them, since the local transaction index no longer lists the abort
 		}
 		p.lastEpoch = max(p.lastEpoch, b.LeaderEpoch)
 		p.next, p.bytes, at = b.NextOffset(), p.bytes+int64(len(one)), b.NextOffset()

@@ -54,8 +54,8 @@ func New(log logview.Log, host InPlace, f *folder.Folder) Repairer {
 // flush syncs all batches that have been appended so far.
 func (r Repairer) flush(t *task.T) error { return r.log.Sync(t, r.log.Snapshot().Next) }
 
-// stableExtent returns a segment's extent and the log's Snapshot.Cuts, read while no truncation is in
-// progress.
+// stableExtent returns a segment's extent and Snapshot.Cuts, which counts the log's truncations and similar
+// changes to existing content. It reads both while no truncation is in progress.
 func (r Repairer) stableExtent(t *task.T, s *segment.Segment) (x segment.Extent, cuts int64, err error) {
 	err = r.log.Exclusive(t, func() error {
 		if err := r.log.Err(); err != nil {
@@ -69,7 +69,7 @@ func (r Repairer) stableExtent(t *task.T, s *segment.Segment) (x segment.Extent,
 }
 
 // whileUnchanged calls fn within Log.Exclusive. It returns ErrInterrupted instead if the log is out of
-// service, no longer has s, or has a Snapshot.Cuts other than cuts.
+// service, no longer has s, or had a truncation or similar change since stableExtent returned `cuts`.
 func (r Repairer) whileUnchanged(t *task.T, s *segment.Segment, cuts int64, fn func() error) error {
 	return r.log.Exclusive(t, func() error {
 		if v := r.log.Snapshot(); r.log.Err() != nil || v.Cuts != cuts || !slices.Contains(v.Segments, s) {

@@ -11,8 +11,8 @@ import (
 // BadBlockBytes is the unit in which a disk fails to read.
 const BadBlockBytes = 4 << 10
 
-// CopyTo copies the .log from pos on into a new file, and syncs it. A block that is still unreadable after the
-// given number of reads is written as zeros.
+// CopyTo copies the segment's .log file, starting at byte pos, into a new file at the path `to`, and syncs the
+// copy. A block that is still unreadable after `reads` attempts is written as zeros.
 func (s *Segment) CopyTo(t *task.T, d disk.Disk, to string, pos int64, reads int) error {
 	return s.WithLog(t, func(f disk.File) error {
 		return files.WriteNew(t, d, to, func(emit func([]byte) error) error {

@@ -12,7 +12,8 @@ import (
 )
 
 // indexFile is one index of a segment, with its in-memory table and its file. Changing the table requires both
-// the segment's mutex and the log's Gate, so either is enough to read it. Writing the file requires the Gate.
+// the segment's mutex and the log's Gate (the lock that serializes writes), so either lock is enough to read
+// the table. Writing the file requires the Gate.
 type indexFile struct {
 	index.Table
 	h       *files.Handle
@@ -34,8 +35,8 @@ func (x *indexFile) maxEntries() int { return int(x.maxSize) / x.entry }
 // bytes returns the total size of the entries.
 func (x *indexFile) bytes() int64 { return int64(x.Len()) * int64(x.entry) }
 
-// activate prepares the file for appends by extending it sparsely to its maximum size. It keeps the table's
-// written entries.
+// activate prepares the file for appends by extending it sparsely to its maximum size. The entries that are
+// already written stay in the file.
 func (x *indexFile) activate(t *task.T, c *files.Cache) error {
 	x.active, x.loaded = true, true
 	return x.createAndChange(t, c, func(f disk.File) error {

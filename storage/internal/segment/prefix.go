@@ -29,8 +29,9 @@ type IndexPrefix struct {
 // tailBytes is how much of a prefix its TailCRC covers.
 const tailBytes = 4096
 
-// Prefix describes the active segment, given its end offset and last leader epoch. The indexes must be loaded. It leaves
-// TailCRC unset, because that can be computed without the Gate. The caller holds the log's Gate.
+// Prefix describes the active segment, given its end offset and last leader epoch. The indexes must be loaded,
+// and the caller must hold the log's Gate, the lock that serializes writes. Prefix leaves TailCRC unset, so
+// that the caller can compute the CRC after releasing the Gate.
 func (s *Segment) Prefix(end int64, epoch int32) Prefix {
 	s.mu.Lock()
 	aborted := s.txns.list

@@ -9,8 +9,8 @@ import (
 	"seedlog/storage/internal/layout"
 )
 
-// retryFile is a file opened through a retryDisk. A failed write is repeated in full, which overwrites any
-// part that had succeeded.
+// retryFile is a file that retries a write that failed for lack of space; see retryDisk. The write is repeated
+// in full, which overwrites any part that had succeeded.
 //
 // Some file systems, such as NFS, report a lack of space only from a sync or a close, and earlier writes may
 // then be lost. If that happens to a checkpoint file, the file is written again. If it happens to a log's
@@ -22,7 +22,7 @@ type retryFile struct {
 	content  []byte     // the data of a checkpoint's .tmp file, which is written in one piece
 }
 
-// WriteOnce writes without taking space from the ballast.
+// WriteOnce writes without a retry. On a full disk it fails instead of freeing the directory's reserved space.
 func (f *retryFile) WriteOnce(t *task.T, p []byte, off int64) (int, error) {
 	defer f.unsynced.Store(1)
 	return f.File.WriteAt(t, p, off)

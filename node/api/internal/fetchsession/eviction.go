@@ -60,7 +60,8 @@ func (c *Cache) outdated(n int, replica bool, now clock.Instant) *Session {
 // session whose owner (see conn.OwnerOf) holds more than half of the cache, and only if the new session's
 // owner stays within half. The result `fair` is true if no owner holds more than half.
 func (c *Cache) outranked(n int, replica bool, owner string) (victim *Session, fair bool) {
-	// A session counts as its share of the slots or its share of the partitions, whichever is larger.
+	// The cache limits both sessions and partitions. A session's weight is its number of partitions, but at least
+	// partitionsPerSlot, because even a small session takes up one of the slots.
 	weights := map[string]int{}
 	for _, s := range c.list {
 		if !s.replica {

@@ -18,8 +18,9 @@ const (
 	maxReports = 256
 )
 
-// Exchange collects the reports of all nodes at the quorum's leader. They travel in Fetch requests for the
-// metadata log, which controllers and unregistered brokers send too. A nil Exchange does nothing.
+// Exchange collects at the quorum's leader each node's report of its lasting failures ([health.Report]). The
+// reports travel in Fetch requests for the metadata log, because every node sends those, including controllers
+// and unregistered brokers. A nil Exchange does nothing.
 type Exchange struct {
 	rt  task.Runtime
 	own func() health.Report
@@ -44,7 +45,7 @@ func NewExchange(rt task.Runtime, own func() health.Report) *Exchange {
 }
 
 // Send adds the node's report to the tags of a Fetch request, if it is time for another report. An empty
-// report is sent only once, to withdraw the previous one.
+// report is sent only once, to tell the leader that the reported failures have ended.
 func (x *Exchange) Send(tags *kmsg.Tags) {
 	now := x.rt.Now()
 	x.mu.Lock()

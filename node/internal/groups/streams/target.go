@@ -41,8 +41,8 @@ func (c *Change) assignIfDue() {
 	c.Assigned()
 }
 
-// lostTarget reports whether a loaded group's target assignment has the current epoch but omits tasks. See
-// [membership.Group.Orphans] for how records get lost.
+// lostTarget reports whether a loaded group's target assignment has the current epoch but omits tasks. That
+// means that some of the group's records are missing from the log (see [membership.Group.Orphans]).
 func (c *Change) lostTarget(l *layout) bool {
 	if c.targetComplete || !l.ready() || c.TargetEpoch.AssignmentEpoch < c.Epoch() {
 		return false

@@ -13,8 +13,8 @@ import (
 )
 
 const (
-	// memoryMax bounds the memory of all buckets, because clients can invent any number of client IDs. Beyond it,
-	// new clients share one bucket per kind of quota.
+	// memoryMax bounds the memory of all token buckets, because clients can invent any number of client IDs. Once
+	// the bound is reached, new clients share one bucket per kind of quota.
 	memoryMax   = 32 << 20
 	bucketBytes = 280
 	// keepUnused is how long an unused bucket keeps its balance while memory is available.
@@ -67,8 +67,8 @@ func (u *Usage) ChargeAgain(memo *Memo, l quota.Limit, amount int64, now clock.I
 	return u.charge(memo, l, amount, now, false)
 }
 
-// Admit records usage and returns 0, unless the client is in debt. Then it records nothing and
-// returns how long the client must pause.
+// Admit records usage and returns 0, unless the client has already exceeded its quota. In that case Admit
+// records nothing and returns how long the client must pause.
 func (u *Usage) Admit(l quota.Limit, amount int64, now clock.Instant) time.Duration {
 	return u.charge(new(Memo), l, amount, now, true)
 }

@@ -76,7 +76,7 @@ func (c *Cleaner) schedule(t *task.T) (b Backlog) {
 	c.mu.Lock()
 	for r, f := range c.failures { //order: sums, and each is judged by itself
 		if !c.busy[r] && f.retryAt < now && !queued[r] {
-			c.forgetFailure(r) // deleted, or no longer due
+			c.forgetFailure(r) // the log was deleted, or no longer needs compaction
 			continue
 		}
 		b.Uncleanable++
@@ -154,8 +154,8 @@ func (c *Cleaner) checkpoint(t *task.T, dirs []*storage.Dir) {
 	}
 }
 
-// compact runs one pass. If the offset map was too small and the log is still due, the log goes
-// to the back of the queue.
+// compact compacts j's log once. If the offset map could not hold all keys and the log still needs compaction,
+// the log goes to the back of the queue.
 func (c *Cleaner) compact(t *task.T, compactor *storage.Compactor, j job) {
 	expire := j.need.Expired && j.RecordExpiry(t)
 	if !expire && !j.need.Due {
@@ -209,8 +209,8 @@ func (c *Cleaner) forgetFailure(r Replica) {
 	stuck.Resolve(c.env.Failures, CompactionFailed{LogID: idOf(r)})
 }
 
-// throttleBurst is how much unused time the throttle credits, so that the I/O itself does not
-// count as extra waiting.
+// throttleBurst is how much time that has already passed the throttle may deduct from a pause. Without this
+// allowance, the time spent on the I/O itself would come on top of the pauses, and lower the rate.
 const throttleBurst = 100 * time.Millisecond
 
 // throttle charges bytes of I/O, and sleeps as needed to keep all workers together below

@@ -135,8 +135,9 @@ func (x *move) finish() {
 	x.r.mu.Unlock()
 }
 
-// stall suspends the move until the next startup, because one of the two logs is offline. The replica stays in
-// its directory, so an announced assignment is withdrawn.
+// stall suspends the move until the next startup, because the source log or the future log is offline. The
+// replica stays in the source directory. If the controller was told of the target directory, stall asks it to
+// assign the replica back.
 func (x *move) stall() {
 	if x.state.Abandon() {
 		x.r.setAnnounced(false)

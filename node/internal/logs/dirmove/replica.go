@@ -83,8 +83,8 @@ func (r *Replica) MoveTo(t *task.T, dir Dir) error {
 	return r.begin(t, dir)
 }
 
-// begin begins a move. It fails while any directory is offline, because that directory may hold a future log
-// of the replica. The caller holds steps.
+// begin begins a move. It fails while any directory is offline, because that directory may already hold a
+// future log of the replica, and the move would create a second one. The caller holds r.steps.
 func (r *Replica) begin(t *task.T, dir Dir) error {
 	if r.isClosed() {
 		return r.errClosed()
@@ -112,7 +112,7 @@ func (r *Replica) begin(t *task.T, dir Dir) error {
 }
 
 // Resume continues a move from before the restart. If the metadata already assigns the replica to the future
-// log's directory, the move counts as announced, so the assignment is not reverted.
+// log's directory, Resume keeps that assignment instead of asking the controller to revert it.
 func (r *Replica) Resume(t *task.T, future *storage.Log, state *meta.Partition) {
 	future.SetConfig(r.log.Config())
 	for _, d := range r.m.env.Dirs {
@@ -141,8 +141,8 @@ func (r *Replica) start(t *task.T, x *move) bool {
 	return true
 }
 
-// CloseLocked rejects further moves. If a move is under way, it returns a function that cancels it and deletes
-// the future log. Unless that function is called, the future log stays for the next startup.
+// CloseLocked rejects further moves. If a move is under way, CloseLocked returns a function that cancels the
+// move and deletes the future log. Unless that function is called, the future log stays for the next startup.
 func (r *Replica) CloseLocked() (cancel func(*task.T)) {
 	r.closed = true
 	if r.move == nil {

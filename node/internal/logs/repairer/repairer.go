@@ -94,7 +94,7 @@ func (r *Repairer) Wake() { r.due.Raise() }
 func (r *Repairer) Run(t *task.T) {
 	var retries map[*storage.Log]schedule
 	for !t.Stopping() {
-		seen, next := r.due.Generation(), t.Now().Add(time.Second) // poll too: an unloaded log raises no signal
+		seen, next := r.due.Generation(), t.Now().Add(time.Second) // also check every second, because a log that fails to load does not call Wake
 		hosted := map[*storage.Log]schedule{}
 		for p := range r.env.Replicas {
 			s := retries[p.Log()]
@@ -152,7 +152,7 @@ func (r *Repairer) repair(t *task.T, p Replica, s *schedule) error {
 		return err
 	}
 	if damage := log.Damage(); !slices.Equal(damage, s.damage) {
-		s.damage, s.pause = damage, 0 // an unloaded log is repaired one segment at a time
+		s.damage, s.pause = damage, 0 // reset the back-off: different damage can mean that the last attempt repaired a segment
 	}
 	if len(s.damage) > 0 {
 		p.HandOver(t)

@@ -13,8 +13,9 @@ import (
 	"seedlog/storage/producer"
 )
 
-// partitionCode is the code for an error of a partition. It returns only codes that Kafka's
-// coordinator expects from WriteTxnMarkers; any other would leave its transaction unfinished.
+// partitionCode converts a partition's error into a Kafka error code. It returns only codes that Kafka's
+// coordinator expects from WriteTxnMarkers, because that coordinator leaves a transaction unfinished on any
+// other code.
 func partitionCode(err error) int16 {
 	switch {
 	case err == nil:

@@ -21,7 +21,8 @@ const (
 	warnEvery = 30 * time.Second
 )
 
-// delivery is the markers of one transaction for one leader.
+// delivery lists the partitions of one leader that need a transaction's marker, and the error codes they
+// return.
 type delivery struct {
 	leader     int32
 	partitions []txn.Partition

@@ -2,7 +2,7 @@ package delivery
 
 import "math"
 
-// storage says whether the share coordinator has a span's state.
+// storage says whether the share coordinator has stored the state of a span, a range of offsets in a [Window].
 type storage uint8
 
 const (
@@ -35,7 +35,7 @@ func Load(rules Rules, start int64, ranges []Range) *Window {
 			switch r.State {
 			case Acknowledged, Archived:
 			case Archiving:
-				s.rejected = r.Count < rules.DeliveryLimit // the cause is not stored
+				s.rejected = r.Count < rules.DeliveryLimit // the reason for archiving is not stored, so infer it: below the delivery limit, a consumer rejected the records
 			default:
 				s.State, s.width = Available, widthOf(r)
 			}
@@ -45,9 +45,9 @@ func Load(rules Rules, start int64, ranges []Range) *Window {
 	return w
 }
 
-// KeepLocks copies acquisition locks from the old window, which w replaces after a failed write, so that a
-// locked record is not delivered to a second member. A lock is copied only if the record is Available in w,
-// with a lower delivery count than in the old window.
+// KeepLocks copies acquisition locks from `old`, the window that w replaces after a failed write. Otherwise a
+// locked record would be delivered to a second member. A lock is copied only if the record is Available in w,
+// with a lower delivery count than in `old`.
 func (w *Window) KeepLocks(old *Window) {
 	for _, held := range old.spans {
 		if held.State != Acquired {

@@ -91,8 +91,9 @@ type Failure struct {
 	Message string
 }
 
-// reserve charges the memory of a new session, entry or partition, and reports whether it fits. It leaves a
-// quarter of the limit for the delivery windows, whose growth cannot be refused.
+// reserve charges the memory of a new session, entry or partition, and reports whether that memory fits. It
+// uses only three quarters of share.delivery.memory.max.bytes. The rest is for existing partitions, whose
+// delivery state (delivery.Window) can grow without a reservation.
 func (m *Manager) reserve(bytes int64) bool {
 	if m.memory.Add(bytes) <= m.env.Config().ShareDelivery.MemoryMaxBytes/4*3 {
 		return true

@@ -22,10 +22,11 @@ const (
 	// A read's size is estimated from the record sizes of the previous read, and is at least readBytesMin.
 	readBytesMin   = 64 << 10
 	firstReadBytes = 1 << 20
-	// Headers are read one by one, except after a batch of at most smallBatchBytes: then scanBytes are read at once.
+	// Batch headers are normally read one at a time. After a batch of at most smallBatchBytes, more small batches
+	// are likely, so scanBytes are read at once.
 	smallBatchBytes = 2 << 10
 	scanBytes       = 32 << 10
-	// batchesMax bounds the batches of one read, and keptReaders the unused readers.
+	// batchesMax limits the batches of one read. keptReaders limits the idle readers that are kept for reuse.
 	batchesMax  = 10_000
 	keptReaders = 8
 )
@@ -98,7 +99,7 @@ func (r *reader) read(t *task.T, led *replica.Partition, pl plan, bytes int64, m
 	if errors.Is(err, storage.ErrNotLocal) {
 		err = led.ReadRemote(t, pl.first, size, pl.bound, minOne, &r.fetched)
 	}
-	if errors.Is(err, replica.ErrRemotePending) || errors.Is(err, storage.ErrOffsetOutOfRange) { // the log start has just moved
+	if errors.Is(err, replica.ErrRemotePending) || errors.Is(err, storage.ErrOffsetOutOfRange) { // a download is pending, or the log start has just moved
 		return nil
 	}
 	return err

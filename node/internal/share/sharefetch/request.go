@@ -16,7 +16,8 @@ type Request struct {
 	Group, Member string
 	Epoch         int32
 	Connection    *Connection
-	// Fetches is true for ShareFetch, which can open a session and adds its partitions to it.
+	// Fetches is true for ShareFetch. Unlike ShareAcknowledge, that request can open a session and add partitions
+	// to the session.
 	Fetches    bool
 	Renewal    bool
 	Partitions []PartitionAcks

@@ -70,7 +70,8 @@ func (c *Change) Heartbeat(clientID, clientHost string, req *kmsg.ShareGroupHear
 	})
 	m := c.Currents[id]
 	resp.MemberEpoch, resp.HeartbeatIntervalMillis = m.Epoch, c.heartbeatIntervalMs(id)
-	// A client sends its topics when it joins and when it may have missed a response.
+	// Send the assignment if it or the epoch has changed, or if the request lists the subscribed topics. A client
+	// lists them when it joins and when it may have missed a response.
 	if req.SubscribedTopicNames != nil || req.MemberEpoch != before.Epoch || !maps.Equal(before.Assigned, m.Assigned) {
 		resp.Assignment = new(kmsg.ShareGroupHeartbeatResponseAssignment)
 		for _, t := range membership.ByTopic(m.Assigned) {
@@ -109,7 +110,7 @@ func (c *Change) refresh(resubscribed bool) {
 			states.plan(t, allPartitions(t))
 		}
 	})
-	if len(c.Outcome.Records) == 0 { // cache the check only if it wrote no records, which the log could reject
+	if len(c.Outcome.Records) == 0 { // if there are records, the log could still reject them, so the check must run again
 		c.checked = c.env.Image.Offset + 1
 	}
 }

@@ -19,7 +19,8 @@ import (
 const (
 	backoffMin = 5 * time.Millisecond
 	backoffMax = 250 * time.Millisecond
-	// requestTimeout leaves the other broker time to report a commit that timed out.
+	// requestTimeout is longer than a coordinator's default write timeout of 5 seconds, so that the other broker
+	// has time to report a write that timed out.
 	requestTimeout = 7 * time.Second
 	// requestOpsMax is the maximum number of operations in one request. It keeps requests far below the maximum
 	// request size.

@@ -9,7 +9,8 @@ import (
 )
 
 // batchesMax limits the state batches of one share-partition, so that its snapshot fits into a record batch of
-// the default maximum size. A leader tracks at most 10,000 offsets, plus those that complete a record batch.
+// the default maximum size. The limit leaves ample room: a leader needs at most one state batch per offset,
+// and tracks at most 10,000 offsets, rounded up to the end of a record batch.
 const batchesMax = 40_000
 
 func invalid(format string, args ...any) Result {
@@ -82,8 +83,10 @@ func (e *entry) fence(op *Op) Result {
 }
 
 // needsHigherEpoch reports whether the Initialize operation op must be retried with a higher state epoch to
-// replace e. That is so if op's epoch is lower than e's. It is also so if the epochs are equal, a leader has
-// changed e, and op has a newer stamp: a group that has lost its records can reuse an epoch in a new request.
+// replace e. Unless op.Keep is set, there are two such cases:
+//   - op's epoch is lower than e's.
+//   - The epochs are equal and a leader has changed e, so op looks like a delayed duplicate. But op's [Stamp]
+//     shows that it is a new request. A group that has lost its records can reuse an epoch in this way.
 func (e *entry) needsHigherEpoch(op *Op) bool {
 	return !op.Keep && (op.StateEpoch < e.StateEpoch || op.StateEpoch == e.StateEpoch && e.advanced && e.Stamp.before(op.Stamp))
 }
@@ -98,7 +101,7 @@ func (e *entry) summary() Result {
 }
 
 // initialize replaces the state, but keeps the leader epoch. Once a leader has advanced the state, a request
-// in the same state epoch is a delayed duplicate and must not move it back.
+// in the same state epoch is a delayed duplicate and must not undo the leader's progress.
 func (s *Shard) initialize(e *entry, op *Op) (*Record, Result) {
 	next := State{StateEpoch: op.StateEpoch, StartOffset: op.StartOffset, Stamp: s.stampAfter(op)}
 	if op.StartOffset == -1 {

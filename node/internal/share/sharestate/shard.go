@@ -13,14 +13,14 @@ import (
 // Config holds a shard's settings and its view of the metadata.
 type Config struct {
 	config.ShareCoordinator
-	// Metadata must be at least as new as the change that made this broker the coordinator.
-	// It then has every topic that the log names, unless that was deleted.
+	// Metadata must be at least as new as the change that made this broker the coordinator. A topic that appears
+	// in the shard's log but not in Metadata is then known to be deleted.
 	Metadata interface {
 		Partition(topic meta.UUID, index int32) *meta.Partition
 	}
 	MetadataOffset int64
-	// Memory is the number of bytes that all shards of the broker use for share state, and DeletedMemory
-	// for the stamps of deletions. Add returns the new value.
+	// Memory counts the bytes that all shards of the broker use for share state. DeletedMemory counts the bytes
+	// that they use to remember recent deletions. Add returns the new value.
 	Memory, DeletedMemory interface{ Add(bytes int64) int64 }
 }
 
@@ -49,7 +49,7 @@ type Encoded struct{ Key, Value []byte }
 // entry is the state of one share-partition.
 type entry struct {
 	State
-	advanced       bool // see Record.Advanced
+	advanced       bool // a leader has changed the state since its initialization; see Record.Advanced
 	snapshotEpoch  int32
 	snapshotOffset int64         // the log offset of the entry's latest snapshot; earlier records are not needed
 	updates        int           // the number of update records since the snapshot
@@ -63,7 +63,7 @@ type Shard struct {
 
 	cfg      Config
 	entries  map[Key]*entry
-	deleted  map[Key]*entry // only the stamps of recent deletions
+	deleted  map[Key]*entry // recently deleted share-partitions, kept only to refuse requests with an older Stamp
 	loadedAt clock.Instant
 	next     int64 // the offset after the last record
 	memory   memory
@@ -103,7 +103,8 @@ func (s *Shard) Replay(offset int64, key, value []byte) error {
 			s.setDeleted(r.Key, &entry{State: State{Stamp: old.Stamp}, stampedAt: old.stampedAt, snapshotOffset: old.snapshotOffset})
 		}
 	case r.Type == SnapshotType || old == nil:
-		// An update can lack its snapshot after pruning. A later snapshot or tombstone then replaces it.
+		// The snapshot that an update builds on may have been deleted with the start of the log. The state is then
+		// incomplete, but only until the replay reaches the later snapshot or tombstone that allowed the deletion.
 		s.replace(r, offset)
 	default:
 		s.set(r.Key, old.updated(r.State))
@@ -171,7 +172,7 @@ func (s *Shard) Refused(code int16, now Now) Effects {
 
 func (s *Shard) afterAppend(r Result) Effects {
 	if s.appending = nil; len(s.ops) == 0 {
-		return s.finish() // the records came from upkeep, not from a request
+		return s.finish() // the records came from periodic maintenance, not from a request
 	}
 	if op := &s.ops[0]; op.Kind == Read && r.Code == 0 {
 		r.State = s.entries[op.Key].State
@@ -194,8 +195,8 @@ func (s *Shard) proceed() Effects {
 	return s.finish()
 }
 
-// append adds a record to the step's batch and returns its size. A tombstone has no room for its stamp,
-// so an empty snapshot with the stamp precedes it.
+// append adds r to the batch that is being built, and returns the bytes added. A tombstone has no value in
+// which to store the deletion's [Stamp], so an empty snapshot with that stamp is written first.
 func (s *Shard) append(r *Record) (bytes int) {
 	if r.Tombstone && r.Stamp != (Stamp{}) {
 		bytes = s.append(s.snapshot(r.Key, nil, State{StartOffset: -1, Completed: -1, Stamp: r.Stamp}))

@@ -7,18 +7,20 @@ import (
 )
 
 const (
-	// deletedFor is how long the stamp of a deletion is kept. The requests that it fences time out within seconds.
+	// deletedFor is how long the [Stamp] of a deletion is kept in order to refuse delayed older requests. An hour
+	// is ample, because those requests time out within seconds.
 	deletedFor = time.Hour
 	// metadataLagMax is the longest that this broker's metadata is expected to take to reach a stamp's
 	// MetadataOffset; see [Shard.overtaken].
 	metadataLagMax = 30 * time.Second
 )
 
-// Stamp orders the initializations and deletions of a share-partition. Epochs cannot, because they begin
-// again when a group is deleted and created again. The zero value is no stamp: Kafka sends none.
+// Stamp orders the requests that initialize and delete a share-partition. State epochs cannot order them,
+// because epochs restart when a group is deleted and created again. The zero value means that a request has no
+// stamp, which is true of all requests from Kafka.
 type Stamp struct {
-	// MetadataOffset is an offset at which the sender was the group's coordinator. Later coordinators use higher
-	// offsets.
+	// MetadataOffset is an offset in the metadata log at which the sender was the group's coordinator. Later
+	// coordinators use higher offsets.
 	MetadataOffset int64
 	// Sequence is a counter that increases for the lifetime of the sender's process. It orders stamps with the
 	// same MetadataOffset.

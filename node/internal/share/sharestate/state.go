@@ -67,7 +67,8 @@ type State struct {
 	// Completed counts the finished offsets from StartOffset on (KIP-1226); -1 is unknown.
 	Completed int32
 	Batches   []Batch
-	// Stamp is the stamp of the last initialization. A write carries the stamp that its leader has read.
+	// Stamp identifies the request that last initialized the state; see [Stamp]. In a write, it is the value that
+	// the partition leader got when it read the state.
 	Stamp Stamp
 }
 

@@ -65,8 +65,9 @@ func (h History) Last() Span {
 	return h.Spans[len(h.Spans)-1]
 }
 
-// Summary returns h with only its first and last span. It is enough for two nodes to exchange summaries: if
-// their histories contradict each other, the node with the longer one sees that in the other's summary.
+// Summary returns h with only its first and last span. Two nodes need to exchange no more than that. If their
+// histories contradict each other, the node with the longer history finds the contradiction by comparing its
+// full history with the summary that it receives.
 func (h History) Summary() History {
 	if len(h.Spans) > 2 {
 		h.Spans = []Span{h.Spans[0], h.Last()}

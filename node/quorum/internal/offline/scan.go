@@ -68,7 +68,7 @@ func (in *Scan) read(t *task.T, d disk.Disk, path string) error {
 	}
 	err = storage.ScanIntactLog(t, d, path, next-1, func(h *record.Header, batch []byte) bool {
 		if h.NextOffset() == newest.EndOffset {
-			return h.LeaderEpoch == newest.Epoch // otherwise the snapshot replaces the log at startup
+			return h.LeaderEpoch == newest.Epoch // if the epochs differ, the log has diverged from the snapshot, and startup discards the log
 		}
 		follows := h.BaseOffset == next
 		next = h.NextOffset()

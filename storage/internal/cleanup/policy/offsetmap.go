@@ -13,8 +13,9 @@ const SlotBytes = 20
 // Million is the unit of ratios: they are integers, in parts per million.
 const Million = 1_000_000
 
-// digest identifies a key. A key of up to 15 bytes is stored whole, with its length. A longer one
-// is stored as 127 bits of its SHA-256, so a producer cannot craft a key that deletes another.
+// digest identifies a key. A key of up to 15 bytes is stored whole, with its length. A longer key is stored as
+// 127 bits of its SHA-256. The hash is cryptographic so that a producer cannot craft a collision, which would
+// make compaction delete another key's record.
 type digest [16]byte
 
 func digestOf(key []byte) (d digest) {
