@@ -2,9 +2,9 @@ package task
 
 import "sync"
 
-// Mutex guards memory for a few statements. It must be made by [NewMutex], or set up by
-// [Mutex.Init], so that the simulator sees it; it is never held across a call that takes a
-// *T. Production pays one nil check over a sync.Mutex.
+// Mutex guards memory for a few statements. It must be made by [NewMutex], or set up by [Mutex.Init], so that
+// the simulator sees it. It must not be held across a call that takes a *T, because such a call may wait. In
+// production it costs one nil check more than a sync.Mutex.
 type Mutex struct {
 	mu     sync.Mutex
 	policy Policy

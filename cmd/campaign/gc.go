@@ -5,7 +5,8 @@ import (
 	"runtime/debug"
 )
 
-// A run allocates much and keeps little, so a larger heap saves most of the collector's time.
+// A simulation allocates much memory and keeps little, so letting the heap grow larger saves most of the
+// garbage collector's time.
 func init() {
 	if os.Getenv("GOGC") == "" {
 		debug.SetGCPercent(400)

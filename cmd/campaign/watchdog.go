@@ -10,8 +10,9 @@ import (
 	"time"
 )
 
-// watchdog is how much processor time one seed may use, and how long it may go without using any.
-// Wall time alone would report hangs on a busy machine.
+// watchdog is the limit after which a simulation counts as hung: it has either used this much CPU time for one
+// seed, or used no CPU time for this long. A plain limit on wall time would report false hangs on a busy
+// machine.
 const watchdog = 120 * time.Second
 
 // watch monitors a worker process, and makes it dump its stacks and exit if it hangs. The returned function

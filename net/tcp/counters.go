@@ -18,8 +18,8 @@ type Counters struct {
 	CopiedBytes atomic.Int64
 }
 
-// counters holds a network's byte counts. To avoid contention, connections update separate shards until
-// counters.watch is called. From then on they all update the field `total`.
+// counters holds a network's byte counts. To avoid contention, connections are spread over 64 separate sets of
+// Counters (shards) until counters.watch is called. From then on they all update the field `total`.
 type counters struct {
 	watched atomic.Bool
 	conns   atomic.Uint32

@@ -148,8 +148,9 @@ func (a *app) trim() bool {
 	return a.client.deleteRecords(p, max(0, a.progress.get(p)-a.rand.Int64N(20)))
 }
 
-// bookmark commits an offset with the admin client, and switches to a new group every five steps. This exposes
-// a lost commit, which an active group would soon overwrite.
+// bookmark commits an offset with the admin client, and switches to a new group every five steps. Each group's
+// last commit then stays visible, so its loss would be noticed. In an active group, the next commit would soon
+// hide such a loss.
 func (a *app) bookmark() bool {
 	return a.client.alterOffset(fmt.Sprintf("bookmark-%d", a.steps/5), partition{plainTopic, 0}, int64(a.steps))
 }

@@ -78,9 +78,9 @@ type request struct {
 type failure string
 
 const (
-	// retriable allows the same call again.
+	// retriable means that the application may repeat the call.
 	retriable failure = "retriable"
-	// rejected leaves the client usable. A transaction must be aborted.
+	// rejected means that the call failed but the client is still usable. An open transaction must be aborted.
 	rejected failure = "rejected"
 	fatal    failure = "fatal"
 	// fenced is fatal, and says that the producer's epoch is old.

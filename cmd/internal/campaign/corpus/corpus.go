@@ -19,8 +19,8 @@ const (
 	rareOdds = 20
 	// guardWeight is the weight of a guard, such as an error or epoch check, relative to other conditions.
 	guardWeight = 4
-	// One in every branchOdds runs is a branch. The others use fresh seeds, because a branch keeps its parent's
-	// settings, so only fresh seeds try new ones.
+	// One in every branchOdds runs is a branch, and the others use fresh seeds. A branch keeps its parent's
+	// settings, so only a fresh seed can try new settings.
 	branchOdds  = 3
 	maxBranches = 8
 	// Outcomes of one run that are less than samePoint apart count as one point to branch from.

@@ -10,8 +10,9 @@ import (
 	"seedlog/sim/guard"
 )
 
-// These patterns distinguish guards from other branches by their identifiers. A wrong guess only changes a
-// site's weight in the search and whether it is listed.
+// These patterns use identifiers to recognize guards: branches that handle an error or reject something, such
+// as a stale epoch. A wrong guess does little harm. It only changes how hard the coverage-guided search tries
+// to reach the branch, and whether reports list the branch.
 var (
 	// errorName matches an expression that holds an error or an error code.
 	errorName = regexp.MustCompile(`(^|\.)(err|code|failure)(\(\))?$|(Err|Code)(\(\))?$`)

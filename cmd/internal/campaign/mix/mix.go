@@ -1,4 +1,5 @@
-// Package mix divides the CPU time of a campaign among the random scenarios.
+// Package mix divides the CPU time of a campaign (a run of the simulator over many seeds) among the random
+// scenarios.
 package mix
 
 import "seedlog/scenarios"
@@ -85,8 +86,8 @@ func Resolve(name string, seed uint64) string {
 	for _, p := range parts {
 		total += p.Share / p.CostMs
 	}
-	// Map the seed to [0, total) by Fibonacci hashing, which spreads evenly even over a short range of seeds, or
-	// over every nth seed as in a shard.
+	// Map the seed to [0, total) by Fibonacci hashing. The results spread evenly even over a short range of seeds,
+	// or over every nth seed, which is what each machine gets when a campaign is split.
 	at := float64(seed*0x9e3779b97f4a7c15) / (1 << 64) * total
 	for _, p := range parts[1:] {
 		if at -= p.Share / p.CostMs; at < 0 {

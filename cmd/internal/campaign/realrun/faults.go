@@ -240,7 +240,8 @@ func (p *faultPlan) restart(n *node) error {
 		p.r.logStep("node %d is asked to stop%s", n.id, p.role(n))
 		n.stop()
 		begun := n.begun
-		// The shutdown may block while other faults leave the quorum without a majority.
+		// Kill the node if it has not stopped after 40 s. Its shutdown may block while other faults leave the quorum
+		// without a majority.
 		p.after(40*time.Second, func() error {
 			if n.state == nodeStopping && n.begun.Equal(begun) {
 				p.counts["stop-that-was-killed"]++

@@ -67,7 +67,7 @@ func (s *security) settings() []string {
 	login := fmt.Sprintf(`org.apache.kafka.common.security.scram.ScramLoginModule required username="node" password=%q;`, s.password)
 	for _, prefix := range []string{"listener.name.plaintext.", "listener.name.controller."} {
 		settings = append(settings, prefix+"ssl.client.auth=required", prefix+"scram-sha-512.sasl.jaas.config="+login,
-			prefix+"scram-sha-512.connections.max.reauth.ms=8000") // so that nodes keep opening connections
+			prefix+"scram-sha-512.connections.max.reauth.ms=8000") // Short sessions make the nodes keep opening connections, which use the rotated certificates.
 	}
 	return settings
 }
@@ -79,8 +79,8 @@ func (s *security) formatArgs() []string {
 	}
 }
 
-// grantClients creates the ACLs of the clients' user. It sends the request to every node, because a node's
-// response proves that this node has applied them.
+// grantClients creates the ACLs of the clients' user. It sends the request to every node, because a node
+// responds only after it has applied the ACLs itself.
 func (r *clusterRun) grantClients() error {
 	if r.security == nil {
 		return nil

@@ -124,8 +124,8 @@ func (r *Runner) run(ctx context.Context, p *plan) error {
 	}
 }
 
-// awaitHealthy waits for a healthy cluster. It returns with r.turn held, and the returned function releases
-// it. It returns nil if ctx ends first.
+// awaitHealthy waits for a healthy cluster. It returns with the lock r.turn held, and the caller releases the
+// lock by calling the result. The result is nil if ctx ends first.
 func (r *Runner) awaitHealthy(ctx context.Context) (resume func()) {
 	for polls := 1; ; polls++ {
 		resume = r.Suspend()

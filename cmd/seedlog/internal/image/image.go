@@ -149,8 +149,8 @@ func (r *reader) set(name, text string) error {
 		return err
 	}
 	// The images cut a value off at its first line break, so reject multi-line values. PEM text and JAAS configs
-	// are the exception, and are accepted whole. That cannot change the meaning of a setup that works with Kafka,
-	// because Kafka fails to start when they are cut off.
+	// are the exception, and are accepted whole. This cannot change a setup that works with Kafka, because Kafka
+	// fails to start with a truncated PEM text or JAAS config.
 	if multiline && !strings.HasSuffix(name, "sasl.jaas.config") && !strings.Contains(value, "-----BEGIN") {
 		return errors.New("the value has a line break, where Kafka would end it: join the lines, or end each with a backslash")
 	}

@@ -99,7 +99,7 @@ func describeCommand() *cobra.Command {
 					return err
 				}
 				d := newDescription(t)
-				d.Open, err = findOpen(ctx, cl, t.Topics) // even on an error, such as an offline partition, the other partitions are listed
+				d.Open, err = findOpen(ctx, cl, t.Topics) // If one partition fails, such as an offline one, findOpen still returns the results of the others.
 				d.Open = slices.DeleteFunc(d.Open, func(o openTxn) bool { return o.ProducerID != d.ProducerID })
 				return errors.Join(printDescription(c, &f, d), err)
 			})

@@ -1,5 +1,5 @@
-// Transactions runs the script of interop/transactions.py with franz-go. With "open" it leaves a
-// transaction open instead, whose records are an hour old.
+// Transactions runs the script of interop/transactions.py with franz-go. With the argument "open", it instead
+// writes records with timestamps an hour in the past, and leaves their transaction open.
 //
 //	transactions BROKERS NAME [open]
 package main

@@ -1,7 +1,7 @@
 package oauth
 
-// This file parses JSON Web Keys (RFC 7517, 7518 and 8037) without go-jose, which ignores key_ops and refuses
-// encodings that identity providers publish and Kafka accepts.
+// This file parses JSON Web Keys (RFC 7517, 7518 and 8037). It does not use go-jose's parser, which ignores
+// key_ops and refuses some encodings that identity providers publish and Kafka accepts.
 
 import (
 	"crypto"

@@ -59,8 +59,8 @@ func signedWithSHA1(pair keystore.KeyPair) bool {
 	})
 }
 
-// memoryConn is a buffered in-memory connection for a handshake. net.Pipe has no buffer, so both sides would
-// block when one sends an alert.
+// memoryConn is a buffered in-memory connection for a handshake. net.Pipe has no buffer, so it would deadlock
+// if one side sent an alert while the other was still writing.
 type memoryConn struct {
 	stdnet.Conn
 	in     <-chan []byte

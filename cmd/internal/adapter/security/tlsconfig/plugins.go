@@ -18,7 +18,8 @@ var partOfJDK = []struct {
 	{"ssl.provider", []string{"SunJSSE"}},
 }
 
-// checkNoPlugins refuses implementations outside partOfJDK, because they may have their own rules of trust.
+// checkNoPlugins refuses settings that name a Java implementation which partOfJDK does not list. Such a plugin
+// may have its own rules for which certificates to trust, and Seedlog cannot load it.
 func checkNoPlugins(s config.Security) error {
 	for _, p := range partOfJDK {
 		if v := s[p.setting]; v != "" && !slices.ContainsFunc(p.names, func(name string) bool { return strings.EqualFold(name, v) }) {
