@@ -68,11 +68,11 @@ func TestFeatureLevelsOfAMixedCluster(t *testing.T) {
 	}
 	line := "feature metadata.version is finalized at level 26; this node serves 21 to 25"
 	old.settings["internal.metadata.version.max"] = "25"
-	c.refusedToStart(old, line) // finds the level in its own log
+	c.refusedToStart(old, line) // This node finds the unsupported level in its own metadata log.
 	fresh := c.addBroker(3, freePorts(t, 1)[0])
 	c.members = c.members[:2]
 	fresh.settings["internal.metadata.version.max"] = "25"
-	c.refusedToStart(fresh, line) // finds the level in the fetched log
+	c.refusedToStart(fresh, line) // This node finds the unsupported level in the metadata that it fetches.
 	if err := lead.stop(); err != nil {
 		t.Fatal(err)
 	}

@@ -64,8 +64,8 @@ func (w *raw) ask(req kmsg.Request) kmsg.Response {
 	return w.response(req)
 }
 
-// response reads the response to req, the last request sent. The response's bytes must equal kmsg's encoding
-// of it.
+// response reads the response to req, the last request sent. It checks that decoding and encoding the response
+// with kmsg gives the same bytes.
 func (w *raw) response(req kmsg.Request) kmsg.Response {
 	w.t.Helper()
 	b, err := w.receive()

@@ -111,7 +111,8 @@ func replayFile(t *testing.T) {
 	if *events != "" || *transcript != "" {
 		t.Fatal("-events and -transcript do not work with a mutant")
 	}
-	// The mutant has to be compiled in.
+	// The run needs a mutant, a deliberate bug that is patched into the source. This test binary lacks it, so let
+	// the "campaign" command compile it in.
 	cmd := exec.Command("go", "run", "./cmd/campaign", "replay", "-replay", *replayPath)
 	cmd.Stdout, cmd.Stderr = os.Stdout, os.Stderr
 	if err := cmd.Run(); err != nil {

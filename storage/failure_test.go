@@ -189,7 +189,7 @@ func damageBelowTheRecoveryPoint(t *testing.T, at int64, bits byte) {
 			_, err = logs[0].Append(tk, 0, plainBatch(), Client)
 			expectOffline(err, ErrCorrupt)
 			must(logs[1].Append(tk, 0, plainBatch(), Client))
-			check(d.CloseClean(tk, 1)) // which leaves no clean marker: the damage is still there
+			check(d.CloseClean(tk, 1)) // This writes no clean-shutdown marker, because the damage is still there.
 		})
 	}
 	if after, _ := m.d.ReadFile(name); !bytes.Equal(before, after) {
@@ -251,8 +251,8 @@ func TestMarkerDoesNotOutliveAnUncleanStart(t *testing.T) {
 	}
 }
 
-// If a process is killed between removing the marker and syncing the directory, a power loss can restore the
-// marker. The next startup must make the removal durable.
+// If a process is killed between removing the clean-shutdown marker and syncing the directory, a power loss
+// can restore the marker. The next startup must make the removal durable.
 func TestCleanMarkerStaysRemovedAfterAKillAndAPowerLoss(t *testing.T) {
 	cfgOf := func(string, [16]byte) Config { return Config{} }
 	killed, returned := 0, 0

@@ -262,7 +262,7 @@ func TestHousekeeping(t *testing.T) {
 		s := l.active()
 		expect("an entry is in memory", s.IndexesDirty(), true)
 		tk.Sleep(tk.Now().Add(1500 * time.Millisecond))
-		for s.IndexesDirty() { // the scheduler may hold the task back
+		for s.IndexesDirty() { // The simulator may delay the housekeeping task, so keep waiting.
 			tk.Sleep(tk.Now().Add(100 * time.Millisecond))
 		}
 		expect("synced", l.SyncedEnd(), int64(0))

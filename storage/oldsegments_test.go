@@ -43,7 +43,7 @@ func mixedFolder(t *testing.T, prefix string, expire, clean bool) *machine {
 	return m
 }
 
-// removeDeleted removes the files that a start of Kafka or of an earlier release removes.
+// removeDeleted removes the *.deleted files, as Kafka and earlier Seedlog releases do when they start.
 func removeDeleted(m *machine, folder string) {
 	for _, in := range m.d.List(folder) {
 		if strings.HasSuffix(in.Name, ".deleted") {

@@ -48,7 +48,7 @@ func expectEqualAfterRepair(m *machine, clean bool) {
 		l, peer := loadMixed(t, env, true), loadReplica(t, env, 1)
 		for i := 0; i < 4 && l.Unloaded(); i++ {
 			check(errors.Join(l.Survey(t), l.Repair(t, peersOf(peer))))
-			_ = l.Reload(t) // it may find the next damaged segment
+			_ = l.Reload(t) // Reload may fail on another damaged segment, which the next iteration repairs.
 		}
 		check(l.Err())
 		ensure(l.LogEndOffset() == peer.LogEndOffset() || l.lostTail || !clean && l.LogEndOffset() == peer.LogEndOffset()-1, "the log ends at %d, and does not know of its loss", l.LogEndOffset())

@@ -94,8 +94,8 @@ func TestRecoveryRewritesAndSyncsSnapshots(t *testing.T) {
 	})
 }
 
-// A truncation durably removes the snapshots above it. If a power loss restored one after the log had grown
-// again, recovery would trust its outdated producer state.
+// A truncation durably removes the producer snapshots above the new log end. If a power loss restored such a
+// snapshot after the log had grown again, recovery would trust its outdated producer state.
 func TestACutLeavesNoSnapshotAbove(t *testing.T) {
 	m := newMachine(t, 3)
 	m.boot(func(tk *task.T, env Env) {

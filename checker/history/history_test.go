@@ -237,7 +237,7 @@ func TestEachAnomalyIsNamed(t *testing.T) {
 		}},
 		{"unseen", func(h *History) { h.Polls[0].Records = h.Polls[0].Records[:1] }},
 		{"I4", func(h *History) {
-			// A prefix is gone that nobody asked to remove.
+			// The log's first record is gone, although no client asked to delete it.
 			h.Logs[0] = Log{Start: 1, End: 2, Records: []Seen{{1, 0xb}}}
 		}},
 		{"", func(h *History) {

@@ -220,7 +220,8 @@ func TestAFileWithUnformattedDirectoriesReportsOneError(t *testing.T) {
 	expectError(t, 1, []string{"start", "--config", file, "--listen", ln.Addr().String()}, "in use")
 }
 
-// A cluster that was formatted with three nodes must not start with two, which would wait for the third.
+// "seedlog dev" must refuse to start two nodes of a cluster that was formatted with three. The two would wait
+// for the third.
 func TestDevWithOtherNodesReportsOneError(t *testing.T) {
 	dir := t.TempDir()
 	for i := range 3 {

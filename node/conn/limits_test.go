@@ -29,7 +29,7 @@ func TestIdleConnectionIsClosed(t *testing.T) {
 		if err != nil {
 			return err
 		}
-		// Regular requests keep the connection open, and so does a parked request.
+		// Regular requests keep the connection open, and so does a request that is still waiting for its response.
 		for range 4 {
 			if err := errors.Join(c.send(t, 3, 1, nil), c.expect(t, c.corr, []byte("other"))); err != nil {
 				return err
@@ -492,7 +492,8 @@ func (c *deadlineConn) Write(_ *task.T, _ []net.Part, until clock.Instant) error
 	return nil
 }
 
-// The write deadline grows with the size of the response. A small response that follows does not move it.
+// The write deadline grows with the size of the response. A small response that follows does not change that
+// deadline.
 func TestALargeResponseGetsALongerWriteDeadline(t *testing.T) {
 	live.Main(live.New(live.Options{}), func(tk *task.T) {
 		nc := new(deadlineConn)

@@ -11,7 +11,8 @@ import (
 	"seedlog/node/partition"
 )
 
-// failures is what brokers 1 to 5 report, and which of them send no heartbeats.
+// failures describes the problems that brokers 1 to 5 report in their heartbeats, and which brokers send no
+// heartbeats at all.
 type failures struct {
 	unreachable   map[int32][]int32
 	stalled, dead []int32

@@ -124,7 +124,7 @@ func TestAReassignmentIsReplacedAndCancelled(t *testing.T) {
 	if err := w.move(false); err != kerr.NoReassignmentInProgress {
 		t.Errorf("nothing to cancel: %v", err)
 	}
-	w.fence(3) // the reassignment waits for a fenced target
+	w.fence(3) // Fencing the target broker keeps the reassignment from completing.
 	w.move(false, 3, 2)
 	w.wantLayout("leader=1 epoch=0 replicas=[3 2 1] adding=[3] removing=[1] isr=[1 2] elr=[]")
 	// A new target's added and removed replicas are relative to the original replicas.

@@ -72,8 +72,8 @@ func TestOnlyEligibleReplicasAreProposed(t *testing.T) {
 	}
 }
 
-// A fetch without a broker epoch may come from an incarnation whose records are lost. The registered
-// incarnation must fetch before it joins.
+// A fetch without a broker epoch may predate a restart in which the follower lost records. The follower joins
+// the ISR only after a fetch with its registered broker epoch.
 func TestAnIncarnationWithoutAnEpochDoesNotJoin(t *testing.T) {
 	l := NewLeader(1, three(1, 2), 0, 0, 0)
 	l.FollowerFetched(FollowerFetch{Replica: 2, BrokerEpoch: 20, Offset: 8, LeaderEnd: 8})
@@ -87,7 +87,8 @@ func TestAnIncarnationWithoutAnEpochDoesNotJoin(t *testing.T) {
 	}
 }
 
-// A delayed fetch from an earlier incarnation does not raise the follower's log end.
+// A delayed fetch that the follower sent before it restarted does not raise the log end that the leader
+// records for that follower.
 func TestAnEarlierIncarnationsFetchDoesNotCount(t *testing.T) {
 	for _, late := range []int64{20, -1} {
 		l := NewLeader(1, three(1, 2), 0, 0, 0)
@@ -157,8 +158,8 @@ func TestVerdictForEachControllerResponse(t *testing.T) {
 	}
 }
 
-// An ISR change arrives twice, by response and by metadata. The second must not clear a proposal that was made
-// in between.
+// The leader learns of an ISR change twice: from the AlterPartition response, and from the metadata. The
+// second notice must not clear a new proposal that was made in between.
 func TestLateMetadataDoesNotSettleANewerProposal(t *testing.T) {
 	l := behind()
 	p, _ := l.Propose(8, lag, allAlive(), 10, 0)

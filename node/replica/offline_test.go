@@ -147,8 +147,9 @@ func TestAReplicaAddedWhileADirectoryIsOfflineIsCreated(t *testing.T) {
 	})
 }
 
-// If a directory fails while a log is created in it, another directory is used. The controller does not know
-// the replica's directory yet, so it would not elect another leader.
+// If a directory fails while a log is created in it, the broker uses another directory. Otherwise the
+// partition would stay offline: the controller does not know the replica's directory yet, so it would not
+// elect another leader.
 func TestAPartitionIsCreatedElsewhereWhenItsDirectoryFailsMeanwhile(t *testing.T) {
 	paths := [2]string{t.TempDir(), t.TempDir()}
 	image, _ := withRecords(t, meta.Empty(), topicOf("a", 7, 0)...)
@@ -168,8 +169,8 @@ func TestAPartitionIsCreatedElsewhereWhenItsDirectoryFailsMeanwhile(t *testing.T
 	})
 }
 
-// Before a log is created, an older topic's folder of the same name is set aside. If the log directory fails
-// during that step, the log is created in another directory.
+// Before a log is created, an older topic's folder of the same name is renamed to a stray folder. If the log
+// directory fails during that step, the log is created in another directory.
 func TestAPartitionIsCreatedElsewhereWhenTheOldOneCannotBePutAside(t *testing.T) {
 	paths := [2]string{t.TempDir(), t.TempDir()}
 	old, _ := withRecords(t, meta.Empty(), topicOf("a", 7, 0)...)

@@ -154,7 +154,8 @@ func TestAnOperationLeavesAllItsLists(t *testing.T) {
 	})
 }
 
-// A request may name a partition many times, but each change checks its operation only once.
+// A request may name a partition many times, but a change of that partition checks the request's operation
+// only once.
 func TestAnOperationIsOnAListOnce(t *testing.T) {
 	inPurgatory(t, func(tk *task.T, p *Purgatory, list *Watchers) {
 		other := new(Watchers)
@@ -217,8 +218,8 @@ func (c *chain) Complete(expired bool) {
 	c.then()
 }
 
-// A Check finds two ready operations. Before it completes the second, another Check does so, and the Delayed
-// is reused. The first Check must not complete the new operation.
+// A call of Check finds two ready operations. Before it gets to the second, a concurrent Check completes that
+// operation, whose Delayed is then reused for a new one. The first Check must not complete the new operation.
 func TestACheckDoesNotCompleteAReusedDelayed(t *testing.T) {
 	inPurgatory(t, func(tk *task.T, p *Purgatory, list *Watchers) {
 		rt := tk.Runtime()

@@ -14,7 +14,7 @@ import (
 	"seedlog/sim/trace"
 )
 
-// machine is a disk in a world of its own.
+// machine is a simulated disk with its own scheduler.
 type machine struct {
 	s   *sched.Scheduler
 	log *trace.Log

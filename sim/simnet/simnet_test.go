@@ -51,7 +51,7 @@ func TestConformance(t *testing.T) {
 	}
 }
 
-// world is two machines, m1 that listens and c1 that dials.
+// world is a simulated network of two machines: m1 listens, and c1 dials.
 type world struct {
 	*testing.T
 	s              *sched.Scheduler
@@ -391,7 +391,8 @@ func TestRangeBytesAreRereadAtDelivery(t *testing.T) {
 	})
 }
 
-// A page that the cache drops after a failed sync stays with the socket that refers to it.
+// Data that was sent from a file still arrives intact if a failed sync drops it from the page cache, because
+// the socket keeps its own reference to the page.
 func TestDroppedPagesStayInTheSocket(t *testing.T) {
 	cfg := simnet.Calm()
 	cfg.RebindEvery = 1

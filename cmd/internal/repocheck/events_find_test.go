@@ -27,7 +27,7 @@ type loggedEvent struct {
 // defines those names and their log levels.
 type eventFamily struct {
 	names       string // the declaration whose strings are the names
-	levelSwitch string // the function that switches from the index of a name to its level
+	levelSwitch string // the function whose switch statement maps the index of a name to its log level
 	alternating bool   // the names alternate between the two levels
 }
 

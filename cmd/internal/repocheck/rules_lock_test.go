@@ -51,7 +51,8 @@ func (w *walker) stmt(s ast.Stmt, h held) (goesOn bool) {
 	case *ast.BranchStmt:
 		return s.Tok == token.FALLTHROUGH
 	case *ast.DeferStmt:
-		// A deferred Unlock releases at the end; other deferred calls run then, too.
+		// Deferred calls are ignored. They run only when the function ends, so a deferred Unlock leaves the lock held
+		// for the remaining statements.
 	case *ast.ExprStmt:
 		return w.exprStmt(s, h)
 	case *ast.IfStmt:

@@ -39,7 +39,7 @@ func StartProgram(cmd *exec.Cmd) (*Program, error) {
 	go func() {
 		defer close(p.ended)
 		err := p.read(out)
-		_ = cmd.Process.Kill() // it may have exited
+		_ = cmd.Process.Kill() // Kill fails if the process has already exited.
 		_ = cmd.Wait()         // ProcessState has the result
 		p.err = fmt.Errorf("reading the responses of %s: %w (%v)", cmd.Path, err, cmd.ProcessState)
 	}()
@@ -48,7 +48,7 @@ func StartProgram(cmd *exec.Cmd) (*Program, error) {
 
 // Close kills the process.
 func (p *Program) Close() {
-	_ = p.cmd.Process.Kill() // it may have exited
+	_ = p.cmd.Process.Kill() // Kill fails if the process has already exited.
 	<-p.ended
 }
 

@@ -30,9 +30,9 @@ func (settingsProvider) LoadTLS(_ *task.T, s config.Security, _ net.TLS) (net.TL
 
 func (settingsProvider) LoginModules(...string) ([]sasl.LoginModule, error) { return nil, nil }
 
-// withManager runs a test on a node with the client listener SASL_SSL. The test receives a function, change,
-// that sets a dynamic setting of that listener. Like a request sent directly to a controller, it bypasses
-// Manager.Check.
+// withManager runs a test on a node with the client listener SASL_SSL. The test receives a function, change(),
+// that sets a dynamic setting of that listener. change() bypasses Manager.Check, as a request sent directly to
+// a controller does.
 func withManager(t *testing.T, test func(tt *task.T, m *Manager, change func(name, value string), events *eventNames)) {
 	const prefix = "listener.name.sasl_ssl."
 	static, _, err := config.Parse(map[string]string{
@@ -103,7 +103,7 @@ func TestAStoredTrustStoreDoesNotBlockANewKeyStore(t *testing.T) {
 		if m.Check(tt, added) == nil {
 			t.Error("a request may add a trust store")
 		}
-		m.Reconfigure(tt, added) // a controller has stored it
+		m.Reconfigure(tt, added) // Apply the change anyway, as if a controller had stored it.
 		renewed := static.WithDynamic(map[string]string{
 			"listener.name.sasl_ssl.ssl.truststore.location": "added", "listener.name.sasl_ssl.ssl.keystore.location": "renewed",
 		}, nil)
