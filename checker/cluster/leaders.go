@@ -192,9 +192,9 @@ func (p *replicated) lostRecords() (n int) {
 	return n
 }
 
-// checkReplaced checks I4 for a new leader b whose log is empty because its disk was replaced. Its election is
-// a violation if another replica still has records that were committed before the replacement, even if the
-// topic allows unclean elections.
+// checkReplaced checks I4 for a new leader b whose log is empty because its disk was replaced. Such a replica
+// must not be elected while another replica still has records that were committed before the replacement. That
+// holds even if the topic allows unclean elections.
 func (r *Replicas) checkReplaced(p *replicated, m *Partition, b leaderStart, unclean bool) {
 	if b.offset > 0 || p.log(b.node).misses == 0 {
 		return

@@ -153,9 +153,9 @@ func (s *Share) afterUpdate(u *Share) *Share {
 	return u
 }
 
-// resetBy reports whether the step from s to next can be a valid initialization of the share-partition, which
-// writes a new ShareSnapshot without ranges. It must not undo a leader's progress within a state epoch, so if
-// s.Advanced is set, it must raise the state epoch or the start offset.
+// resetBy reports whether the step from s to next can be a valid initialization of the share-partition. An
+// initialization writes a new ShareSnapshot without ranges. It must not undo a leader's progress within a
+// state epoch. So if s.Advanced is set, next must have a higher state epoch or start offset.
 func (s *Share) resetBy(next *Share) bool {
 	if s == nil {
 		return true

@@ -49,10 +49,10 @@ func (j *judge) where(p int) string {
 	return fmt.Sprintf("%s-%d", j.h.Partitions[p].Topic, j.h.Partitions[p].Index)
 }
 
-// excuses reports whether c may have removed the record that a response reported at offset off. The parameter
-// "since" is the event at which the request was sent, and "epoch" is a lower bound of the responding leader's
-// epoch, or -1. Normally the request must precede the cut. After an unclean election, however, the old leader
-// may go on reporting lost offsets.
+// excuses reports whether the data loss c can explain the absence of a record that a response reported at
+// offset off. `since` is the event at which the request was sent, and `epoch` is a lower bound of the
+// responding leader's epoch, or -1. Normally the request must precede the loss. After an unclean election,
+// however, the old leader may go on reporting lost offsets.
 func (c *Cut) excuses(off int64, since Stamp, epoch int32) bool {
 	return off >= c.Offset && (c.At > since || c.Unclean && epoch < c.Epoch)
 }
@@ -84,7 +84,7 @@ func (l *Log) holds(off int64, digest uint64) bool {
 }
 
 // lostSend checks a send whose record a permitted loss removed: the record must have been at its acknowledged
-// offset just before the loss. If the log of that moment is unknown, it records an exemption instead.
+// offset just before the loss. If the log of that moment is unknown, lostSend counts the check as skipped.
 func (j *judge) lostSend(s *Send) {
 	if w := j.witness(s.Partition, s.Offset, s.Invoke, s.Return, s.LeaderEpoch); w == nil {
 		j.v.Excuse(checker.Sends, checker.LostRecords)
@@ -142,8 +142,9 @@ func (j *judge) forgot(p int, first, second int64) bool {
 	return j.expired(p, first, second) && j.v.Excuse(checker.Sends, checker.ExpiredProducer)
 }
 
-// checkSends checks I4 and G1a. An acknowledged value stays at its offset until a permitted loss or deletion,
-// and has no second acknowledged offset. A value whose send definitely failed is not stored.
+// checkSends checks I4: an acknowledged value stays at its offset until a permitted loss or deletion, and has
+// no second acknowledged offset. It also checks that a value whose send definitely failed is not stored (the
+// anomaly G1a, aborted read).
 func (j *judge) checkSends() {
 	type slot struct {
 		p   int
@@ -163,7 +164,7 @@ func (j *judge) checkSends() {
 			}
 		case OK:
 			if s.Offset < 0 {
-				continue // acks=0: nothing was promised
+				continue // with acks=0 the broker acknowledges no offset
 			}
 			j.v.Count(checker.Sends, 1)
 			if r, ok := j.h.Logs[s.Partition].At(s.Offset); ok && r.Digest == s.Digest {

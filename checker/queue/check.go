@@ -136,9 +136,9 @@ func (j *judge) mayHaveLost(a *Ack, later *Grant) bool {
 	})
 }
 
-// mayHaveLostLocks reports whether, between two grants, the leader may have read share state that a permitted
-// loss had rolled back. This is possible only until the leader's first write after the loss, which stores its
-// start offset again.
+// mayHaveLostLocks reports whether, between the grants `held` and `later`, the leader may have read share
+// state that one of j.StateLosses had rolled back. That is possible only until the leader's first write after
+// the loss, because that write stores the leader's start offset again.
 func (j *judge) mayHaveLostLocks(held, later *Grant) bool {
 	return slices.ContainsFunc(j.StateLosses, func(l checker.Loss) bool {
 		return l.First <= later.Event && !slices.ContainsFunc(j.Acks, func(a *Ack) bool {

@@ -25,7 +25,8 @@ type History struct {
 	Partitions []*Partition
 	// Alive maps each share session to the event at which its last successful request was sent.
 	Alive map[int]int64
-	// LetterLosses are the permitted losses of the group's dead letters.
+	// LetterLosses are the permitted losses of the group's dead letters. A loss is permitted if the faults that
+	// caused it exceed what the cluster guarantees to survive.
 	LetterLosses checker.Losses
 }
 

@@ -116,9 +116,10 @@ func (a *Archive) find(b *logfile.Batch) *archived {
 
 func placeholder(b *logfile.Batch) bool { return b.Count == 0 && b.ProducerID < 0 && b.Base == b.Last }
 
-// insideDropped reports whether b is a repair's empty placeholder batch that lies within a batch that
-// compaction dropped, before that batch's last offset. A repair writes one there if the damaged range is
-// followed by the placeholder of an earlier repair.
+// insideDropped reports whether b is a placeholder inside a batch that compaction dropped. A placeholder is an
+// empty batch that a repair writes at the last offset of a range that no replica has. For example, after the
+// batch 10-14 was dropped, a repair writes a placeholder at 14. A second repair, of damage just before that
+// placeholder, writes another at 13, which is inside the dropped batch.
 func (a *Archive) insideDropped(b *logfile.Batch) bool {
 	if !placeholder(b) {
 		return false
@@ -134,9 +135,9 @@ func (a *Archive) insideDropped(b *logfile.Batch) bool {
 	return false
 }
 
-// emptied reports whether b is a copy, without records, of the transactional batch "was". The repair of a
-// damaged log writes such a copy of an aborted batch that compaction had dropped locally, but that the source
-// replica still has.
+// emptied reports whether b is a copy, without records, of the transactional batch `was`. A repair writes such
+// a copy when it fetches an aborted batch from another replica, and local compaction had already dropped that
+// batch.
 func emptied(was, b *logfile.Batch) bool {
 	return b.Count == 0 && b.IsTransactional() && !was.IsControl() && b.Base == was.Base && b.Epoch == was.Epoch &&
 		b.ProducerID == was.ProducerID && b.ProducerEpoch == was.ProducerEpoch && b.BaseSequence == was.BaseSequence

@@ -28,8 +28,9 @@ type Swap struct {
 	IdleSince func(offset int64) bool
 }
 
-// CheckSwap checks I23, and I17 for compaction. It compares the new segment with the stored log p, and
-// archives what changes. The caller must verify that all offsets below reliesOn are committed.
+// CheckSwap compares a compacted segment with the stored log p. It checks that compaction keeps each key's
+// latest record (I23) and the batches that producer state depends on (I17). It adds the originals of all
+// changed batches to the archive. The caller must verify that all offsets below reliesOn are committed.
 func (a *Archive) CheckSwap(p *Partition, s Swap) (reliesOn int64, v checker.Verdict) {
 	a.expired = nil
 	after, _, why := logfile.Scan(s.Log)
@@ -125,8 +126,9 @@ func (c *swapCheck) survey(p *Partition) {
 			}
 		}
 	})
-	// Forget a producer's last stored batch if compaction has dropped a later one. This happens when an unclean
-	// election truncates the producer's newest batch, whose presence had allowed the drop.
+	// Do not require a producer's last stored batch to stay if compaction has already dropped a later batch of
+	// that producer. For example, a producer writes A, B and C. Compaction drops B, since C is the last batch. An
+	// unclean election then truncates C. A is now the last stored batch, but not the producer's last write.
 	p.Restored(c.a).Batches(func(b *logfile.Batch) {
 		if base, ok := c.last[b.ProducerID]; ok && !b.IsControl() && b.Base > base {
 			delete(c.last, b.ProducerID)

@@ -18,5 +18,6 @@ func (a *Archive) AddGap(from, to int64, epoch int32) {
 	a.Drop(logfile.Batch{Base: from, Last: to - 1, Epoch: epoch, BaseTs: -1, MaxTs: -1, ProducerID: -1, ProducerEpoch: -1, BaseSequence: -1, Raw: raw})
 }
 
-// isGap reports whether a restored batch stands for a gap. No stored batch has magic 0.
+// isGap reports whether b is a stand-in that AddGap created. Those have magic 0, unlike any batch that a run
+// stores.
 func isGap(b *logfile.Batch) bool { return b.Raw[16] == 0 }

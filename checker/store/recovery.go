@@ -15,7 +15,8 @@ type Recovered struct {
 	// Corrupt describes damage below the recovery point, or is empty. Such a log must not be truncated, and a sole
 	// replica goes offline.
 	Corrupt string
-	// GapBelowStart is set if offsets are missing below the log start, where a repair restores nothing.
+	// GapBelowStart is set if offsets are missing below the log start. A repair can leave such a gap, because it
+	// does not restore deleted records.
 	GapBelowStart bool
 	// Restarted is set if the stored batches end below the log start. The log then forgets its producers.
 	Restarted bool

@@ -22,7 +22,8 @@ func (p *Partition) CheckRetention(from, to int64, policies []Policy, latestMs i
 			return
 		}
 		left := p.bytesAbove(b.Last)
-		// A compaction may have merged segments since retention chose the offset.
+		// Retention normally deletes whole segments, so `to` should be a segment's base offset. Do not require that in
+		// the compacted part of the log, where segments may have been merged since retention chose the offset.
 		whole := to < p.archive.End() || slices.ContainsFunc(p.Segments, func(s Segment) bool { return s.Base == to })
 		records, _ := b.Records()
 		for _, r := range records {
@@ -71,10 +72,10 @@ func (p *Partition) CheckRetained(x Policy, nowMs int64) (v checker.Verdict) {
 	return v
 }
 
-// CheckRetainedSince is like [Partition.CheckRetained], but takes two copies of a log: "idle" is the log at
-// nowMs, and p is the same log later, possibly without its first segments. Retention deletes segments only
-// from the front, so the check passes if any segment that is gone from p was not yet due for deletion at
-// nowMs.
+// CheckRetainedSince is like [Partition.CheckRetained], but takes two copies of a log: `idle` is the log at
+// nowMs, and p is the same log later, possibly without its first segments. The check also passes if one of
+// those removed segments was not yet due for deletion at nowMs. Retention deletes only from the front, so such
+// a segment rightly kept all later segments from being deleted then.
 func (p *Partition) CheckRetainedSince(idle *Partition, x Policy, nowMs int64) checker.Verdict {
 	left := p.Stored().Segments
 	for rest := idle.Stored().Segments; len(rest) > 0 && len(left) > 0 && rest[0].Base < left[0].Base; rest = rest[1:] {

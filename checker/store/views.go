@@ -9,11 +9,12 @@ import (
 	"seedlog/checker/logfile"
 )
 
-// Replica is one node's copy of a compacted partition, restored with its archive.
+// Replica is one node's copy of a compacted partition. Log includes the batches that compaction has removed,
+// which were put back from an [Archive].
 type Replica struct {
 	Node int32
 	Log  *Partition
-	// Start is its log start offset.
+	// Start is the replica's log start offset.
 	Start int64
 	// Deprecated: Missed has no effect. No replica may miss a tombstone or marker.
 	Missed []int64
@@ -160,8 +161,9 @@ func findViewExcuses(replicas []Replica, below int64, losses checker.Losses) vie
 	return x
 }
 
-// lostAfter reports whether one of losses may have removed newer records with the same keys as b. This is
-// possible even if b is above the loss's offset, because a later unclean election may have brought b back.
+// lostAfter reports whether any of the losses may have removed records that are newer than b, and so might
+// have replaced b's values. A loss in a later epoch counts even if its offset is below b, because a still
+// later unclean election may have brought b back.
 func lostAfter(losses checker.Losses, b *logfile.Batch) bool {
 	return slices.ContainsFunc(losses, func(l checker.Loss) bool { return l.Offset > b.Base || l.Epoch > b.Epoch })
 }

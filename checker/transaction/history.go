@@ -12,8 +12,9 @@
 //	G1c               transactions do not read each other's records in a cycle
 //	torn-transaction  a transaction is not committed in part
 //
-// A permitted loss excuses only the transactions that were in progress while the lost records were
-// committed; see [History.Excused]. [History.CheckBeforeLoss] judges those that had ended by then.
+// Some faults are allowed to lose committed records. The checks then skip only the transactions that were in
+// progress while the lost records were committed; see [History.Excused]. [History.CheckBeforeLoss] checks the
+// transactions that ended before such a fault, while their records still exist.
 package transaction
 
 import (

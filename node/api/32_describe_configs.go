@@ -4,7 +4,7 @@ package api
 //
 // Changes by version:
 //
-//	1 source and synonyms   3 type and documentation   4 flexible
+//	1  source and synonyms     3  type and documentation     4  flexible
 //
 // Topics, groups and brokers have tables of known settings. Client metrics resources return only the values
 // set on them, and loggers return their levels. A resource that a request names repeatedly gets only one

@@ -4,7 +4,7 @@ package api
 //
 // Changes by version:
 //
-//	0 flexible
+//	0  flexible
 //
 // Followers serve this request too. A partition that the request names repeatedly gets one result.
 

@@ -33,7 +33,7 @@ type Member struct {
 	generation int32
 	highest    joined // the highest generation seen
 	moved      bool   // the coordinator is another broker
-	era        era    // the group's era when the member sent its JoinGroup
+	era        era    // when the member sent its JoinGroup; generation numbers are unique only within an era
 	owned      []owned
 }
 
@@ -165,8 +165,8 @@ func (m *Member) join(t *task.T) ([]kmsg.JoinGroupResponseMember, error) {
 		return nil, nil
 	}
 	m.memberID, m.generation = r.MemberID, r.Generation
-	// Generations must not decrease. A replaced coordinator is exempt: it repeats its last generation until it
-	// learns of its successor, but cannot commit any offsets.
+	// Generations must not decrease. A response from a replaced coordinator is exempt. Such a coordinator repeats
+	// its last generation until it learns of its successor, which is harmless because it cannot commit offsets.
 	if m.Rec.Count(checker.Generations, 1); m.generation < m.highest.generation && m.Rec.coordinates(m.Group, m.conn.addr) {
 		m.Rec.unlessGroupLost(m.Group, m.highest.asked, checker.GenerationsIncrease, "member %s joined generation %d after generation %d", m.Name, m.generation, m.highest.generation)
 	}
@@ -471,7 +471,8 @@ func (m *Member) committed(resp *kmsg.OffsetCommitResponse, op linear.OffsetOp) 
 			}
 			switch kerr.ErrorForCode(p.ErrorCode) {
 			case kerr.IllegalGeneration, kerr.UnknownMemberID, kerr.RebalanceInProgress, kerr.FencedInstanceID, kerr.CoordinatorLoadInProgress:
-				// These errors mean that nothing was written. NOT_COORDINATOR does not, since it may follow the write.
+				// These errors mean that nothing was written. NOT_COORDINATOR is not among them, because a coordinator can
+				// return that error after it has written the commit.
 			default:
 				op.Unknown = p.ErrorCode != 0
 				m.Rec.Offset(op)

@@ -60,7 +60,8 @@ func (o *lockOrder) path(a, b int32, seen []bool) []int32 {
 	return nil
 }
 
-// inert reports whether locks have no effect here: the incarnation is dead, or the run over.
+// inert reports whether locking does nothing, for example because rt's process was killed or the run has
+// failed.
 func (rt *Runtime) inert() bool { return rt.dead || rt.s.failure != nil || rt.s.muted() }
 
 // Locking implements task.Policy.

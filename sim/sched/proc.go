@@ -40,7 +40,7 @@ type proc struct {
 	token    bool
 	reason   reason // the result of the current Park
 	onTime   reason // the result of Park if ev fires before a wake-up
-	ev       event  // its deadline, spurious wake or end of hold
+	ev       event  // the scheduled event that resumes the task: a deadline, a spurious wake-up or the end of a delay
 	priority int64
 	streams  *taskStreams
 	locks    []*task.Mutex // held, in the order of locking

@@ -15,7 +15,8 @@ type ClockParams struct {
 	DriftPPM int64 // the microseconds that both clocks gain each second
 }
 
-// Runtime is one incarnation of a machine's process: a task.Runtime and a task.Policy.
+// Runtime runs one incarnation of a machine, which is one simulated process from its start to its end. It
+// implements task.Runtime and task.Policy.
 type Runtime struct {
 	s       *Scheduler
 	id      uint64

@@ -14,10 +14,10 @@ type block = [sectorSize]byte
 type sector struct {
 	no    int64
 	cur   *block  // what a reader sees
-	old   *block  // what is durable, if dirty or lost
+	old   *block  // the durable content; valid only if the sector is dirty or lost
 	bad   *Damage // damage to this sector that has not been read yet
 	dirty bool    // cur is not durable, and the next Sync makes it so
-	lost  bool    // a failed Sync forgot that cur is not durable
+	lost  bool    // cur is not durable, and no Sync will write it, because a failed Sync marked it clean
 }
 
 // fileOp is one change to a file since its last Sync.

@@ -15,7 +15,8 @@ const (
 	OpMeta // names, sizes, truncation
 )
 
-// Latency draws the duration of a call. A call that takes no time does not park, so no crash can interrupt it.
+// Latency picks the duration of a disk call. A call that takes no time does not suspend its task, so no crash
+// can interrupt the call.
 type Latency interface {
 	Draw(op Op, bytes int, r *rand.Rand) time.Duration
 }

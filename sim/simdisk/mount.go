@@ -12,7 +12,7 @@ import (
 	"seedlog/sim/trace"
 )
 
-// Mount is the disk as one incarnation sees it.
+// Mount is the disk as one simulated process sees it. A restarted process gets a new Mount.
 type Mount struct {
 	waiting    int // calls in progress
 	d          *Disk

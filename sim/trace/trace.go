@@ -61,8 +61,8 @@ func fold(h, a, b uint64) uint64 {
 	return hi ^ lo + h
 }
 
-// SetNow sets the simulated time, in nanoseconds, that reports show for the following events. The time is not
-// hashed, so an event that depends on it must include it as a word.
+// SetNow sets the simulated time, in nanoseconds, that reports show for the following events. This time is not
+// hashed. If an event's time should affect the hash, pass the time as one of the event's words.
 func (l *Log) SetNow(ns int64) { l.now = ns }
 
 // Add adds an event of three words.

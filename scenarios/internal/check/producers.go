@@ -28,9 +28,10 @@ func (forgottenProducers) Start(r *harness.Run) {
 
 func (forgottenProducers) Verify(*harness.Run) {}
 
-// checkDropped returns an error if a follower needlessly empties its log and restarts it at f.Offset, which
-// discards its producer state. That is allowed only if some replica has deleted the records below f.Offset,
-// and the leader's epoch cache cannot confirm that the follower's log matches up to there.
+// checkDropped checks a follower that empties its log and restarts it at f.Offset, and so discards its
+// producer state. It returns an error if the restart was needless. A restart is needed only if some replica
+// has deleted the records below f.Offset, and the leader's epoch cache cannot confirm that the follower's log
+// matches up to there.
 func checkDropped(r *harness.Run, s *harness.Server, f storage.ProducersDropped) error {
 	name := oracle.Base(f.Path)
 	if start, ok := r.Monitor.HighestStart(s.Node, name); ok && f.Offset > start {

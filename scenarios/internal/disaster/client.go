@@ -19,7 +19,7 @@ import (
 	"seedlog/storage/checkpoint"
 )
 
-// conn sends the drill's requests, one at a time.
+// conn sends the requests of the disaster recovery test, one at a time.
 type conn struct{ *peer.Client }
 
 func newConn(t *task.T, network net.Network) *conn {

@@ -84,7 +84,8 @@ func (d *drill) expectKept(m *machine, disk files) {
 		if retired || f.topic == (meta.UUID{}) || f.topic == quorum.ClusterMetadataID() || image.TopicByID(f.topic) != nil {
 			continue
 		}
-		// A power loss can bring back segments below the stored log start offset. The next start removes them.
+		// Skip a folder whose batches are all below its stored log start offset. A power loss can bring back such
+		// deleted segments, and the next start rightly removes them again.
 		if len(f.batches) > 0 && f.last().Last >= f.start {
 			d.kept = append(d.kept, keptFolder{m, f.path, f.last().Raw})
 		}

@@ -8,9 +8,9 @@ import (
 	"seedlog/sim/sched"
 )
 
-// InjectAtBranches schedules a fault soon after most of the run's branch points (see [harness.Branch]). Branch
-// points are placed where a node did something rare, which is a good moment for a fault. Call it when the
-// fault phase starts.
+// InjectAtBranches schedules a fault soon after most of the run's branch points. At a branch point, a replayed
+// run switches to new random choices (see [harness.Branch]). These points are placed where a node did
+// something rare, which is a good moment for a fault. Call InjectAtBranches when the fault phase starts.
 func (p *Plan) InjectAtBranches() {
 	r := p.Run
 	for i, b := range r.Branches() {

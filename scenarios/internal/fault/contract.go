@@ -16,8 +16,9 @@ var contractFaults = []string{
 	"kill-several", "rolling-restart", "txn-coordinator-failover",
 }
 
-// NewContractPlan picks random faults and operator mistakes for a run with a [harness.BlackBox]. If favorites
-// is not nil, it picks up to two of the faults named there, and at most one other.
+// NewContractPlan picks random faults and operator mistakes for a run that is checked through its clients (see
+// [harness.BlackBox]). If favorites is not nil, the plan has up to two of the faults named there, and at most
+// one other fault.
 func NewContractPlan(r *harness.Run, rng *rand.Rand, favorites []string) *Plan {
 	p := &Plan{Run: r}
 	enable := func(n int, kinds []kind) {

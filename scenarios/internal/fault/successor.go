@@ -102,8 +102,8 @@ func (x succession) unsynced() time.Duration {
 	return 2 * d
 }
 
-// succession.then waits until the partition emits the named event while condition() is true, and calls step
-// once. An empty event name matches any signal, and a nil condition always holds.
+// succession.then waits until a node emits the named event for the partition while condition() is true, and
+// calls step once. An empty name matches every event of any partition, and a nil condition always holds.
 func (x succession) then(event string, condition func() bool, step func()) {
 	x.on(func(s signal) bool {
 		return (event == "" || s.name == event && s.partition == x.partition.Name()) && (condition == nil || condition())

@@ -37,8 +37,9 @@ func (g *Group) restart(t *task.T, l *link) {
 	if code != 0 {
 		return
 	}
-	// Check only a group that has seen nothing but the two joins; any other change raises the epoch above 3. A new
-	// coordinator would not know the state that the threads reported.
+	// The group epoch is 3 after the two joins. Skip the check at any other epoch, because something else has then
+	// changed the group. Take the threads' state from the response, because the coordinator may have changed, and
+	// a new coordinator does not know what the threads reported.
 	d := resp.(*kmsg.StreamsGroupDescribeResponse).Groups[0]
 	if d.Epoch != 3 || d.AssignmentEpoch != 3 || len(d.Members) != len(reports) {
 		return

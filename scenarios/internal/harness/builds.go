@@ -36,7 +36,7 @@ func (s *Server) Install(b Build) {
 }
 
 // UpgradeIfOutdated installs the newest build if the process exited because of an unsupported feature level.
-// That level must be finalized, or be the latest in the node's own metadata log.
+// Such an exit is legitimate only if that level is finalized, or is the latest in the node's own metadata log.
 func (s *Server) UpgradeIfOutdated(exit error) {
 	c := s.r.Cluster
 	if c == nil || !c.Mixed {

@@ -9,8 +9,8 @@ import (
 	"seedlog/node/raft"
 )
 
-// probeState detects situations that show only in a sequence of events on several nodes, and counts them as
-// coverage probes.
+// probeState detects situations that show only in a sequence of events on several nodes. It counts each
+// situation in a probe, a counter that shows whether the simulation reaches a rare case.
 type probeState struct {
 	// lastLeader is each partition's latest leader.
 	lastLeader map[string]int32

@@ -22,7 +22,8 @@ type Options struct {
 	Ops int
 	// Log, if set, keeps or writes the trace's events. If it is nil, they are only hashed.
 	Log *trace.Log
-	// Reduction, if set, restricts a random scenario to some of its parts.
+	// Reduction, if set, runs a random scenario with only some of its faults and clients, to narrow down a
+	// failure.
 	Reduction *Reduction
 	// Branches lists the points at which a random scenario is reseeded.
 	Branches Branches
@@ -31,7 +32,7 @@ type Options struct {
 	Schedule uint64
 	// Locator, if set, is attached to the run, so that the caller can query the run's Position while it executes.
 	Locator *Locator
-	// Transcript, if set, gets a line for each fault, request, response, node event and fact.
+	// Transcript, if set, gets a line for each fault, request, response, node event and call of task.Report.
 	Transcript io.Writer
 }
 
@@ -80,12 +81,14 @@ type Result struct {
 	Verdict  checker.Verdict
 	Failure  *sched.Failure
 	Tail     []trace.Event
-	// Parts and SafetyLength are what a Reduction can remove or shorten.
+	// Parts lists the run's faults, clients and topics. SafetyLength is the duration of the safety phase, in which
+	// faults are injected. A Reduction can remove parts and shorten that phase.
 	Parts        []Usage
 	SafetyLength time.Duration
 	// SafetyAborted is set if a violation ended the safety phase.
 	SafetyAborted bool
-	// Activity has, for each fault part, the window of each of its actions. See Reduction.Windows.
+	// Activity maps each fault to the numbers of the time windows in which it acted, with one number per action.
+	// See Reduction.Windows.
 	Activity map[string][]int
 
 	options  Options

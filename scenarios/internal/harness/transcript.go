@@ -14,8 +14,8 @@ import (
 	"seedlog/sim"
 )
 
-// transcribe writes every request, response, node event and fact (see [Run.OnFact]) to Options.Transcript. It
-// does not change the run's trace.
+// transcribe writes every request, response and node event to Options.Transcript, and also what the nodes
+// report only to the simulator (see [Run.OnFact]). It does not change the run's trace.
 func (r *Run) transcribe() {
 	r.World.OnEvent(func(m *sim.Machine, e event.Event) {
 		var fields event.Fields

@@ -1,10 +1,12 @@
-// Package ledger records the history of the simulated disks: every batch that any node has written
-// or synced, and every version of the metadata that a majority of the voters has made durable.
+// Package ledger records the history of the simulated disks: every batch that any node has written or synced,
+// and every version of the metadata that a majority of the voters has made durable.
 //
-// Nothing is forgotten when a log is truncated, compacted or lost. A response may leave long after
-// it was decided, so checks ask whether something has happened by now, not whether it still holds.
+// Nothing is forgotten when a log is truncated, compacted or lost. A broker may send a response long after
+// computing it, and the disk may have changed in between. So checks of a response ask whether a batch was ever
+// written, not whether the batch still exists.
 //
-// The ledger only watches: it judges nothing, does not wait, draws no random numbers and adds nothing to the trace.
+// The ledger only watches: it judges nothing, does not wait, draws no random numbers and adds nothing to the
+// trace.
 package ledger
 
 import (
@@ -74,8 +76,9 @@ type placed struct {
 	end int64
 }
 
-// holds reports whether the file still exists and has the batch. The folder of a removed replica does not
-// count: a later replica on the node is another log.
+// holds reports whether the file still exists and has the batch. A file in the folder of a removed replica
+// ("-delete" or "-stray") does not count, because the node does not reuse that file if it gets the replica
+// again.
 func (seg *segment) holds(b *Batch) bool {
 	i, path := slices.IndexFunc(seg.batches, func(p placed) bool { return p.Batch == b }), seg.file.Path(seg.path)
 	if i < 0 || path == "" || strings.HasSuffix(oracle.Parent(path), "-delete") || strings.HasSuffix(oracle.Parent(path), "-stray") {
@@ -287,7 +290,8 @@ func (l *Ledger) settle(s *harness.Server) {
 		if seg.path = seg.file.Path(seg.path); seg.path == "" {
 			continue
 		}
-		// A batch that was never synced may still be in the file after a power loss, but torn.
+		// Stop at seg.flushed even if the file's durable size is larger. A batch that was never synced may still be in
+		// the file after a power loss, but torn.
 		for end := s.Disk.DurableEnd(seg.path); seg.synced < seg.flushed && seg.batches[seg.synced].end <= end; seg.synced++ {
 			b := seg.batches[seg.synced].Batch
 			if b.synced.add(s.ID); b.Log == l.Metadata.Log {

@@ -14,7 +14,8 @@ import (
 	"seedlog/storage"
 )
 
-// HandleFact notes what the node passes to task.Report.
+// HandleFact records an internal event, such as a raised high watermark, that the broker has passed to
+// task.Report for the simulator's checks.
 func (s *Node) HandleFact(fact any) {
 	switch f := fact.(type) {
 	case storage.HighWatermarkRaised:
@@ -72,7 +73,8 @@ func (r *Oracle) keyLosses(topic, key string) checker.Losses {
 // producerClock tracks when producers wrote according to the brokers' clocks, regardless of record timestamps.
 type producerClock struct {
 	reached map[string][]reachedOffset // by partition, ascending
-	// slowestMs is the lowest difference between a node's wall clock and the simulated time, or 0.
+	// slowestMs is the lowest value of (wall clock - simulated time) seen on any node, or 0 before the first
+	// reading.
 	slowestMs int64
 }
 
@@ -118,7 +120,8 @@ type expiry struct {
 	removed []int64
 }
 
-// mayExpireProducers records that a replica has loaded its producer state, which drops any expired producers.
+// mayExpireProducers records that a replica has loaded its producer state. Loading drops expired producers, so
+// the replica may have forgotten some producers at this point.
 func (s *Node) mayExpireProducers(partition string, logEnd int64) {
 	s.noteExpiry(partition, logEnd, nil)
 }

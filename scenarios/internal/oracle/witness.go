@@ -9,7 +9,8 @@ import (
 	"seedlog/scenarios/client"
 )
 
-// witness is a log of a single broker as it was right before a fault that could lose records.
+// witness is a copy of a log, taken right before a fault that could lose records. Only runs with a single
+// broker take such copies.
 type witness struct {
 	at    history.Stamp
 	log   *store.Partition

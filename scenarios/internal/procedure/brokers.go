@@ -14,8 +14,8 @@ import (
 	"seedlog/scenarios/internal/harness"
 )
 
-// replaceBroker follows "Move partitions", "Remove a broker" and "Add a broker" of cluster.md. The
-// machine returns with an empty disk if the quorum can do without the old one.
+// replaceBroker follows "Move partitions", "Remove a broker" and "Add a broker" of cluster.md. The machine
+// returns with an empty disk, unless the node still hosts replicas or may be a voter.
 func (o *Operator) replaceBroker() bool {
 	s := o.anyServer()
 	if o.Rand.IntN(2) == 0 {
@@ -33,7 +33,8 @@ func (o *Operator) replaceBroker() bool {
 				epoch = b.Epoch
 			}
 			resp, ok := o.call(&kmsg.UnregisterBrokerRequest{BrokerID: s.ID}).(*kmsg.UnregisterBrokerResponse)
-			// A delayed request of the stopped process may register it again, in a new epoch.
+			// Only a registration with the old epoch is a violation. A delayed request of the stopped process may have
+			// registered the broker again, with a new epoch.
 			if now := o.metadata().Broker(s.ID); ok && resp.ErrorCode == 0 && now != nil && now.Epoch == epoch {
 				o.Rec.Failf(checker.MetadataMatchesLog, s.Name, "is still registered after UnregisterBroker succeeded")
 			}

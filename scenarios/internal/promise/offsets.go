@@ -79,7 +79,8 @@ func (c *commit) answered(p coordinator.Partition, code int16) {
 	}
 }
 
-// requireCommit requires one new batch with all accepted offsets, from a member that was not fenced.
+// requireCommit checks an acknowledged commit. A single batch, appended to __consumer_offsets since the
+// request was sent, must hold all accepted offsets. The committing member must not have been fenced.
 func (m *message) requireCommit(c *commit) {
 	if len(c.accepted) == 0 {
 		return
@@ -111,7 +112,8 @@ func (m *message) mayCommit(c *commit, g coordinator.Group) error {
 	case c.generation < 0 && (g.Size() == 0 || c.producer >= 0 && c.member == "" && c.instance == nil):
 		return nil
 	case !isMember && g.Classic != nil && (recorded == 0 || recorded >= m.Asked) && c.member != "":
-		// A member that is joining a classic group is in no record yet.
+		// A member that is still joining a classic group is not stored in the group's record yet, so only the
+		// generation can be checked.
 		return unless(c.generation == g.Classic.Generation, "the generation is %d, not %d", g.Classic.Generation, c.generation)
 	case !isMember && !g.Consumer && g.Classic == nil && c.generation == 0:
 		return nil // a joining member, before the group's first generation
@@ -242,9 +244,9 @@ func (w *watcher) watchOffsetDeletions(tap *wiretap.Tap) {
 	})
 }
 
-// checkRemovedOffsets requires a reason for each committed offset that a batch removes. The deletion of its
-// topic is always a reason. A client's request or the offset's expiry is one only while no member subscribes
-// to the topic.
+// checkRemovedOffsets checks that each committed offset that a batch removes was allowed to go. An offset may
+// always be removed once its topic is deleted. It may be removed at a client's request, or because it has
+// expired, only while no member subscribes to the topic.
 func (w *watcher) checkRemovedOffsets(s *harness.Server, id string, before, after coordinator.Group) error {
 	var removed []coordinator.Partition
 	for p := range before.Offsets { //order: sorted below

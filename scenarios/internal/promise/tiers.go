@@ -159,7 +159,8 @@ func replayOf(log *ledger.Log, m *remote.Log, end int64) *store.Partition {
 	return local.After(oracle.RemoteSegments(m.Segments, max(m.Start, log.Start), end))
 }
 
-// evictionStored judges a folder whose remote log checkpoint was just replaced.
+// evictionStored checks a partition's folder whose remote log checkpoint was just replaced. That file records
+// which local segments the replica deletes because the object store has them.
 func (w *watcher) evictionStored(s *harness.Server, folder string) {
 	log, m := w.l.In(s, folder), s.Recovery.RemoteLog(folder)
 	if log == nil || m == nil {
@@ -178,8 +179,9 @@ func (w *watcher) evictionStored(s *harness.Server, folder string) {
 			}
 		}
 	}
-	// When startup empties a log, it first resets the remote log checkpoint, and removes the old snapshots later.
-	// Such a folder only looks like a restart from the remote log.
+	// A folder with a producer snapshot but no segment normally means that the replica restarts its log from the
+	// remote log. The exception is a startup that empties the log: it resets the checkpoint to offset 0 first, and
+	// removes the old snapshots later.
 	if withdrawn := e.Below == 0 && !s.Ready(); segments == 0 && snapshot != "" && !withdrawn {
 		w.restarted(s, log, m, folder, snapshot)
 	}

@@ -14,7 +14,8 @@ import (
 	"seedlog/sim/sched"
 )
 
-// Contract runs applications under the faults that the contract of docs/durability.md covers.
+// Contract runs client applications under random faults. It uses only faults that docs/durability.md
+// guarantees the cluster to survive.
 func Contract(r *harness.Run) {
 	rng := r.Rand("contract")
 	sh := harness.Shape{Nodes: 3 + rng.IntN(4)/3, Voters: 3, Dynamic: rng.IntN(3) == 0, ELR: 1, Strict: true, Skew: func() sched.ClockParams {

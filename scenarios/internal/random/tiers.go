@@ -9,7 +9,7 @@ func drawTiers(r *harness.Run) {
 	}
 }
 
-// Tiered is a random scenario with tiered storage under every seed.
+// Tiered returns a variant of a random scenario in which tiered storage is enabled for every seed.
 func Tiered(scenario func(*harness.Run)) func(*harness.Run) {
 	return func(r *harness.Run) {
 		r.Tiers = new(harness.Tiers)

@@ -9,7 +9,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// Topic is the topic of redirected requests. Their group and transactional id have the same name.
+// Topic is the scratch topic to which repeated requests are redirected, so that they do not disturb other
+// clients. The scratch group and transactional id have the same name.
 const Topic = "repeated"
 
 // readOnly reports whether a request changes nothing that another client relies on.

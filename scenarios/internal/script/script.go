@@ -24,8 +24,8 @@ type Script struct {
 	Failed bool
 }
 
-// Single starts one broker in a world without faults and runs fn. Client histories are not
-// checked: the script states what must hold.
+// Single starts one broker in a simulation without random faults, and runs fn. The clients' recorded
+// operations are not checked afterwards, so fn must make its own assertions.
 func Single(r *harness.Run, fn func(s *Script)) {
 	s := &Script{Run: r}
 	r.AddBroker(simdisk.Config{}, sched.ClockParams{})
@@ -99,13 +99,13 @@ func Batch(now int64, spec client.BatchSpec, n, size int, first int) []byte {
 // NoProducer is the BatchSpec of a non-idempotent producer.
 var NoProducer = client.BatchSpec{ProducerID: -1, ProducerEpoch: -1, BaseSequence: -1}
 
-// HistoryPartition names a partition as the history does.
+// HistoryPartition returns the key of a partition in the recorded client operations (package history).
 func (s *Script) HistoryPartition(topic *client.Topic, index int32) history.Partition {
 	return history.Partition{Topic: topic.Name, ID: topic.ID, Index: index}
 }
 
-// Cluster starts a cluster in a world without faults and runs fn. The online checks of
-// checker/cluster watch the run.
+// Cluster starts the cluster that sh describes in a simulation without random faults, and runs fn. Package
+// checker/cluster checks its invariants throughout the run.
 func Cluster(r *harness.Run, sh harness.Shape, fn func(s *Script)) {
 	for name, value := range map[string]string{ //order: into a map
 		"broker.heartbeat.interval.ms": "200", "broker.session.timeout.ms": "1500", "controller.quorum.election.timeout.ms": "300",
@@ -144,7 +144,8 @@ func allReady(r *harness.Run) bool {
 	return true
 }
 
-// SixNodes is the cluster of most scripts: a quorum of three, and three brokers.
+// SixNodes describes the cluster that most scripts use: six nodes, of which the first three are voters. elr is
+// the level of eligible.leader.replicas.version.
 func SixNodes(elr int16) harness.Shape { return harness.Shape{Nodes: 6, Voters: 3, ELR: elr, Racks: 6} }
 
 // Until runs the simulation until cond returns true, and fails the script if that takes longer than

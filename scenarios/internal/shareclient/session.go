@@ -21,7 +21,7 @@ type session struct {
 	link
 	id                 int // the session's number in the history
 	epoch              int32
-	wanted, partitions []*Partition // the partitions to fetch in this round, and those in the broker's session
+	wanted, partitions []*Partition // wanted is what the next request should fetch; partitions is what the broker's session has
 	held               []held
 }
 
@@ -46,8 +46,8 @@ type sent struct {
 	acks    []*queue.Ack
 }
 
-// add adds an acknowledgement of h. It extends the last acknowledgement batch if h is the single offset right
-// after it and that batch lists one type per offset. Otherwise it begins a new batch.
+// add adds an acknowledgement of h. If h is a single offset that directly follows the last acknowledgement
+// batch, and that batch lists one type per offset, add extends the batch. Otherwise it begins a new batch.
 func (x *sent) add(h held, kind queue.Kind) {
 	if n := len(x.batches) - 1; n >= 0 && h.first == h.last {
 		b := &x.batches[n]

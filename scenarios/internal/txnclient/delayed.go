@@ -9,8 +9,8 @@ import (
 	"seedlog/scenarios/client"
 )
 
-// sendLate sends a request after a delay, on a connection of its own. To the broker it is an
-// attempt that the network held back while the client retried.
+// sendLate sends a request after a delay, on a separate connection. To the broker, the request looks like an
+// earlier attempt that the network held back while the client retried.
 func (p *Producer) sendLate(addr string, req kmsg.Request, within time.Duration) {
 	if addr == "" {
 		return

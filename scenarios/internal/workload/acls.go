@@ -34,7 +34,8 @@ type aclList = []kmsg.DescribeACLsResponseResource
 //   - in the end all brokers have the same ACLs, and no acknowledged creation has been lost.
 type acls struct {
 	r *harness.Run
-	// Each creation includes a new marker ACL that is never deleted, so no set of ACLs occurs twice.
+	// markers counts the marker ACLs. Each CreateAcls request adds a unique one that is never deleted. No set of
+	// ACLs therefore occurs twice, and two equal DescribeAcls responses prove that nothing changed in between.
 	markers      int
 	acknowledged []string
 }
@@ -66,8 +67,8 @@ func (w *acls) asTenant(e *client.Env) *client.Env {
 
 func oneOf[V any](rng *rand.Rand, from ...V) V { return from[rng.IntN(len(from))] }
 
-// drawACL returns a random read ACL, or one that would allow the tenant everything but for one mismatched
-// field.
+// drawACL returns a random ACL for reading, or a near miss: an ACL that allows all operations, but has one
+// field that keeps it from applying to the tenant's requests.
 func (w *acls) drawACL(rng *rand.Rand) kmsg.CreateACLsRequestCreation {
 	topic := oneOf(rng, w.r.Topics...).Name
 	a := kmsg.CreateACLsRequestCreation{

@@ -133,7 +133,8 @@ func (w *cleanup) createTopic(r *harness.Run) *client.Topic {
 	return topic
 }
 
-// createShared draws how a topic is replicated, and creates it for the standard clients to use.
+// createShared picks random replication settings for topic, and creates the topic for the run's ordinary
+// producers and consumers to use.
 func createShared(r *harness.Run, rng *rand.Rand, topic *client.Topic, configs [][2]string) bool {
 	if r.Cluster != nil {
 		topic.Replication, topic.MinInsync = int16(min(3, len(r.Servers))), 2

@@ -35,8 +35,8 @@ type credentials struct {
 	scram      sasl.Scram
 	sessionMax time.Duration
 	// changes lists the changes of the user's password in the order sent. changes[0] stands for the initial
-	// absence of the user. Change i uses sasl.MinIterations+i SCRAM iterations, which identifies it when a broker
-	// describes it.
+	// absence of the user. Change i uses sasl.MinIterations+i SCRAM iterations, so the iteration count in a
+	// DescribeUserScramCredentials response shows which change a broker has.
 	changes []*credentialChange
 	newest  map[string]int // by broker, the latest change whose password it has accepted
 	tokens  tokens
@@ -47,7 +47,8 @@ type credentialChange struct {
 	// acknowledged is set if the change got a successful response. Otherwise it can still take effect at any later
 	// time, or never.
 	acknowledged bool
-	// login uses the change's password. For a deletion, that password was never valid.
+	// login returns a client that uses the change's password. If the change is a deletion, the client uses a
+	// password that was never valid.
 	login func() sasl.Client
 }
 

@@ -17,9 +17,10 @@ import (
 	"seedlog/scenarios/internal/harness"
 )
 
-// shareState imitates group coordinators and partition leaders, and sends their requests directly to the share
-// coordinator, in an eighth of the runs. Epochs are sometimes stale, and writes overlap and arrive out of
-// order. Package scenarios/internal/promise checks the responses and the coordinator's log.
+// shareState is a workload that is active in an eighth of the runs. It imitates group coordinators and
+// partition leaders by sending their requests directly to the share coordinator. Epochs are sometimes stale,
+// and writes overlap and arrive out of order. Package scenarios/internal/promise checks the responses and the
+// share coordinator's log.
 type shareState struct {
 	rng    *rand.Rand // nil if the run has no such clients
 	topic  *client.Topic

@@ -14,8 +14,8 @@ import (
 
 func drawStandard(r *harness.Run, c *Clients) {
 	// In most runs all clients are slow. Their operations then span more faults, and partitions are often idle.
-	// That exposes a broker that fails to wake a waiting request, which on a busy partition the next request would
-	// hide.
+	// Idle partitions expose a broker that fails to wake a waiting request. On a busy partition, the next request
+	// would cause the wake-up and hide the bug.
 	rng := r.Rand("standard clients")
 	slow := rng.IntN(4) > 0 || r.Profile != nil && r.Cluster != nil
 	env := func(timeout time.Duration) (client.Env, *task.Group) {

@@ -55,7 +55,7 @@ func lateCreation(s *script.Script, name string) {
 		}
 	}
 	s.Must(s.Cluster.Controller() == first, checker.StepsSucceed, "node %d did not become the controller again", first.ID)
-	s.TryCreateTopic(5, "again", 20_000) // the controller is active
+	s.TryCreateTopic(5, "again", 20_000) // waits until the re-elected controller serves requests
 	s.Reconnect()
 	s.Wait(5 * time.Second)
 	awaitDeleted(s, 5, name)

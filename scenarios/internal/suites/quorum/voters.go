@@ -51,7 +51,7 @@ func voterChanges(r *harness.Run) {
 		removeVoter(s, leader, old.ID, 100*time.Millisecond)
 		s.Reconnect()
 		s.Until("the quorum has a running leader", 30*time.Second, func() bool { c := s.Cluster.Controller(); return c != nil && c.Up() })
-		s.Wait(time.Second) // a removal that was accepted is appended with the other voter's first fetch
+		s.Wait(time.Second) // if the leader accepted the removal, it appends the record once the other voter fetches
 		s.Start(old.ID)
 		s.CreateAnyTopic("one", "two", "three", "four", "five", "six", "seven", "eight")
 		s.Wait(2 * time.Second)
@@ -157,8 +157,8 @@ func replaceDisk(s *script.Script, id int32) {
 	s.Failed = s.Failed || !s.Cluster.Format(n) || !n.Start()
 }
 
-// reelect kills and restarts the quorum leader up to six times, until the given former leader is elected
-// again. This tests that it does not use the voter change that was truncated from its log.
+// reelect kills and restarts the quorum leader up to six times, until the former leader `old` is elected
+// again. That node once appended a voter change that was later truncated, and must not act on that change now.
 func reelect(s *script.Script, old *harness.Server) {
 	for range 6 {
 		c := s.AwaitController(func(c *harness.Server) bool { return true })
@@ -174,8 +174,8 @@ func reelect(s *script.Script, old *harness.Server) {
 	}
 }
 
-// removesItself has the quorum's leader remove itself, and resign once that is committed. Its own log does not
-// count toward that commit, so both other voters need the record.
+// removesItself has the quorum's leader remove itself from the voters, and resign once the removal is
+// committed. The leader's own log does not count toward that commit, so both other voters need the record.
 func removesItself(s *script.Script) {
 	c := s.AwaitController(func(c *harness.Server) bool { return true })
 	if s.Failed {
@@ -246,8 +246,9 @@ func removeVoter(s *script.Script, leader *harness.Server, id int32, within time
 	s.World.Run(func() bool { return done || s.Aborted() }, 2*within)
 }
 
-// cutOffAtRemoval separates a node from others when a leader next appends the removal of a voter. An
-// earlier cut would make the leader refuse the removal.
+// cutOffAtRemoval disconnects node id from the nodes in `from` when a leader next appends the removal of a
+// voter. It cannot do so earlier, because a leader appends a removal only after a majority of the remaining
+// voters has fetched.
 func cutOffAtRemoval(s *script.Script, id int32, from ...int32) {
 	s.On("quorum-voter-removed", func(*harness.Server) {
 		for _, other := range from {

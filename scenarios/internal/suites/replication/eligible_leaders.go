@@ -101,9 +101,9 @@ func eligibleLeaders(r *harness.Run) {
 }
 
 // unreadSetting raises min.insync.replicas. The controller must not shrink the ISR below the new value until
-// the partition leader has read it from the metadata, even after a controller failover. Replicas in the ELR
-// keep all committed records only because the high watermark stops while the ISR is below the minimum. A
-// leader with the old, lower value would keep advancing it.
+// the partition leader has read that value from the metadata, even after a controller failover. Replicas in
+// the ELR have all committed records only because the high watermark stops while the ISR is below the minimum.
+// A leader that still used the old, lower minimum would keep advancing the high watermark.
 func unreadSetting(r *harness.Run) {
 	r.Set("broker.heartbeat.interval.ms", "4000") // delays the brokers' reports of their metadata offsets
 	r.Set("broker.session.timeout.ms", "30000")
@@ -175,7 +175,8 @@ func settingWithISR(r *harness.Run) {
 	})
 }
 
-// wantsFence sends a heartbeat with WantFence on a broker's behalf. The broker's next heartbeat undoes it.
+// wantsFence fences a broker by sending a heartbeat with WantFence on its behalf. The broker's own next
+// heartbeat unfences it.
 func wantsFence(s *script.Script, id int32) {
 	req := kmsg.NewPtrBrokerHeartbeatRequest()
 	req.Version, req.BrokerID, req.BrokerEpoch, req.CurrentMetadataOffset, req.WantFence = 1, id, s.BrokerEpochs(id)[0], -1, true

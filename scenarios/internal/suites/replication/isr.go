@@ -153,7 +153,8 @@ func zombieController(r *harness.Run) {
 }
 
 // behindTheEpoch checks that a follower must reach the start of the leader's epoch to join the ISR
-// (KAFKA-7128). The high watermark is not enough, because a new leader's may lag.
+// (KAFKA-7128). Reaching the high watermark is not enough, because a new leader's high watermark may be below
+// records that the previous leader committed.
 func behindTheEpoch(r *harness.Run) {
 	r.Set("replica.lag.time.max.ms", "60000")
 	r.Set("leader.replication.throttled.rate", "0")

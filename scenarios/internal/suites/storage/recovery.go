@@ -189,9 +189,9 @@ func firstEpoch(r *harness.Run) {
 	})
 }
 
-// loadingLogs kills a node that installs a metadata snapshot while another log is still loading. The log start
-// checkpoint that it wrote for the metadata log must keep the other log's entry, or deleted records would
-// return.
+// loadingLogs kills a node that installs a metadata snapshot while a partition's log is still loading. The
+// installation rewrites the log start checkpoint, which all logs of the directory share. The new file must
+// keep the entry of the loading log, or that log's deleted records would return.
 func loadingLogs(r *harness.Run) {
 	r.Set("metadata.log.max.record.bytes.between.snapshots", "300")
 	script.Cluster(r, script.SixNodes(1), func(s *script.Script) {
