@@ -42,12 +42,12 @@ type brokerRole struct {
 func newBrokerRole(s *services, h *handles) *brokerRole {
 	b, e := &brokerRole{services: s}, s.env
 	b.impairments = newImpairmentMonitor(e, s.security, s.diskCalls, func() { b.lifecycle.heartbeatNow() })
+	b.objects = newObjectStore(e, s.dirs, b)
 	b.lifecycle = newBrokerLifecycle(lifecycleDeps{
-		env: e, quorum: s.quorum, router: s.routers.lifecycle, watchdog: b.impairments.watchdog,
+		env: e, quorum: s.quorum, router: s.routers.lifecycle, watchdog: b.impairments.watchdog, objects: b.objects,
 		clusterID: s.dirs.identity.ClusterID, dirs: s.dirs.all, advertised: s.listeners.advertised(e.cfg.AdvertisedBrokers()),
 		logReports: func(limit int) ([]logreport.Report, bool) { return b.replicas.LogReports(limit) },
 	})
-	b.objects = newObjectStore(e, s.dirs, b)
 	b.replicas = b.newReplicaManager()
 	h.setReplicas(b.replicas)
 	b.tasks = task.NewGroup(e.RT, "broker")

@@ -87,6 +87,7 @@ func (b *brokerLifecycle) heartbeatRequest() *kmsg.BrokerHeartbeatRequest {
 	if b.streamsServed.Load() != 0 && !b.env.image.Load().StreamsGroupsUsed() {
 		req.UnknownTags.Set(meta.StreamsUsedTag, nil)
 	}
+	b.objects.reportUse(req, b.env.image.Load())
 	b.watchdog.Status().Attach(&req.UnknownTags)
 	return req
 }

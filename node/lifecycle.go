@@ -36,6 +36,7 @@ type lifecycleDeps struct {
 	quorum     *quorum.Host
 	router     *control.Router
 	watchdog   *watchdog.Watchdog // may be nil
+	objects    *objectStore
 	clusterID  string
 	dirs       []*openDir
 	advertised []config.Listener

@@ -4,6 +4,9 @@ import (
 	"cmp"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kbin"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
 	"seedlog/clock/task"
 	"seedlog/disk/objstore"
 	"seedlog/node/group"
@@ -57,6 +60,16 @@ func (o *objectStore) start(g *task.Group) {
 	if o != nil {
 		g.Go("object store", o.guard.Run)
 		g.Go("backup", o.backup.Run)
+	}
+}
+
+// reportUse adds meta.StoreUsedTag to a heartbeat if the metadata is out of date.
+func (o *objectStore) reportUse(req *kmsg.BrokerHeartbeatRequest, image *meta.Image) {
+	if o == nil {
+		return
+	}
+	if used, known := o.guard.Used(); known && used != image.UsedStore(req.BrokerID) {
+		req.UnknownTags.Set(meta.StoreUsedTag, kbin.AppendBool(nil, used))
 	}
 }
 

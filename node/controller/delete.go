@@ -70,7 +70,7 @@ func (s *State) deleteTopics(r *kmsg.DeleteTopicsRequest, in Input) Decision {
 		out.ErrorCode, out.ErrorMessage = err.errorCode(), err.message()
 		resp.Topics = append(resp.Topics, out)
 	}
-	return Decision{Records: records, Response: resp}
+	return Decision{Records: s.withDeletionTimes(records, in.UnixMs), Response: resp}
 }
 
 // authorizeDeletion authorizes one entry, whose topic t may be nil. Only a client with Describe permission

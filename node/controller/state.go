@@ -104,7 +104,7 @@ func (s *State) Decide(req kmsg.Request, in Input) Decision {
 	case *kmsg.BrokerRegistrationRequest:
 		return s.keepGroupHash(s.registerBroker(r, in))
 	case *kmsg.BrokerHeartbeatRequest:
-		return s.withStreamsUse(s.withInstanceID(s.heartbeat(r, in), in), r)
+		return s.withStreamsUse(s.withStoreUse(s.withInstanceID(s.heartbeat(r, in), in), r), r)
 	case *kmsg.UnregisterBrokerRequest:
 		return s.keepGroupHash(s.unregisterBroker(r))
 	case *kmsg.AllocateProducerIDsRequest:

@@ -37,12 +37,30 @@ func (s *State) keepTieringGeneration(a *alteration, next map[string]string) *ap
 	if err != nil {
 		return failf(kerr.InvalidConfig, "%s", err)
 	}
+	if s.image.Recovery().ID != "" && !s.image.IsTiered(a.resource.Name) && s.brokerConfig().Topic(next).Tiering.Enabled {
+		// The metadata records that a quorum recovery has lost may have used the next generations, and the objects of
+		// those generations hold other records. Skip more generations than the lost records can have used.
+		generation += s.image.Offset
+	}
 	a.removals = slices.DeleteFunc(a.removals, func(name string) bool { return name == config.TieringGeneration })
 	a.changes = slices.DeleteFunc(a.changes, func(e meta.ConfigEntry) bool { return e.Name == config.TieringGeneration })
 	if generation > 0 {
 		a.changes = append(a.changes, meta.ConfigEntry{Name: config.TieringGeneration, Value: strconv.FormatInt(generation, 10)})
 	}
 	return nil
+}
+
+// withDeletionTimes extends a list of RemoveTopicRecords, so that the metadata remembers the deletion of each topic
+// that may have objects in the object store. Brokers need that proof to delete objects that they find later.
+func (s *State) withDeletionTimes(removals []meta.Record, nowMs int64) []meta.Record {
+	var ids []meta.UUID
+	for _, r := range removals {
+		t := s.image.TopicByID(r.Body.(*meta.RemoveTopicRecord).TopicID)
+		if _, wasTiered := s.image.Config(meta.TopicResource, t.Name).Get(config.TieringGeneration); wasTiered || s.image.IsTiered(t.Name) {
+			ids = append(ids, t.ID)
+		}
+	}
+	return append(s.image.TopicDeletedRecords(ids, nowMs), removals...)
 }
 
 // lacksTiering reports whether the cluster has tiered topics although a node with these features does not

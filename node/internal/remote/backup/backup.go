@@ -51,6 +51,10 @@ type Env struct {
 // backup interval goes unnoticed.
 const retryAfter = 5 * time.Second
 
+// recheckAfter is how long a Writer assumes that an object is still in the store. A lifecycle rule or an operator
+// may remove the object.
+const recheckAfter = 6 * time.Hour
+
 // Writer writes the backup objects that one broker is responsible for.
 type Writer struct {
 	env    Env
@@ -91,12 +95,17 @@ func (w *Writer) Failing() (time.Duration, error) {
 
 // Run stores what has changed at each interval, until the task's group stops.
 func (w *Writer) Run(t *task.T) {
+	checks, recheckAt := int64(0), clock.Never
 	for {
 		self, ok := w.env.Guard.Await(t)
 		if !ok {
 			return
 		}
 		began := t.Now()
+		if n := w.env.Guard.Checks(); n != checks || began >= recheckAt {
+			checks, recheckAt = n, began.Add(recheckAfter)
+			clear(w.stored)
+		}
 		err := w.pass(t, self)
 		if t.Stopping() {
 			return
@@ -193,10 +202,7 @@ func (w *Writer) update(t *task.T, key string, at position, stamp bucket.Stamp, 
 	}
 	delete(w.stored, key)
 	var old bucket.Backup
-	version, err := bucket.Read(t, w.store, key, &old)
-	if errors.Is(err, bucket.ErrDamaged) { // retry once, in case the damage happened in transit
-		version, err = bucket.Read(t, w.store, key, &old)
-	}
+	version, err := bucket.ReadSettled(t, w.store, key, &old)
 	damaged := errors.Is(err, bucket.ErrDamaged)
 	if err != nil && !damaged && !errors.Is(err, objstore.ErrNotExist) {
 		return err
@@ -223,7 +229,8 @@ func (w *Writer) update(t *task.T, key string, at position, stamp bucket.Stamp, 
 func sameContents(a, b *bucket.Backup) bool {
 	sameRecord := func(a, b bucket.Record) bool { return bytes.Equal(a.Key, b.Key) && bytes.Equal(a.Value, b.Value) }
 	return slices.EqualFunc(a.Records, b.Records, sameRecord) && slices.EqualFunc(a.Shares, b.Shares, sameRecord) &&
-		(b.Retention == nil || a.Retention != nil && *a.Retention == *b.Retention)
+		(b.Retention == nil || a.Retention != nil && *a.Retention == *b.Retention) &&
+		(b.Writer == nil || a.Writer != nil && *a.Writer == *b.Writer) // the guard detects older disks by the Writer
 }
 
 type backupStored struct {

@@ -12,6 +12,7 @@ import (
 	"seedlog/disk/objstore"
 	"seedlog/node/event"
 	"seedlog/node/internal/remote/bucket"
+	"seedlog/node/internal/remote/remotelog"
 	"seedlog/node/meta"
 	"seedlog/sim/sched"
 	"seedlog/sim/simdisk"
@@ -26,6 +27,8 @@ type world struct {
 	client objstore.Store
 	disk   *simdisk.Mount
 	events []string
+	// records are added to the metadata of the brokers that start.
+	records []meta.Record
 }
 
 func inWorld(t *testing.T, seed uint64, fn func(w *world)) {
@@ -51,7 +54,7 @@ func (w *world) Emit(e event.Event) {
 func (w *world) start(id bucket.Owner, broker int32) *bucket.Guard {
 	records := append(meta.BootstrapRecords(), meta.InstanceIDRecord(id.InstanceID), meta.RestoreIDRecord(id.RestoreID),
 		meta.Record{Body: &meta.RegisterBrokerRecord{BrokerID: 1}}, meta.Record{Body: &meta.RegisterBrokerRecord{BrokerID: 2}})
-	image, _, err := meta.Empty().Apply(records, 10, 1)
+	image, _, err := meta.Empty().Apply(append(records, w.records...), 10, 1)
 	rt, dir := w.task.Runtime().(*sched.Runtime), fmt.Sprint("/", id.InstanceID, broker)
 	if err := errors.Join(err, w.disk.MkdirAll(w.task, dir)); err != nil {
 		w.Error(err)
@@ -234,11 +237,51 @@ func TestAStoreThatIsNewerThanTheDisksIsRefused(t *testing.T) {
 			w.store.Set(bucket.MetadataKey, bucket.Encode(bucket.Backup{Stamp: bucket.Stamp{Owner: first, MetadataOffset: 50}, Writer: writer}))
 		}
 		store(&bucket.Registration{Broker: 1, Incarnation: "forgotten"})
-		if err := w.start(first, 2).Err(); err != nil {
-			w.Errorf("a broker that may only lag: %v", err)
+		if err := w.start(first, 2).Err(); !strings.Contains(fmt.Sprint(err), "lags") {
+			w.Errorf("a broker that cannot tell a rollback from its own lag: %v", err)
 		}
 		w.refuses(w.start(first, 1), "newer than this cluster")
 		store(nil) // the refusal must last even when the backup no longer shows the rollback
 		w.refuses(w.start(first, 1), "newer than this cluster")
 	})
+}
+
+func TestANewBrokerWithTheLowestIDStartsNoSecondStore(t *testing.T) {
+	inWorld(t, 1, func(w *world) {
+		w.records = []meta.Record{meta.UsedStoreRecord(2, true)}
+		w.refuses(w.start(first, 1), "those of broker 2")
+	})
+}
+
+func TestAClusterRecognizesItsObjectsWithoutAnOwner(t *testing.T) {
+	own := remotelog.Location{Topic: meta.UUID{1, 1}}
+	other := remotelog.Location{Topic: meta.UUID{2, 2}}
+	manifest := func(at remotelog.Location, epoch int32) []byte {
+		return (&remotelog.Manifest{ID: remotelog.ID{Sequence: 1}, Location: at, LeaderEpoch: epoch}).Encode()
+	}
+	restored := bucket.Encode(bucket.Owner{ClusterID: "new", RestoreID: "r"})
+	for name, c := range map[string]struct {
+		objects map[string][]byte
+		claims  bool
+	}{
+		"its offsets":       {map[string][]byte{bucket.OffsetsKey(0): bucket.Encode(first)}, true},
+		"its topic":         {map[string][]byte{own.ManifestKey(): manifest(own, 4)}, true},
+		"damaged objects":   {map[string][]byte{own.ManifestKey(): nil, bucket.OwnerKey: nil, bucket.MetadataKey: nil}, true},
+		"another topic":     {map[string][]byte{other.ManifestKey(): manifest(other, 4)}, false},
+		"a successor's log": {map[string][]byte{own.ManifestKey(): manifest(own, 1004)}, false},
+		"a restore":         {map[string][]byte{own.ManifestKey(): manifest(own, 4), bucket.RestoreKey: restored}, false},
+	} {
+		inWorld(t, 1, func(w *world) {
+			w.records = []meta.Record{
+				{Body: &meta.TopicRecord{Name: "t", TopicID: own.Topic}},
+				{Body: &meta.PartitionRecord{TopicID: own.Topic, Replicas: []int32{1}, ISR: []int32{1}, Leader: 1, LeaderEpoch: 4}},
+			}
+			for key, data := range c.objects {
+				w.store.Set(key, data)
+			}
+			if err := w.put(w.start(first, 2)); (err == nil) != c.claims {
+				w.Errorf("%s: %v", name, err)
+			}
+		})
+	}
 }

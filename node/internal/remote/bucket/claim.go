@@ -6,11 +6,9 @@ import (
 	"path"
 	"slices"
 
-	"seedlog/clock"
 	"seedlog/clock/task"
 	"seedlog/disk"
 	"seedlog/disk/objstore"
-	"seedlog/node/internal/remote/remotelog"
 	"seedlog/node/meta"
 	"seedlog/storage/checkpoint"
 )
@@ -27,15 +25,18 @@ var (
 // store's prefix empty, it does not claim it: the likely cause is a wrong setting or an unmounted directory.
 const MarkerFile = "remote-storage-used"
 
-// Writer returns the broker that writes the cluster-wide objects: the active broker with the lowest ID, or -1
-// if there is none.
+// Writer returns the broker that writes the cluster-wide objects, or -1 if no broker is active. That is the active
+// broker with the lowest ID among those that have used the store, or else among all.
 func Writer(image *meta.Image) int32 {
+	lowest := int32(-1)
 	for b := range image.Brokers() {
-		if b.Active() {
+		if b.Active() && image.UsedStore(b.ID) {
 			return b.ID
+		} else if b.Active() && lowest < 0 {
+			lowest = b.ID
 		}
 	}
-	return -1
+	return lowest
 }
 
 func foreignError(owner, self Owner) error {
@@ -53,8 +54,13 @@ func foreignError(owner, self Owner) error {
 // check makes one attempt to verify the store and to claim the prefix. It writes nothing below another
 // cluster's prefix.
 func (g *Guard) check(t *task.T) (self Owner, err error) {
-	owner, version, err := ReadOwner(t, g.env.Objects, clock.Never)
-	if err != nil && !errors.Is(err, objstore.ErrNotExist) {
+	if err := g.readMarker(t); err != nil {
+		return self, err
+	}
+	var owner Owner
+	version, err := ReadSettled(t, g.env.Objects, OwnerKey, &owner)
+	unowned := IsLost(err)
+	if err != nil && !unowned {
 		return self, err
 	}
 	image := g.env.Image()
@@ -62,7 +68,7 @@ func (g *Guard) check(t *task.T) (self Owner, err error) {
 	switch {
 	case self.InstanceID == "":
 		return self, fmt.Errorf("%w: the controller has not enabled tiered storage", errWaiting)
-	case version == "":
+	case unowned:
 		if err := g.mayClaim(t, image, self); err != nil {
 			return self, err
 		}
@@ -95,50 +101,24 @@ func precedes(owner, self Owner, image *meta.Image) bool {
 		(owner.InstanceID == "" || slices.Contains(image.FormerInstanceIDs(), owner.InstanceID))
 }
 
-// mayClaim returns nil if this broker may claim a prefix that has no owner.
-func (g *Guard) mayClaim(t *task.T, image *meta.Image, self Owner) error {
-	var backup Backup
-	switch _, err := Read(t, g.env.Objects, MetadataKey, &backup); {
-	case err == nil && (backup.Owner == self || backup.InstanceID != "" && precedes(backup.Owner, self, image)):
-		return nil // only the owner object was lost
-	case err == nil:
-		return foreignError(backup.Owner, self)
-	case !errors.Is(err, objstore.ErrNotExist):
+// readMarker looks for MarkerFile, unless an earlier call has done so.
+func (g *Guard) readMarker(t *task.T) error {
+	if _, known := g.Used(); known {
+		return nil
+	}
+	_, err := g.env.Disk.Stat(t, path.Join(g.env.Dir, MarkerFile))
+	if err != nil && !errors.Is(err, disk.ErrNotExist) {
 		return err
 	}
-	for _, prefix := range []string{ClusterPrefix, remotelog.Root} {
-		key, err := anyKey(t, g.env.Objects, prefix)
-		if err != nil {
-			return err
-		} else if key != "" {
-			return fmt.Errorf("%w or program: it has no owner, and holds %s", ErrForeign, key)
-		}
-	}
-	marker := path.Join(g.env.Dir, MarkerFile)
-	if _, err := g.env.Disk.Stat(t, marker); err == nil || g.marked {
-		return fmt.Errorf("%w (%s)", errEmpty, marker)
-	} else if !errors.Is(err, disk.ErrNotExist) {
-		return err
-	}
-	// Only one broker may claim an empty prefix. Otherwise a new broker with a wrong prefix would start a second
-	// store.
-	if writer := Writer(image); writer != g.env.Self {
-		return fmt.Errorf("%w: waiting for the active broker with the lowest ID to claim it", errWaiting)
-	}
+	g.used.Store(new(err == nil))
 	return nil
 }
 
-// anyKey returns a key that begins with prefix, or "".
-func anyKey(t *task.T, s objstore.Store, prefix string) (string, error) {
-	for token := ""; ; {
-		page, next, err := s.List(t, prefix, token, t.Now().Add(RequestTimeout))
-		if len(page) > 0 {
-			return page[0].Key, nil
-		}
-		if token = next; err != nil || token == "" {
-			return "", err
-		}
-	}
+// Used reports whether this broker has ever used an object store. The result known is false until Run has looked
+// for MarkerFile.
+func (g *Guard) Used() (used, known bool) {
+	p := g.used.Load()
+	return p != nil && *p, p != nil
 }
 
 // mark writes MarkerFile. If that fails, the next start tries again.
@@ -147,5 +127,5 @@ func (g *Guard) mark(t *task.T) {
 	if _, err := g.env.Disk.Stat(t, marker); errors.Is(err, disk.ErrNotExist) {
 		_ = checkpoint.Replace(t, g.env.Disk, marker, nil)
 	}
-	g.marked = true
+	g.used.Store(new(true))
 }

@@ -52,14 +52,15 @@ var errUnchecked = errors.New("it has not been checked yet")
 type Guard struct {
 	env     Env
 	changed task.Signal // err has changed
+	used    task.Published[bool]
+	checks  task.Int64
 
 	mu       task.Mutex
 	err      error // nil while the store may be used
 	owner    Owner
 	verified clock.Instant // when the last successful check of the owner began
 
-	// Only Run uses these.
-	probed, marked bool
+	probed bool // only Run uses this field
 }
 
 // NewGuard returns a guard that refuses all requests until Run has checked the store.
@@ -79,6 +80,9 @@ func (g *Guard) Err() error {
 	defer g.mu.Unlock()
 	return g.err
 }
+
+// Checks counts how often the store has become usable. After the count changes, any object may be missing or old.
+func (g *Guard) Checks() int64 { return g.checks.Load() }
 
 // Await waits until the store may be used, and returns this cluster's identity. It reports false if the
 // task's group stops first.
@@ -130,6 +134,7 @@ func (g *Guard) acquire(t *task.T) bool {
 			g.mu.Lock()
 			g.owner, g.verified = owner, began
 			g.mu.Unlock()
+			g.checks.Add(1)
 			g.set(nil)
 			return true
 		}
@@ -137,7 +142,7 @@ func (g *Guard) acquire(t *task.T) bool {
 			break
 		}
 		// In a new cluster it is normal to wait a moment for the controller or another broker.
-		if expected := errors.Is(err, errWaiting) && backoff < lastBackoff/2; !expected {
+		if expected := (errors.Is(err, errWaiting) || errors.Is(err, errBehind)) && backoff < lastBackoff/2; !expected {
 			g.set(err)
 			stuck.Hold(g.env.Events, storeUnusable{err, remedyFor(err)})
 			if remedy := remedyFor(err); remedy != reported || t.Now() >= reportAt {
@@ -170,7 +175,7 @@ func (g *Guard) allow(t *task.T, changes bool, until clock.Instant) error {
 	case err == nil:
 		err = foreignError(owner, self)
 		g.set(err)
-	case errors.Is(err, objstore.ErrNotExist):
+	case IsLost(err):
 		g.set(err)
 	}
 	return err
@@ -206,7 +211,7 @@ func remedyFor(err error) string {
 	case errors.Is(err, errEmpty):
 		return "correct the bucket, prefix or directory; to give up the tiered data, remove " + MarkerFile + " on each broker, restart it, " +
 			"and then disable and enable remote.storage.enable on each tiered topic"
-	case errors.Is(err, errRolledBack):
+	case errors.Is(err, errRolledBack), errors.Is(err, errBehind):
 		return "run seedlog storage restore into empty directories; to give up what is newer, remove " + MetadataKey +
 			" from the store and " + rollbackFile + " on each broker"
 	case errors.Is(err, errWaiting):

@@ -155,6 +155,24 @@ func Read(t *task.T, s objstore.Store, key string, v any) (objstore.Version, err
 	}
 }
 
+// damagedReads is how many consecutive reads must find an object damaged to rule out damage in transit.
+const damagedReads = 4
+
+// ReadSettled is like Read, but repeats a read that returns ErrDamaged.
+func ReadSettled(t *task.T, s objstore.Store, key string, v any) (version objstore.Version, err error) {
+	for range damagedReads {
+		if version, err = Read(t, s, key, v); !errors.Is(err, ErrDamaged) {
+			break
+		}
+	}
+	return version, err
+}
+
+// IsLost reports whether an error of Read means that the object is missing or damaged.
+func IsLost(err error) bool {
+	return errors.Is(err, objstore.ErrNotExist) || errors.Is(err, ErrDamaged)
+}
+
 // Write stores v at key if the object there still has the given version. If version is empty, the object must
 // not exist yet.
 func Write(t *task.T, s objstore.Store, key string, v any, version objstore.Version) error {

@@ -7,12 +7,15 @@ import (
 
 	"seedlog/clock/task"
 	"seedlog/disk"
-	"seedlog/disk/objstore"
 	"seedlog/node/meta"
 	"seedlog/storage/checkpoint"
 )
 
 var errRolledBack = errors.New("the object store is newer than this cluster's metadata, as after putting back a copy of the disks")
+
+// errBehind ends when the broker's metadata reaches the offset of the backup. Only then can the broker tell its own
+// lag from a rollback.
+var errBehind = errors.New("the object store is newer than this cluster's metadata, or this broker's metadata lags")
 
 // rollbackFile is a local file that keeps errRolledBack in force across restarts. After a restart, comparing
 // the metadata with the backup may no longer reveal the rollback.
@@ -58,13 +61,16 @@ func (g *Guard) checkRollback(t *task.T, self Owner) error {
 		return err
 	}
 	var backup Backup
-	switch _, err := Read(t, g.env.Objects, MetadataKey, &backup); {
-	case errors.Is(err, objstore.ErrNotExist), errors.Is(err, ErrDamaged):
+	_, err := ReadSettled(t, g.env.Objects, MetadataKey, &backup)
+	switch image := g.env.Image(); {
+	case IsLost(err):
 		return nil
 	case err != nil:
 		return err
-	case backup.Owner != self || !backup.contradicts(g.env.Image(), g.env.Self):
-		return nil
+	case backup.Owner == self && backup.contradicts(image, g.env.Self):
+		return errors.Join(rolledBack, checkpoint.Replace(t, g.env.Disk, marker, nil))
+	case backup.Owner == self && backup.MetadataOffset > image.Offset:
+		return errBehind
 	}
-	return errors.Join(rolledBack, checkpoint.Replace(t, g.env.Disk, marker, nil))
+	return nil
 }
