@@ -16,6 +16,7 @@ import (
 	"seedlog/node/group"
 	"seedlog/node/internal/remote/bucket"
 	"seedlog/node/internal/remote/remotelog"
+	"seedlog/node/internal/remote/salvage"
 	"seedlog/node/meta"
 )
 
@@ -59,7 +60,10 @@ type partition struct {
 	replicas []int32
 	epoch    int32
 	manifest remotelog.Manifest
-	missing  []remotelog.Entry
+	lost     []salvage.Range
+	notes    []string
+	// unreadable is set if the store refuses the objects that would show where the partition ends.
+	unreadable bool
 }
 
 func (t *topic) tiered() bool {
@@ -128,20 +132,15 @@ func (c *cluster) warnf(format string, args ...any) {
 // addManifests attaches each manifest, the list of a partition's uploaded segments, to its partition. A
 // manifest may be newer than the metadata backup, so addManifests also adds the topics, partitions and tiering
 // settings that the backup lacks.
-func (c *cluster) addManifests(manifests []remotelog.Manifest) {
-	for i := range manifests {
-		m := &manifests[i]
-		newer := m.ID.Cluster == remotelog.ClusterTag(c.stamp.ClusterID) && m.ID.MetadataOffset > c.stamp.MetadataOffset
-		if namesake := c.topics[m.TopicName]; newer && c.byID[m.Location.Topic] == nil && (namesake == nil || namesake.newerAt < m.ID.MetadataOffset) {
-			c.add(m.TopicName, m.Location.Topic, m.ID.MetadataOffset).settings["retention.ms"] = "-1"
-		}
-		if t := c.byID[m.Location.Topic]; t != nil && m.Location.Generation >= t.generation() {
-			if !t.tiered() {
-				t.settings[enableSetting], t.settings["cleanup.policy"] = "true", "delete"
-			}
-			if m.Location.Generation > 0 {
-				t.settings[generationSetting] = strconv.FormatInt(m.Location.Generation, 10)
-			}
+// The argument owner is the ID of the old cluster.
+func (c *cluster) addManifests(manifests []remotelog.Manifest, owner string) {
+	names := make(map[meta.UUID]string)
+	for _, m := range manifests {
+		names[m.Location.Topic] = cmp.Or(names[m.Location.Topic], m.TopicName)
+	}
+	for _, m := range manifests {
+		if c.isNewer(m.ID, owner) {
+			c.addNewer(m.Location, cmp.Or(names[m.Location.Topic], fmt.Sprintf("restored-%x", m.Location.Topic)), m.ID.MetadataOffset)
 		}
 	}
 	unused := make(map[meta.UUID]bool)
@@ -150,11 +149,45 @@ func (c *cluster) addManifests(manifests []remotelog.Manifest) {
 		switch t := c.byID[at.Topic]; {
 		case t == nil && !unused[at.Topic]:
 			unused[at.Topic] = true
-			c.warnf("%s holds objects of the deleted topic %q. They are not restored, and you may remove them.", remotelog.TopicPrefix(at.Topic), m.TopicName)
+			c.warnf("%s holds objects of the deleted topic %q, or of one that a quorum recovery lost. They are not restored.",
+				remotelog.TopicPrefix(at.Topic), names[at.Topic])
+		case t != nil && !t.tiered() && at.Generation >= t.generation():
+			t.settings[generationSetting] = strconv.FormatInt(at.Generation+1, 10)
+			c.warnf("%s holds objects of %s from before a quorum recovery. They are not restored.", remotelog.TopicPrefix(at.Topic), t.name)
 		case t != nil && at.Generation == t.generation() && at.Partition < meta.MaxPartitions:
 			t.grow(int(at.Partition) + 1)
 			t.partitions[at.Partition].manifest = m
 		}
+	}
+}
+
+// isNewer reports whether an object was written after the backup of the metadata. The argument owner is the ID of
+// the old cluster. The backup may be a substitute without a cluster ID, or come from a predecessor of that cluster.
+func (c *cluster) isNewer(id remotelog.ID, owner string) bool {
+	if c.stamp.ClusterID != "" && id.Cluster == remotelog.ClusterTag(c.stamp.ClusterID) {
+		return id.MetadataOffset > c.stamp.MetadataOffset
+	}
+	return c.stamp.ClusterID == "" || id.Cluster == remotelog.ClusterTag(owner)
+}
+
+// addNewer updates the topics with what a remote log proves that is newer than the backup of the metadata. The
+// log's topic had the given name and was tiered at metadataOffset.
+func (c *cluster) addNewer(at remotelog.Location, name string, metadataOffset int64) {
+	if namesake := c.topics[name]; c.byID[at.Topic] == nil && (namesake == nil || namesake.newerAt < metadataOffset) {
+		c.add(name, at.Topic, metadataOffset)
+	}
+	t := c.byID[at.Topic]
+	if t == nil || at.Generation < t.generation() {
+		return
+	}
+	if !t.tiered() { // the retention that came with tiering is unknown
+		maps.Copy(t.settings, map[string]string{enableSetting: "true", "cleanup.policy": "delete", "retention.ms": "-1", "retention.bytes": "-1"})
+		if t.newerAt < 0 {
+			c.warnf("Topic %s was tiered after the backup of the metadata. It has unlimited retention: check its settings.", t.name)
+		}
+	}
+	if at.Generation > 0 {
+		t.settings[generationSetting] = strconv.FormatInt(at.Generation, 10)
 	}
 }
 
@@ -213,6 +246,10 @@ func (c *cluster) place(spec *Spec) error {
 	if ids == nil {
 		ids = c.brokers()
 	}
+	if len(ids) == 0 && len(c.topics) > 0 && spec.Config.IsBroker {
+		ids = []int32{spec.Config.NodeID}
+		c.warnf("The backup names no brokers, so all replicas are on broker %d. The flag --brokers names others.", ids[0])
+	}
 	var brokers []*meta.Broker
 	for _, id := range ids {
 		brokers = append(brokers, &meta.Broker{ID: id})
@@ -252,7 +289,8 @@ func (c *cluster) keepOffsets(offsets []group.CommittedOffset) (kept []group.Com
 		if id := o.Offset.TopicID; id != t.id && (id != meta.UUID{} || t.newerAt >= 0 && c.image.Topic(t.name) != nil) {
 			continue // the offset may belong to an earlier topic with this name
 		}
-		if end := t.partitions[o.Key.Partition].manifest.End; o.Offset.Offset > end {
+		p := t.partitions[o.Key.Partition]
+		if end := p.manifest.End; o.Offset.Offset > end && !p.unreadable {
 			c.report.Rewound = append(c.report.Rewound, Rewound{o.Key.Group, t.name, o.Key.Partition, o.Offset.Offset, end})
 			o.Offset.Offset = end
 		}
@@ -329,9 +367,12 @@ func (c *cluster) finishReport() Report {
 				newest = m.Entries[len(m.Entries)-1].MaxTimestamp
 			}
 			c.report.Partitions = append(c.report.Partitions, Partition{t.name, p.index, t.tiered(), m.Start, m.End, m.Bytes(), newest})
-			if n := len(p.missing); n > 0 {
-				c.warnf("%s-%d lacks the objects of %d segments between offsets %d and %d. Consumers cannot read past them.",
-					t.name, p.index, n, p.missing[0].Base, p.missing[n-1].End-1)
+			for _, note := range p.notes {
+				c.warnf("%s-%d: %s", t.name, p.index, note)
+			}
+			for _, r := range p.lost {
+				c.report.Lost = append(c.report.Lost, Lost{t.name, p.index, r.From, r.To})
+				c.warnf("%s-%d lacks offsets %d to %d, whose objects are missing or damaged. Consumers skip them.", t.name, p.index, r.From, r.To-1)
 			}
 		}
 	}

@@ -12,7 +12,7 @@ import (
 	"seedlog/node/group"
 	"seedlog/node/internal/remote/backup"
 	"seedlog/node/internal/remote/bucket"
-	"seedlog/node/internal/remote/remotelog"
+	"seedlog/node/internal/remote/salvage"
 	"seedlog/node/meta"
 	"seedlog/node/quorum"
 )
@@ -29,37 +29,46 @@ type plan struct {
 	Retention *bucket.Retention `json:"retention,omitempty"`
 }
 
-// newPlan builds a plan from the old cluster's backups and manifests in store. If fence is set, it also
-// rewrites the manifests of the restored partitions, so that the old cluster's in-flight writes to them fail.
-func newPlan(t *task.T, spec *Spec, store objstore.Store, fence bool) (*plan, error) {
-	var stored bucket.Backup
-	if err := withRetries(t, func() (err error) {
-		stored, err = readMetadata(t, store)
-		return err
-	}); err != nil {
+// purpose says what a plan is for, and so how much work newPlan does.
+type purpose int
+
+const (
+	checking   purpose = iota // the plan must only show whether the node could start, so no segment is examined
+	previewing                // the plan is complete, but nothing is written
+	restoring                 // the manifests are also rewritten, so that the old cluster's in-flight writes fail
+)
+
+// newPlan builds a plan from the old cluster's backups and remote logs in store.
+func newPlan(t *task.T, spec *Spec, store objstore.Store, why purpose) (*plan, error) {
+	logs, err := listRemoteLogs(t, store)
+	if err != nil {
+		return nil, err
+	}
+	stored, warning, err := readMetadata(t, store, logs)
+	if err != nil {
 		return nil, err
 	}
 	c, err := newCluster(stored)
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", bucket.MetadataKey, err)
 	}
-	offsets, shares, err := readOffsets(t, store)
+	if warning != "" {
+		c.warnf("%s", warning)
+	}
+	offsets, shares, err := readOffsets(t, store, c.warnf)
 	if err != nil {
 		return nil, err
 	}
-	logs := &remoteLogs{store: store}
-	if logs.keys, err = list(t, store, remotelog.Root); err != nil {
+	manifests, err := logs.survey(t)
+	if err != nil {
 		return nil, err
 	}
-	locations := logs.locations()
-	manifests := make([]remotelog.Manifest, len(locations))
-	if err := each(t, len(locations), func(t *task.T, i int) (err error) {
-		manifests[i], _, err = logs.read(t, locations[i])
-		return err
-	}); err != nil {
-		return nil, err
+	c.addManifests(manifests, spec.From)
+	if why != checking {
+		if err := c.recoverLogs(t, spec, logs, why == previewing); err != nil {
+			return nil, err
+		}
 	}
-	c.addManifests(manifests)
 	c.keepRetention(stored.Retention, spec.Config)
 	c.suspendExpiry(spec.Config, t.UnixMilli())
 	if len(offsets)+len(shares) > 0 {
@@ -67,19 +76,6 @@ func newPlan(t *task.T, spec *Spec, store objstore.Store, fence bool) (*plan, er
 	}
 	if len(shares) > 0 {
 		c.needShareStateTopic(spec.Config.ShareCoordinator())
-	}
-	tiered, attempt := c.tieredPartitions(), spec.Rand.Uint64()
-	if err := each(t, len(tiered), func(t *task.T, i int) (err error) {
-		p := tiered[i]
-		if fence {
-			if p.manifest, err = logs.fence(t, p.location(), p.topic.name, attempt); err != nil {
-				return err
-			}
-		}
-		p.missing, err = logs.missing(t, &p.manifest)
-		return err
-	}); err != nil {
-		return nil, err
 	}
 	if err := c.place(spec); err != nil {
 		return nil, err
@@ -93,31 +89,26 @@ func newPlan(t *task.T, spec *Spec, store objstore.Store, fence bool) (*plan, er
 	return p, nil
 }
 
-func readMetadata(t *task.T, s objstore.Store) (b bucket.Backup, err error) {
-	if _, err = bucket.Read(t, s, bucket.MetadataKey, &b); !errors.Is(err, objstore.ErrNotExist) {
-		return b, err
-	}
-	if err := confirmAbsent(t, s, bucket.MetadataKey); err != nil {
-		return b, err
-	}
-	return b, fmt.Errorf("there is nothing to restore, because the object store has no %s: check the bucket and the prefix", bucket.MetadataKey)
-}
-
 // readOffsets returns all backed-up committed offsets, and separately the start offsets of share groups.
-func readOffsets(t *task.T, s objstore.Store) (offsets, shares []group.CommittedOffset, err error) {
+// It skips an object that cannot be read, with a warning.
+func readOffsets(t *task.T, s objstore.Store, warnf func(string, ...any)) (offsets, shares []group.CommittedOffset, err error) {
 	keys, err := offsetsKeys(t, s)
 	if err != nil {
 		return nil, nil, err
 	}
-	backups := make([]bucket.Backup, len(keys))
+	backups, errs := make([]bucket.Backup, len(keys)), make([]error, len(keys))
 	if err := each(t, len(keys), func(t *task.T, i int) error {
-		_, err := bucket.Read(t, s, keys[i], &backups[i])
-		if errors.Is(err, objstore.ErrNotExist) {
-			return fmt.Errorf("%s: %w", keys[i], errVanished)
+		if _, errs[i] = readObject(t, s, keys[i], &backups[i]); bucket.IsLost(errs[i]) || errors.Is(errs[i], salvage.ErrUnreadable) {
+			return nil
 		}
-		return err
+		return errs[i]
 	}); err != nil {
 		return nil, nil, err
+	}
+	for i, err := range errs {
+		if err != nil {
+			warnf("The group offsets in %s are not restored: %v.", keys[i], err)
+		}
 	}
 	slices.SortStableFunc(backups, func(a, b bucket.Backup) int { return int(min(max(b.WrittenMs-a.WrittenMs, -1), 1)) })
 	offsets, err = mergeOffsets(backups, func(b bucket.Backup) []bucket.Record { return b.Records })
@@ -251,8 +242,11 @@ func (p *plan) replaceBackups(t *task.T, store objstore.Store, image *meta.Image
 	keys = slices.Compact(keys)
 	return each(t, len(keys), func(t *task.T, i int) error {
 		var old bucket.Backup
-		version, err := bucket.Read(t, store, keys[i], &old)
-		if err != nil && !errors.Is(err, objstore.ErrNotExist) || old.RestoreID == p.RestoreID {
+		version, err := readObject(t, store, keys[i], &old)
+		if errors.Is(err, salvage.ErrUnreadable) && keys[i] != bucket.MetadataKey {
+			return nil // readOffsets has warned of this object
+		}
+		if err != nil && !bucket.IsLost(err) || old.RestoreID == p.RestoreID {
 			return err
 		}
 		next := contents[keys[i]]

@@ -3,7 +3,6 @@ package restore
 import (
 	"cmp"
 	"errors"
-	"fmt"
 	"slices"
 	"time"
 
@@ -27,14 +26,11 @@ type final struct{ error }
 
 func (f final) Unwrap() error { return f.error }
 
-// errVanished means that a read did not find an object that a listing contains.
-var errVanished = errors.New("the object is listed, but cannot be found")
-
 // withRetries calls fn until it succeeds, fails permanently or runs out of attempts.
 func withRetries(t *task.T, fn func() error) error {
 	passing := []error{
 		objstore.ErrTimeout, objstore.ErrUnavailable, objstore.ErrThrottled, objstore.ErrConflict, objstore.ErrPrecondition,
-		objstore.ErrNotReady, bucket.ErrDamaged, remotelog.ErrDamaged, errVanished,
+		objstore.ErrNotReady, bucket.ErrDamaged, remotelog.ErrDamaged,
 	}
 	backoff := retry.Backoff{Min: firstBackoff, Max: lastBackoff}
 	for attempt := 1; ; attempt++ {
@@ -48,37 +44,30 @@ func withRetries(t *task.T, fn func() error) error {
 
 // list returns the keys that begin with prefix, sorted.
 func list(t *task.T, s objstore.Store, prefix string) (keys []string, err error) {
+	all, err := listObjects(t, s, prefix)
+	for _, info := range all {
+		keys = append(keys, info.Key)
+	}
+	return keys, err
+}
+
+// listObjects returns the objects whose keys begin with prefix, sorted by key.
+func listObjects(t *task.T, s objstore.Store, prefix string) (all []objstore.Info, err error) {
 	for token, more := "", true; more; more = token != "" {
 		err := withRetries(t, func() error {
 			page, next, err := s.List(t, prefix, token, t.Now().Add(bucket.RequestTimeout))
 			if err != nil {
 				return err
 			}
-			for _, info := range page {
-				keys = append(keys, info.Key)
-			}
-			token = next
+			all, token = append(all, page...), next
 			return nil
 		})
 		if err != nil {
 			return nil, err
 		}
 	}
-	slices.Sort(keys)
-	return keys, nil
-}
-
-// confirmAbsent double-checks a key that a read did not find. It returns errVanished if a listing contains the
-// key.
-func confirmAbsent(t *task.T, s objstore.Store, key string) error {
-	keys, err := list(t, s, key)
-	if err != nil {
-		return final{err}
-	}
-	if slices.Contains(keys, key) {
-		return fmt.Errorf("%s: %w", key, errVanished)
-	}
-	return nil
+	slices.SortFunc(all, func(a, b objstore.Info) int { return cmp.Compare(a.Key, b.Key) })
+	return all, nil
 }
 
 // each calls fn for every i in [0, n), concurrently and with retries. It stops once a call has failed for

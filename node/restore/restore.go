@@ -60,6 +60,16 @@ type Report struct {
 	Offsets    int         `json:"offsets"`
 	Rewound    []Rewound   `json:"rewoundOffsets"`
 	Warnings   []string    `json:"warnings"`
+	// Lost lists the offsets whose objects are missing or damaged. Warnings describes them too.
+	Lost []Lost `json:"lostOffsets,omitempty"`
+}
+
+// Lost is the offsets [Start, End) of a restored partition, which consumers skip.
+type Lost struct {
+	Topic     string `json:"topic"`
+	Partition int32  `json:"partition"`
+	Start     int64  `json:"startOffset"`
+	End       int64  `json:"endOffset"`
 }
 
 // Partition is a restored partition with the offsets [Start, End). It is empty unless it is tiered.
@@ -86,13 +96,17 @@ type Rewound struct {
 
 // Preview returns what Run would restore. It needs only Objects, Rand, Config and Brokers, and writes nothing.
 func Preview(t *task.T, spec Spec) (*Report, error) {
-	p, err := newPlan(t, &spec, spec.Objects, false)
+	owner, _, _, err := currentOwner(t, &spec)
 	if err != nil {
 		return nil, err
 	}
-	owner, _, err := currentOwner(t, spec.Objects)
+	spec.From = owner.ClusterID
+	p, err := newPlan(t, &spec, spec.Objects, previewing)
+	if err != nil {
+		return nil, err
+	}
 	p.Report.From = owner.ClusterID
-	return &p.Report, err
+	return &p.Report, nil
 }
 
 // Run restores one node into empty directories. From then on the old cluster cannot use the object store.
@@ -135,26 +149,9 @@ func Run(t *task.T, spec Spec) (*Report, error) {
 	return &p.Report, dirs.write(t, &spec, p, image)
 }
 
-// currentOwner returns the cluster that owns the store, from the object at bucket.OwnerKey. If that object is
-// lost, it returns the cluster that wrote the metadata backup.
-func currentOwner(t *task.T, s objstore.Store) (owner bucket.Owner, version objstore.Version, err error) {
-	err = withRetries(t, func() (err error) {
-		if owner, version, err = bucket.ReadOwner(t, s, clock.Never); !errors.Is(err, objstore.ErrNotExist) {
-			return err
-		}
-		if err := confirmAbsent(t, s, bucket.OwnerKey); err != nil {
-			return err
-		}
-		b, err := readMetadata(t, s)
-		owner = b.Owner
-		return err
-	})
-	return owner, version, err
-}
-
 // takeOver records the new cluster as the owner of the object store, unless it is the owner already.
 func takeOver(t *task.T, spec *Spec) (bucket.Owner, error) {
-	owner, version, err := currentOwner(t, spec.Objects)
+	owner, version, recorded, err := currentOwner(t, spec)
 	id := spec.Format.ClusterID
 	switch {
 	case err != nil:
@@ -163,14 +160,16 @@ func takeOver(t *task.T, spec *Spec) (bucket.Owner, error) {
 		return owner, fmt.Errorf("%q is the ID of the old cluster: the restored cluster needs a new one", id)
 	case owner.ClusterID == id && owner.InstanceID != "" && !spec.Join:
 		return owner, fmt.Errorf("the restored cluster %q has already started: add this node to it with --join, or restore it again with --from and a new cluster ID", id)
-	case owner.ClusterID == id && version != "":
+	case owner.ClusterID == id && recorded:
 		return owner, nil
+	case owner.ClusterID == id:
+		return owner, bucket.Write(t, spec.Objects, bucket.OwnerKey, owner, version)
 	case spec.Join:
 		return owner, fmt.Errorf("there is no restored cluster %q to join: the prefix belongs to cluster %q", id, owner.ClusterID)
 	case owner.ClusterID != spec.From:
 		return owner, fmt.Errorf("the prefix belongs to cluster %q, not %q: check the prefix, and use the same --cluster-id on every node", owner.ClusterID, spec.From)
 	}
-	p, err := newPlan(t, spec, spec.Objects, false)
+	p, err := newPlan(t, spec, spec.Objects, checking)
 	if err == nil {
 		_, err = p.check(spec)
 	}
@@ -192,17 +191,17 @@ func agreeOnPlan(t *task.T, spec *Spec, store objstore.Store, owner bucket.Owner
 	var own *plan
 	err = withRetries(t, func() error {
 		p = new(plan)
-		version, err := bucket.Read(t, store, bucket.RestoreKey, p)
+		version, err := readObject(t, store, bucket.RestoreKey, p)
 		switch {
 		case err == nil && p.RestoreID == owner.RestoreID:
 			return nil
-		case err != nil && !errors.Is(err, objstore.ErrNotExist):
+		case err != nil && !bucket.IsLost(err):
 			return err
 		case owner.InstanceID != "":
 			return fmt.Errorf("%s is missing, so this node cannot be restored: format it with seedlog storage format", bucket.RestoreKey)
 		}
 		if own == nil {
-			if own, err = newPlan(t, spec, store, true); err != nil {
+			if own, err = newPlan(t, spec, store, restoring); err != nil {
 				return final{err}
 			}
 			own.Owner, own.Report.From = owner, spec.From

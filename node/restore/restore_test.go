@@ -26,7 +26,7 @@ func TestMetadataAndOffsetsAreRestored(t *testing.T) {
 	w := newWorld(t, 1)
 	report := w.mustRestore(1)
 	if got, want := fmt.Sprint(report.Partitions, report.Rewound, report.ACLs, report.Groups),
-		"[{orders 0 true 20 120 1000 1234} {orders 1 true 0 0 0 -1} {plain 0 false 0 0 0 -1}] [{a plain 0 9 0} {b orders 0 130 120}] 1 2"; got != want {
+		"[{orders 0 true 20 120 797 1234} {orders 1 true 0 0 0 -1} {plain 0 false 0 0 0 -1}] [{a plain 0 9 0} {b orders 0 130 120}] 1 2"; got != want {
 		t.Errorf("report: %s\nwant:   %s", got, want)
 	}
 	image, offsets := w.read(1)
@@ -68,7 +68,7 @@ func TestManifestsShowWhatIsNewerThanTheBackup(t *testing.T) {
 	if want := []string{"created-0 0", "created-1 120", "orders-0 0", "orders-1 0", "orders-2 120", "plain-0 120"}; !slices.Equal(got, want) {
 		t.Errorf("restored %q, want %q", got, want)
 	}
-	for _, text := range []string{`deleted topic "deleted"`, "Topic created is newer", "orders-2 lacks the objects of 1 segments between offsets 20 and 119"} {
+	for _, text := range []string{`deleted topic "deleted"`, "Topic created is newer", "orders-2 lacks offsets 20 to 119"} {
 		if !warns(report, text) {
 			t.Errorf("no warning %q in %q", text, report.Warnings)
 		}
@@ -140,10 +140,6 @@ func TestAMistakeChangesNothing(t *testing.T) {
 				w.Error(err)
 			}
 		},
-		"manifest: remote object is damaged": func(w *world, _ *task.T, _ *restore.Spec) {
-			w.store.Set(remotelog.Location{Topic: orders}.ManifestKey(), []byte("x"))
-		},
-		"cluster/offsets/0: damaged": func(w *world, _ *task.T, _ *restore.Spec) { w.store.Set(bucket.OffsetsKey(0), nil) },
 	} {
 		w := newWorld(t, 1)
 		w.start(1, func(tk *task.T, spec restore.Spec) {
@@ -265,5 +261,57 @@ func TestAfterTheRestoredClusterHasStarted(t *testing.T) {
 	w.mustRestore(3, func(s *restore.Spec) { s.From, s.Format.ClusterID = "new", "newer" })
 	if image, offsets := w.read(3); image.NextProducerID() != 5000+2<<32 || image.Partition(orders, 0).LeaderEpoch != 2007 || !slices.Equal(offsets, wantOffsets) {
 		t.Errorf("the second restore: producer ID %d, offsets %q", image.NextProducerID(), offsets)
+	}
+}
+
+func TestLostObjectsDoNotBlockARestore(t *testing.T) {
+	manifest, offsets := remotelog.Location{Topic: orders}.ManifestKey(), bucket.OffsetsKey(1)
+	for _, c := range []struct {
+		keys           []string
+		topic, warning string
+	}{
+		{[]string{bucket.OwnerKey, bucket.RestoreKey, manifest}, "orders", "orders-0: The manifest is missing or damaged"},
+		{[]string{bucket.OwnerKey, bucket.MetadataKey}, "orders", "ACLs and quotas are lost"},
+		{[]string{bucket.OwnerKey, bucket.MetadataKey, offsets, manifest}, fmt.Sprintf("restored-%x", [16]byte(orders)), "ACLs and quotas are lost"},
+	} {
+		for _, damaged := range []bool{false, true} {
+			w := newWorld(t, 1)
+			for _, key := range c.keys {
+				if w.store.Remove(key); damaged {
+					w.store.Set(key, []byte("x"))
+				}
+			}
+			report := w.mustRestore(1)
+			if p := report.Partitions[0]; p.Topic != c.topic || p.Start != 20 || p.End != 120 || len(report.Lost) > 0 || !warns(report, c.warning) {
+				t.Errorf("without %q: %+v", c.keys, report)
+			}
+			if damaged && slices.Contains(c.keys, offsets) && !warns(report, offsets) {
+				t.Errorf("no warning names %s: %q", offsets, report.Warnings)
+			}
+		}
+	}
+}
+
+// archive is a store that refuses to return one object.
+type archive struct {
+	objstore.Store
+	key string
+}
+
+func (a archive) Get(t *task.T, key string, off int64, p []byte, until clock.Instant) (int, objstore.Info, error) {
+	if key == a.key {
+		return 0, objstore.Info{}, fmt.Errorf("get %s: %w", key, objstore.ErrDenied)
+	}
+	return a.Store.Get(t, key, off, p, until)
+}
+
+func TestARefusedObjectIsReportedAndKept(t *testing.T) {
+	for _, key := range append(newWorld(t, 1).store.Keys(remotelog.Root), bucket.OffsetsKey(1)) {
+		w := newWorld(t, 1)
+		before, _ := w.store.Object(key)
+		report := w.mustRestore(1, func(s *restore.Spec) { s.Objects = archive{s.Objects, key} })
+		if after, _ := w.store.Object(key); !warns(report, key) || len(report.Lost) > 0 || !slices.Equal(before, after) {
+			t.Errorf("%s: %+v", key, report)
+		}
 	}
 }

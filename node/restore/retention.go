@@ -52,7 +52,7 @@ func (c *cluster) suspendExpiry(node *config.Config, nowMs int64) {
 	for _, t := range c.sorted() {
 		s, expired := settings.Topic(t.settings), 0
 		for _, p := range t.partitions {
-			if n := len(p.manifest.Entries); n > 0 && s.CleanupDelete && s.RetentionMs >= 0 && p.manifest.Entries[n-1].MaxTimestamp < nowMs-s.RetentionMs {
+			if n := len(p.manifest.Entries); n > 0 && s.CleanupDelete && s.RetentionMs >= 0 && p.manifest.Entries[n-1].NewestMs() < nowMs-s.RetentionMs {
 				expired++
 			}
 		}

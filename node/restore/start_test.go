@@ -9,7 +9,6 @@ import (
 
 	"seedlog/clock/task"
 	"seedlog/node"
-	"seedlog/node/internal/remote/remotelog"
 	"seedlog/node/meta"
 	"seedlog/node/quorum"
 	"seedlog/node/restore"
@@ -78,7 +77,6 @@ func TestTheRestoredClusterStarts(t *testing.T) {
 				PatternType: 3, Principal: "User:bob", Host: "*", Operation: 3, PermissionType: 3})
 		}
 		w := newWorld(t, 1, more...)
-		w.store.Remove(remotelog.Location{Topic: orders}.ManifestKey()) // this manifest lists only dummy objects
 		for id := int32(1); id <= 3; id++ {
 			w.mustRestore(id)
 		}
@@ -89,7 +87,7 @@ func TestTheRestoredClusterStarts(t *testing.T) {
 				t.Errorf("ELR %d: store: %v, min.insync.replicas=%s, %d ACLs", elr, s.ObjectStore.Unusable, minISR, acls)
 			}
 		}
-		if got, want := w.served(), []string{"a orders 0", "a plain 0", "b orders 0"}; !slices.Equal(got, want) {
+		if got, want := w.served(), []string{"a orders 70", "a plain 0", "b orders 120"}; !slices.Equal(got, want) {
 			t.Errorf("ELR %d: offsets %q, want %q", elr, got, want)
 		}
 	}

@@ -98,10 +98,18 @@ func newWorld(t *testing.T, seed uint64, more ...meta.Body) *world {
 func (w *world) upload(at remotelog.Location, name string, metadataOffset int64) (segmentKey string) {
 	id := remotelog.ID{Sequence: 3, MetadataOffset: metadataOffset, Cluster: remotelog.ClusterTag(oldOwner.ClusterID)}
 	m := remotelog.Manifest{ID: id, Location: at, TopicName: name, LeaderEpoch: 7, Start: 20, End: 20}
-	m.Append(remotelog.Entry{ID: id, Base: 20, End: 120, Bytes: 1000, IndexBytes: 100, MaxTimestamp: 1234}, []epoch.Entry{{Epoch: 7}})
+	batch, err := record.AppendBatch(nil, record.NewOptions(20), nil, slices.Repeat([]record.Record{{Timestamp: 1234}}, 100)...)
+	if err != nil {
+		w.Fatal(err)
+	}
+	record.Stamp(batch, 20, 7)
+	var index remotelog.Index
+	index.AddBatch(batch, 120, 1234, remotelog.ChunkBytes)
+	entry, indexObject := index.Finish(id, 20, 120, 0)
+	m.Append(entry, []epoch.Entry{{Epoch: 7}})
 	w.store.Set(at.ManifestKey(), m.Encode())
-	w.store.Set(at.Key(remotelog.IndexObject, 20, id), nil)
-	w.store.Set(at.Key(remotelog.SegmentObject, 20, id), nil)
+	w.store.Set(at.Key(remotelog.IndexObject, 20, id), indexObject)
+	w.store.Set(at.Key(remotelog.SegmentObject, 20, id), batch)
 	return at.Key(remotelog.SegmentObject, 20, id)
 }
 

@@ -171,7 +171,8 @@ func encodePage(p Page, entries []Entry) []byte {
 	return seal(appendEntries(begin(pageMagic, p.ID), entries))
 }
 
-func decodePage(b []byte, p Page) ([]Entry, error) {
+// DecodePage decodes the object of page p. The errors are ErrDamaged and ErrVersion.
+func DecodePage(b []byte, p Page) ([]Entry, error) {
 	r, id := open(b, pageMagic)
 	entries, base := r.entries(p.End)
 	r.require(id == p.ID && base == p.Base, "it is not the page that the manifest lists")
@@ -193,21 +194,32 @@ func (x *Index) encode(id ID) []byte {
 // DecodeIndex decodes the index object of entry e. The result's Producers field shares memory with b. The
 // possible errors are ErrDamaged and ErrVersion.
 func DecodeIndex(b []byte, e Entry) (Index, error) {
-	r, id := open(b, indexMagic)
-	var x Index
-	offset, pos := e.Base, int64(0)
-	for range r.count(chunkBytes) {
-		c := Chunk{Base: offset, Pos: pos, End: r.Int64(), Bytes: r.Int64(), MaxTimestamp: r.Int64(), CRC: r.Uint32()}
-		r.require(c.End > c.Base && c.Bytes >= 0 && c.Bytes < 1<<32, "a chunk is impossible")
-		x.Chunks, offset, pos = append(x.Chunks, c), c.End, pos+c.Bytes
+	x, found, err := DecodeUnlistedIndex(b, e.ID, e.Base)
+	if err == nil && (found.End != e.End || found.Bytes != e.Bytes) {
+		return Index{}, fmt.Errorf("%w: it is not the index that the manifest lists", ErrDamaged)
 	}
-	r.require(id == e.ID && offset == e.End && pos == e.Bytes, "it is not the index that the manifest lists")
+	return x, err
+}
+
+// DecodeUnlistedIndex is like DecodeIndex, but needs only the ID and the base offset from the object's key. It also
+// returns the segment's entry, without UploadedMs.
+func DecodeUnlistedIndex(b []byte, id ID, base int64) (Index, Entry, error) {
+	r, storedID := open(b, indexMagic)
+	var x Index
+	e := Entry{ID: id, Base: base, End: base, IndexBytes: int64(len(b)), MaxTimestamp: -1}
+	for range r.count(chunkBytes) {
+		c := Chunk{Base: e.End, Pos: e.Bytes, End: r.Int64(), Bytes: r.Int64(), MaxTimestamp: r.Int64(), CRC: r.Uint32()}
+		r.require(c.End > c.Base && c.Bytes >= 0 && c.Bytes < 1<<32, "a chunk is impossible")
+		x.Chunks = append(x.Chunks, c)
+		e.End, e.Bytes, e.MaxTimestamp = c.End, e.Bytes+c.Bytes, max(e.MaxTimestamp, c.MaxTimestamp)
+	}
+	r.require(storedID == id && e.End > base, "it is the index of another segment")
 	for range r.count(txnBytes) {
 		x.Aborted = append(x.Aborted, index.Txn{ProducerID: r.Int64(), FirstOffset: r.Int64(), LastOffset: r.Int64(), LastStableOffset: r.Int64()})
 	}
 	x.Producers = r.Span(r.count(1))
 	if err := r.close(); err != nil {
-		return Index{}, err
+		return Index{}, Entry{}, err
 	}
-	return x, nil
+	return x, e, nil
 }

@@ -28,6 +28,15 @@ func (e Entry) NewestMs() int64 {
 	return e.MaxTimestamp
 }
 
+// GapAttempt is the ID.Attempt of a gap entry, which stands for lost offsets and holds no records.
+func GapAttempt(base int64) uint64 { return ^uint64(base) }
+
+// CopyAttempt is the ID.Attempt of an entry that holds intact batches of a damaged segment.
+func CopyAttempt(base int64) uint64 { return 1<<63 | uint64(base) }
+
+// IsGap reports whether e stands for lost offsets.
+func (e Entry) IsGap() bool { return e.ID.Attempt == GapAttempt(e.Base) }
+
 // Page refers to an object that holds the entries of the offsets [Base, End).
 type Page struct {
 	ID        ID
@@ -87,7 +96,8 @@ func (m *Manifest) EpochsBelow(offset int64) []epoch.Entry {
 }
 
 // Obsolete reports whether o is an object of m's partition that m does not list and that no later manifest can
-// list, so that it is safe to delete.
+// list, so that it is safe to delete. An object whose offsets m lists as lost or damaged is not obsolete, because
+// it may hold their only copy.
 func (m *Manifest) Obsolete(o Object) bool {
 	switch {
 	case o.Location != m.Location || o.Kind == ManifestObject || o.ID.Sequence > m.ID.Sequence:
@@ -96,7 +106,8 @@ func (m *Manifest) Obsolete(o Object) bool {
 		return !slices.ContainsFunc(m.Pages, func(p Page) bool { return p.ID == o.ID })
 	}
 	entries := m.From(o.Base)
-	return len(entries) == 0 || entries[0].ID != o.ID
+	return len(entries) == 0 || o.Base < entries[0].Base ||
+		entries[0].ID != o.ID && !entries[0].IsGap() && entries[0].ID.Attempt != CopyAttempt(entries[0].Base)
 }
 
 // RaiseStart drops the entries below a new log start offset. It returns the keys of the objects that m no
@@ -163,11 +174,11 @@ func (m *Manifest) CutPage(size int) (key string, body []byte) {
 
 // AddPages completes a decoded manifest with the entries that its pages hold. The first argument is an
 // earlier, complete manifest of the partition. AddPages reuses that manifest's entries, and calls read only
-// for the pages that they do not cover.
+// for the pages that the earlier manifest lacks.
 func (m *Manifest) AddPages(known *Manifest, read func(key string) ([]byte, error)) error {
 	var entries []Entry
 	for _, p := range m.Pages {
-		if known.Start <= m.Start && known.ID.Sequence <= m.ID.Sequence && p.End <= known.End {
+		if known.Start <= m.Start && slices.Contains(known.Pages, p) {
 			from := known.From(p.Base)
 			entries = append(entries, from[:len(from)-len(known.From(p.End))]...)
 			continue
@@ -177,7 +188,7 @@ func (m *Manifest) AddPages(known *Manifest, read func(key string) ([]byte, erro
 		if err != nil {
 			return err
 		}
-		page, err := decodePage(b, p)
+		page, err := DecodePage(b, p)
 		if err != nil {
 			return fmt.Errorf("%s: %w", key, err)
 		}

@@ -140,7 +140,7 @@ func TestDamageAndLaterVersionsAreRefused(t *testing.T) {
 	}{
 		{indexObject, func(b []byte) error { _, err := DecodeIndex(b, e); return err }},
 		{m.Encode(), func(b []byte) error { _, err := DecodeManifest(b, location); return err }},
-		{page, func(b []byte) error { _, err := decodePage(b, m.Pages[0]); return err }},
+		{page, func(b []byte) error { _, err := DecodePage(b, m.Pages[0]); return err }},
 	} {
 		for i := range c.object {
 			flipped := slices.Clone(c.object)

@@ -1,0 +1,67 @@
+package salvage
+
+import (
+	"iter"
+
+	"seedlog/node/internal/remote/remotelog"
+	"seedlog/storage/record"
+)
+
+// batch is a record batch, or a message of an older format with an equivalent header.
+type batch struct {
+	record.Header
+	raw    []byte
+	intact bool // its CRC is right
+}
+
+// batches yields the batches in data, until one has a length that does not fit.
+func batches(data []byte) iter.Seq[batch] {
+	return func(yield func(batch) bool) {
+		for rest := data; ; {
+			_, size, magic, err := record.Peek(rest)
+			if err != nil || size > len(rest) {
+				return
+			}
+			x := batch{raw: rest[:size]}
+			if magic >= record.MagicV2 {
+				x.Header, err = record.ParseHeader(x.raw)
+				x.intact = err == nil && record.CheckCRC(x.raw) == nil
+			} else if m, err := record.ParseMessage(x.raw); err == nil {
+				x.Header = record.Header{BaseOffset: m.Offset, LeaderEpoch: record.NoLeaderEpoch, MaxTimestamp: m.Timestamp, ProducerID: record.NoProducerID, Count: 1}
+				x.intact = m.Valid()
+			}
+			if rest = rest[size:]; !yield(x) {
+				return
+			}
+		}
+	}
+}
+
+// run is consecutive batches, with the offsets that they cover.
+type run struct {
+	Range
+	batches []batch
+}
+
+// intactRuns returns the trustworthy parts of a chunk whose checksum is wrong. A batch's CRC covers neither its base
+// offset nor its leader epoch. The base offset must therefore fit a neighbour or an end of the chunk. The epoch must
+// be that of the manifest m or, beyond m's end, that of a neighbour.
+func intactRuns(chunk run, m *remotelog.Manifest) (runs []run) {
+	all, next := chunk.batches, chunk.From
+	for i, x := range all {
+		follows, precedes := i > 0, i+1 < len(all)
+		placed := x.BaseOffset == next || x.NextOffset() == chunk.To || precedes && x.NextOffset() == all[i+1].BaseOffset
+		epochFits := x.LeaderEpoch == m.EpochAt(x.LastOffset()) ||
+			follows && x.LeaderEpoch == all[i-1].LeaderEpoch || precedes && x.LeaderEpoch == all[i+1].LeaderEpoch
+		if !x.intact || !placed || !epochFits || x.NextOffset() <= next || follows && x.BaseOffset < next || x.NextOffset() > chunk.To {
+			continue
+		}
+		if len(runs) == 0 || x.BaseOffset != next {
+			runs = append(runs, run{Range: Range{From: max(x.BaseOffset, next)}})
+		}
+		r := &runs[len(runs)-1]
+		next = x.NextOffset()
+		r.To, r.batches = next, append(r.batches, x)
+	}
+	return runs
+}

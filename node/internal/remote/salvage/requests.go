@@ -1,0 +1,140 @@
+package salvage
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"seedlog/clock"
+	"seedlog/clock/task"
+	"seedlog/disk/objstore"
+	"seedlog/node/internal/remote/bucket"
+	"seedlog/node/internal/remote/remotelog"
+	"seedlog/node/internal/retry"
+)
+
+// ErrUnreadable means that the store lists an object but keeps refusing to return it, as it does for an archived
+// object. Such an object may become readable again, so it does not count as lost.
+var ErrUnreadable = errors.New("the store lists an object but does not return it")
+
+const (
+	attempts = 8
+	// verdicts is how many reads must find an object damaged or forbidden before that result is believed.
+	verdicts = 4
+	// slowBytesPerSecond is the slowest transfer that does not time out.
+	slowBytesPerSecond = 256 << 10
+)
+
+func deadline(t *task.T, bytes int64) clock.Instant {
+	return t.Now().Add(bucket.RequestTimeout + time.Duration(bytes/slowBytesPerSecond)*time.Second)
+}
+
+func isDamage(err error) bool {
+	return errors.Is(err, remotelog.ErrDamaged) || errors.Is(err, bucket.ErrDamaged)
+}
+
+func isLost(err error) bool { return isDamage(err) || errors.Is(err, objstore.ErrNotExist) }
+
+// Read calls the function read, which reads and decodes one object, until the outcome is certain. The error is
+// objstore.ErrNotExist only if a listing lacks the key too, and ErrDamaged only after several reads. It is
+// ErrUnreadable if the reads fail while listings work.
+func Read(t *task.T, s objstore.Store, key string, read func() error) error {
+	isListed := func() (bool, error) {
+		all, err := objstore.ListAll(t, s, key, bucket.RequestTimeout)
+		return slices.ContainsFunc(all, func(o objstore.Info) bool { return o.Key == key }), err
+	}
+	backoff := retry.Backoff{Min: 50 * time.Millisecond, Max: 2 * time.Second}
+	var err error
+	for failed, damaged, denied := 0, 0, 0; failed < attempts && denied < verdicts && !t.Stopping(); {
+		switch err = read(); {
+		case err == nil, errors.Is(err, remotelog.ErrVersion), errors.Is(err, bucket.ErrNewer):
+			return err
+		case isDamage(err):
+			if damaged++; damaged == verdicts {
+				return err
+			}
+			continue
+		case errors.Is(err, objstore.ErrDenied):
+			denied++
+			continue
+		case errors.Is(err, objstore.ErrNotExist):
+			if listed, listErr := isListed(); listErr == nil && !listed {
+				return err
+			}
+		}
+		t.Sleep(t.Now().Add(backoff.After(failed)))
+		failed++
+	}
+	if _, listErr := isListed(); listErr != nil {
+		return listErr
+	}
+	return fmt.Errorf("%w: %v", ErrUnreadable, err)
+}
+
+// readAll reads a whole object of at most limit bytes, and passes it to decode.
+func readAll(t *task.T, s objstore.Store, key string, limit int64, decode func([]byte) error) (info objstore.Info, err error) {
+	err = Read(t, s, key, func() (err error) {
+		var data []byte
+		if data, info, err = objstore.ReadAll(t, s, key, limit, deadline(t, remotelog.ChunkBytes)); info.Size > limit {
+			return fmt.Errorf("%w: %v", remotelog.ErrDamaged, err)
+		} else if err != nil {
+			return err
+		}
+		return decode(data)
+	})
+	return info, err
+}
+
+// ReadManifest reads a manifest without its pages. If the object is missing or damaged, the manifest's Exists
+// method reports false.
+func ReadManifest(t *task.T, s objstore.Store, at remotelog.Location) (m remotelog.Manifest, version objstore.Version, err error) {
+	info, err := readAll(t, s, at.ManifestKey(), remotelog.MaxManifestBytes, func(data []byte) (err error) {
+		m, err = remotelog.DecodeManifest(data, at)
+		return err
+	})
+	if m.Location = at; isLost(err) {
+		err = nil
+	}
+	return m, info.Version, err
+}
+
+// readRange reads up to size bytes of an object, and passes them to check. If check reports damage, readRange
+// returns the bytes along with that error.
+func (b *builder) readRange(key string, pos, size int64, check func([]byte) error) (data []byte, err error) {
+	buf := make([]byte, size)
+	err = Read(b.t, b.Store, key, func() error {
+		n, _, err := b.Store.Get(b.t, key, pos, buf, deadline(b.t, size))
+		if data = buf[:n]; err != nil {
+			return err
+		}
+		return check(data)
+	})
+	return data, err
+}
+
+// stat describes an object, which may be newer than the listing. The size of a missing object is -1.
+func (b *builder) stat(key string) (info objstore.Info, err error) {
+	if info, ok := b.listed[key]; ok {
+		return info, nil
+	}
+	err = Read(b.t, b.Store, key, func() (err error) {
+		_, info, err = b.Store.Get(b.t, key, 0, nil, deadline(b.t, 0))
+		return err
+	})
+	if isLost(err) {
+		info, err = objstore.Info{Size: -1}, nil
+	}
+	if err == nil {
+		b.listed[key] = info
+	}
+	return info, err
+}
+
+func (b *builder) put(key string, data []byte) error {
+	if b.DryRun {
+		return nil
+	}
+	_, err := b.Store.Put(b.t, key, objstore.Bytes(data), objstore.Condition{}, deadline(b.t, int64(len(data))))
+	return err
+}

@@ -1,0 +1,298 @@
+// Package salvage rebuilds a partition's manifest from the objects that are still readable. A restore uses it, and
+// so does a leader that an operator has allowed to repair its remote log.
+//
+//	Manifest or page missing, old or damaged   The entries are recovered from the segments' keys and indexes.
+//	Index missing or damaged                   The index is built again from the segment.
+//	Segment damaged                            The intact batches are copied to new segments.
+//	Offsets that no readable object holds      A gap entry lets consumers pass them.
+//
+// The package deletes nothing, and overwrites only damaged indexes. The caller commits the new manifest.
+package salvage
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"math"
+	"slices"
+
+	"seedlog/clock/task"
+	"seedlog/disk/objstore"
+	"seedlog/node/internal/remote/remotelog"
+)
+
+// sequenceGap is added to the sequence number of a rebuilt manifest, because replicas may remember manifests of
+// which the store has no trace.
+const sequenceGap = 1 << 20
+
+// Spec says which remote log to rebuild, and how.
+type Spec struct {
+	Store objstore.Store
+	At    remotelog.Location
+	// Objects is a listing of the location.
+	Objects []objstore.Info
+	// ID is the ID for the new manifest. Rebuild raises ID.Sequence as far as necessary.
+	ID remotelog.ID
+	// Verify reads every segment and index. Otherwise a listed object of the right size counts as intact.
+	Verify bool
+	// DryRun writes no object. The resulting manifest must then not be committed.
+	DryRun bool
+	// Evicted is nil unless the caller is a leader. It holds the offsets from the leader's log start to its local log
+	// start, which the new manifest must cover. Lost offsets above that range get no gap entry. The manifest ends
+	// before them instead, and the leader uploads them again.
+	Evicted *Range
+}
+
+// Range is the offsets [From, To).
+type Range struct{ From, To int64 }
+
+// Result is a remote log that consumers can read to its end.
+type Result struct {
+	// Manifest is to replace the stored manifest, on condition that the stored one still has Version.
+	Manifest remotelog.Manifest
+	Version  objstore.Version
+	// Lost lists the offsets that consumers will skip.
+	Lost []Range
+	// Notes describes the other findings, in sentences for an operator.
+	Notes []string
+}
+
+// builder holds the state of one call of Rebuild.
+type builder struct {
+	Spec
+	t       *task.T
+	old     remotelog.Manifest // without the entries of lost pages
+	listed  map[string]objstore.Info
+	uploads []remotelog.Object // one for each ID of a segment or index, by base offset and then newest first
+
+	pieces []piece // the readable segments, in order
+	next   int64   // the offset after the last piece
+	end    int64   // the highest offset that the remote log is known to have reached
+	notes  []string
+}
+
+// Rebuild reads a remote log and returns its next manifest. If nothing is wrong, that manifest differs from the
+// stored one only in its ID. The error is ErrUnreadable if the store refuses an object that Rebuild cannot do without.
+func Rebuild(t *task.T, spec Spec) (Result, error) {
+	b := &builder{Spec: spec, t: t, listed: map[string]objstore.Info{}}
+	version, complete, err := b.readOld()
+	if err != nil {
+		return Result{}, err
+	}
+	b.findUploads()
+	start := b.start()
+	if err := b.collect(start); err != nil {
+		return Result{}, err
+	}
+	if err := b.finishIndexes(); err != nil {
+		return Result{}, err
+	}
+	r := Result{Manifest: b.old, Version: version}
+	r.Manifest.ID = b.ID
+	b.fitLocalLog()
+	same := slices.EqualFunc(b.pieces, b.old.Entries, func(p piece, e remotelog.Entry) bool { return p.Entry == e })
+	if !complete || !same || b.end != b.old.End {
+		err = b.assemble(&r, start)
+	} else {
+		r.Manifest.ID.Sequence = max(spec.ID.Sequence, b.old.ID.Sequence+1)
+	}
+	r.Notes = b.notes
+	return r, err
+}
+
+// notef adds a note, unless an equal one exists.
+func (b *builder) notef(format string, args ...any) {
+	if text := fmt.Sprintf(format, args...); !slices.Contains(b.notes, text) {
+		b.notes = append(b.notes, text)
+	}
+}
+
+// readOld reads the stored manifest and its pages. The result complete is false if a page is lost.
+func (b *builder) readOld() (version objstore.Version, complete bool, err error) {
+	if b.old, version, err = ReadManifest(b.t, b.Store, b.At); err != nil {
+		return "", false, err
+	}
+	var entries []remotelog.Entry
+	complete = true
+	for _, p := range b.old.Pages {
+		var page []remotelog.Entry
+		_, err := readAll(b.t, b.Store, b.At.Key(remotelog.PageObject, p.Base, p.ID), remotelog.MaxManifestBytes, func(data []byte) (err error) {
+			page, err = remotelog.DecodePage(data, p)
+			return err
+		})
+		switch {
+		case isLost(err):
+			complete = false
+			b.notef("A page of the manifest is missing or damaged, and is rebuilt from the segments.")
+		case err != nil:
+			return "", false, err
+		default:
+			entries = append(entries, page...)
+		}
+	}
+	b.old.Entries = append(entries, b.old.Entries...)
+	b.old.Entries = b.old.From(b.old.Start)
+	return version, complete, nil
+}
+
+// findUploads parses the listing, and chooses the sequence number of the objects that the builder writes.
+func (b *builder) findUploads() {
+	newest := max(b.ID.Sequence, b.old.ID.Sequence)
+	for _, info := range b.Objects {
+		o, ok := remotelog.ParseKey(info.Key)
+		b.listed[info.Key], newest = info, max(newest, o.ID.Sequence)
+		// An upload beyond the manifest's end has failed if the manifest was written after that upload began.
+		failed := o.Base >= b.old.End && o.ID.Sequence <= b.old.ID.Sequence
+		if ok && (o.Kind == remotelog.SegmentObject || o.Kind == remotelog.IndexObject) && !failed && o.ID.Attempt != remotelog.GapAttempt(o.Base) {
+			o.Kind = remotelog.SegmentObject
+			b.uploads = append(b.uploads, o)
+		}
+	}
+	slices.SortFunc(b.uploads, func(x, y remotelog.Object) int {
+		return cmp.Or(cmp.Compare(x.Base, y.Base), cmp.Compare(y.ID.Sequence, x.ID.Sequence), cmp.Compare(x.ID.Attempt, y.ID.Attempt))
+	})
+	b.uploads, b.ID.Sequence = slices.Compact(b.uploads), newest+sequenceGap
+}
+
+// start returns the log start offset of the new manifest.
+func (b *builder) start() int64 {
+	switch {
+	case b.Evicted != nil:
+		return max(b.Evicted.From, b.old.Start)
+	case b.old.End == 0 && len(b.uploads) > 0:
+		return b.uploads[0].Base
+	}
+	return b.old.Start
+}
+
+// collect finds the readable segments that end above the log start offset.
+func (b *builder) collect(start int64) error {
+	b.next, b.end = start, max(start, b.old.End)
+	for _, e := range b.old.From(start) {
+		if e.IsGap() { // the lost objects may have been put back
+			continue
+		}
+		if err := b.adoptBelow(e.Base); err != nil {
+			return err
+		}
+		if err := b.checkListed(e); errors.Is(err, ErrUnreadable) {
+			b.notef("Consumers stop at offsets %d to %d until the store serves them: %v.", e.Base, e.End-1, err)
+			b.pieces = append(slices.DeleteFunc(b.pieces, func(p piece) bool { return p.Base >= e.Base }), piece{Entry: e})
+		} else if err != nil {
+			return err
+		}
+		b.next = e.End
+	}
+	if err := b.adoptBelow(math.MaxInt64); err != nil {
+		return err
+	}
+	b.pieces = slices.DeleteFunc(b.pieces, func(p piece) bool { return p.End <= start })
+	if !b.old.Exists() && len(b.uploads) > 0 {
+		b.notef("The manifest is missing or damaged, and is rebuilt from the segments. Deleted records of the first segment may return.")
+	} else if b.end > max(start, b.old.End) {
+		b.notef("The manifest ends at offset %d, and is extended with the segments up to offset %d.", b.old.End, b.end)
+	}
+	return nil
+}
+
+// firstUploadAt returns the position in b.uploads of the first upload whose base is at least the offset.
+func (b *builder) firstUploadAt(offset int64) (i int, exact bool) {
+	return slices.BinarySearchFunc(b.uploads, offset, func(o remotelog.Object, offset int64) int { return cmp.Compare(o.Base, offset) })
+}
+
+// adoptBelow adds the uploads between b.next and limit, which the stored manifest does not list.
+func (b *builder) adoptBelow(limit int64) error {
+	i, exact := b.firstUploadAt(b.next)
+	if !exact && i > 0 && b.next == b.start() { // the log may start inside a segment
+		i, _ = b.firstUploadAt(b.uploads[i-1].Base)
+	}
+	for b.next < limit && i < len(b.uploads) && b.uploads[i].Base < limit {
+		p, err := b.choose(b.uploads[i:], limit)
+		if err != nil {
+			return err
+		}
+		if p.End > b.next {
+			// A gap entry may cover this segment because an earlier rebuild found the segment damaged.
+			covering := b.old.From(p.Base)
+			if err := b.addIntact(p, b.Verify || len(covering) > 0 && covering[0].IsGap()); err != nil {
+				return err
+			}
+			b.next, b.end = p.End, max(b.end, p.End)
+		}
+		i, _ = b.firstUploadAt(max(b.next, b.uploads[i].Base+1))
+	}
+	return nil
+}
+
+// choose returns the best upload that has the base offset and the sequence number of uploads[0]. An upload with a
+// lower sequence number was never committed, or no leader would have uploaded the same base offset again. The best
+// upload is one that another upload continues, or else the longest. The result is zero if none is usable.
+func (b *builder) choose(uploads []remotelog.Object, limit int64) (best piece, err error) {
+	for _, o := range uploads {
+		if o.Base != uploads[0].Base || o.ID.Sequence != uploads[0].ID.Sequence {
+			break
+		}
+		p, err := b.describe(o, limit)
+		if err != nil {
+			return piece{}, err
+		}
+		if p.End <= p.Base {
+			b.notef("%s holds no readable batch.", o.Key())
+			continue
+		}
+		if _, continued := b.firstUploadAt(p.End); p.End <= limit && continued && b.listed[o.Key()].Size >= p.Bytes {
+			return p, nil
+		} else if p.End <= limit && p.End > best.End {
+			best = p
+		}
+	}
+	return best, nil
+}
+
+// fitLocalLog applies Spec.Evicted.
+func (b *builder) fitLocalLog() {
+	if b.Evicted == nil {
+		return
+	}
+	b.end = max(b.Evicted.To, b.old.Start)
+	for i, p := range b.pieces {
+		if p.Base > b.end {
+			b.pieces = b.pieces[:i]
+			return
+		}
+		b.end = max(b.end, p.End)
+	}
+}
+
+// assemble fills r.Manifest with the pieces, and with gap entries for the offsets between them.
+func (b *builder) assemble(r *Result, start int64) error {
+	m := &r.Manifest
+	m.Start, m.End, m.Pages, m.Entries, m.Epochs = start, start, nil, nil, b.old.EpochsBelow(b.end)
+	// A gap gets the age of the next segment, so that the gap does not delay that segment's expiry.
+	skipTo := func(offset, newestMs int64) error {
+		if offset <= m.End {
+			return nil
+		}
+		r.Lost = append(r.Lost, Range{m.End, offset})
+		return b.appendGap(m, offset, newestMs)
+	}
+	newestMs := b.t.UnixMilli()
+	for _, p := range b.pieces {
+		newestMs = p.NewestMs()
+		if err := skipTo(p.Base, newestMs); err != nil {
+			return err
+		}
+		if m.Entries, m.End = append(m.Entries, p.Entry), p.End; p.End > b.old.End {
+			if err := b.addEpochs(m, p); err != nil {
+				return err
+			}
+		}
+	}
+	if err := skipTo(b.end, newestMs); err != nil {
+		return err
+	}
+	if key, page := m.CutPage(remotelog.PageEntries); page != nil {
+		return b.put(key, page)
+	}
+	return nil
+}

@@ -1,0 +1,228 @@
+package salvage_test
+
+import (
+	"fmt"
+	"slices"
+	"testing"
+	"time"
+
+	"seedlog/clock/task"
+	"seedlog/disk/objstore"
+	"seedlog/node/internal/remote/remotelog"
+	"seedlog/node/internal/remote/salvage"
+	"seedlog/sim/sched"
+	"seedlog/sim/simstore"
+	"seedlog/storage/epoch"
+	"seedlog/storage/index"
+	"seedlog/storage/producer"
+	"seedlog/storage/record"
+)
+
+// script has a letter for each offset, and four offsets form a segment. "p" is a plain record. "a" and "c" are
+// records of transactions that abort and commit, and the capital letters are their markers.
+const script = "ppac" + "acpp" + "pACp" + "acpp" + "acpp"
+
+var at = remotelog.Location{Topic: [16]byte{1}}
+
+func epochAt(offset int64) int32 { return int32(offset / 7) }
+
+// remoteLog is the script in a simulated store.
+type remoteLog struct {
+	*testing.T
+	*simstore.Store
+	task      *task.T
+	client    objstore.Store
+	manifest  remotelog.Manifest
+	manifests [][]byte // every version
+}
+
+func withLog(t *testing.T, fn func(l *remoteLog)) {
+	err := sched.Main(1, func(tk *task.T) {
+		rt := tk.Runtime().(*sched.Runtime)
+		l := &remoteLog{T: t, Store: simstore.New(rt.Scheduler()), task: tk, manifest: remotelog.Manifest{Location: at}}
+		l.client = l.Attach(rt)
+		for state := producer.NewState(0); l.manifest.End < int64(len(script)); {
+			l.upload(state)
+		}
+		fn(l)
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
+}
+
+func (l *remoteLog) check(err error) {
+	if l.Helper(); err != nil {
+		l.Error(err)
+	}
+}
+
+func (l *remoteLog) batchAt(offset int64) []byte {
+	letter, opts := script[offset], record.NewOptions(offset)
+	if letter != 'p' {
+		opts.ProducerID, opts.ProducerEpoch, opts.BaseSequence, opts.Transactional = int64(letter), 0, int32(offset), true
+	}
+	b, err := record.AppendBatch(nil, opts, nil, record.Record{Timestamp: 1})
+	if outcome, ok := map[byte]record.ControlType{'A': record.Abort, 'C': record.Commit}[letter]; ok {
+		b = record.AppendEndTxnBatch(nil, int64(letter-'A'+'a'), 0, record.EndTxnMarker{Type: outcome}, 1)
+	}
+	l.check(err)
+	record.Stamp(b, offset, epochAt(offset))
+	return b
+}
+
+func (l *remoteLog) upload(state *producer.State) {
+	m, data := &l.manifest, []byte(nil)
+	x := remotelog.Index{Aborted: []index.Txn{{ProducerID: 'a', FirstOffset: 2, LastOffset: 9}}}
+	if m.End > 9 {
+		x.Aborted = []index.Txn{{ProducerID: 'a', FirstOffset: 12, LastOffset: 25}}
+	}
+	for offset := m.End; offset < m.End+4; offset++ {
+		b := l.batchAt(offset)
+		h, _ := record.ParseHeader(b)
+		_, _, err := state.Replay(&h, b)
+		l.check(err)
+		x.AddBatch(b, offset+1, 1, 200)
+		data = append(data, b...)
+	}
+	x.Producers = state.FullSnapshot()
+	m.ID.Sequence++
+	e, encoded := x.Finish(m.ID, m.End, m.End+4, 1)
+	m.Append(e, []epoch.Entry{{}, {Epoch: 1, Start: 7}, {Epoch: 2, Start: 14}})
+	l.Set(at.Key(remotelog.SegmentObject, e.Base, e.ID), data)
+	l.Set(at.Key(remotelog.IndexObject, e.Base, e.ID), encoded)
+	if key, page := m.CutPage(3); page != nil {
+		l.Set(key, page)
+	}
+	l.manifests = append(l.manifests, m.Encode())
+	l.Set(at.ManifestKey(), m.Encode())
+}
+
+func segmentKey(i int64) string {
+	return at.Key(remotelog.SegmentObject, 4*i, remotelog.ID{Sequence: i + 1})
+}
+func indexKey(i int64) string {
+	return at.Key(remotelog.IndexObject, 4*i, remotelog.ID{Sequence: i + 1})
+}
+
+func (l *remoteLog) get(key string) []byte { b, _ := l.Object(key); return slices.Clone(b) }
+
+func (l *remoteLog) flip(key string, pos int) {
+	b := l.get(key)
+	b[pos] ^= 1
+	l.Set(key, b)
+}
+
+// rebuild commits a rebuilt manifest. It returns the script as a consumer reads it, with "-" for a lost offset.
+func (l *remoteLog) rebuild(spec salvage.Spec) string {
+	spec.Store, spec.At = l.client, at
+	spec.Objects, _ = objstore.ListAll(l.task, l.client, at.Prefix(), time.Minute)
+	result, err := salvage.Rebuild(l.task, spec)
+	l.check(err)
+	l.Set(at.ManifestKey(), result.Manifest.Encode())
+	m, err := remotelog.DecodeManifest(result.Manifest.Encode(), at)
+	l.check(err)
+	l.check(m.AddPages(new(remotelog.Manifest), func(key string) ([]byte, error) { return l.get(key), nil }))
+	seen := slices.Repeat([]byte{'?'}, int(m.End))
+	for _, r := range result.Lost {
+		copy(seen[r.From:], slices.Repeat([]byte{'-'}, int(r.To-r.From)))
+	}
+	for _, e := range m.Entries {
+		x, err := remotelog.DecodeIndex(l.get(at.Key(remotelog.IndexObject, e.Base, e.ID)), e)
+		l.check(err)
+		for _, c := range x.Chunks {
+			data := l.get(at.Key(remotelog.SegmentObject, e.Base, e.ID))[c.Pos:][:c.Bytes]
+			l.check(c.Check(data))
+			for it := record.NewBatches(data); it.Next() && it.Header().Count > 0; {
+				h, offset := it.Header(), it.Header().BaseOffset
+				if seen[offset] = script[offset]; !slices.Equal(it.Bytes(), l.batchAt(offset)) || m.EpochAt(offset) != epochAt(offset) {
+					l.Errorf("offset %d differs; the epochs are %v", offset, m.Epochs)
+				}
+				aborts := func(a index.Txn) bool {
+					return a.ProducerID == h.ProducerID && a.FirstOffset <= offset && offset < a.LastOffset
+				}
+				if h.IsTransactional() && !h.IsControl() {
+					seen[offset] = map[bool]byte{true: 'a', false: 'c'}[slices.ContainsFunc(x.Aborted, aborts)]
+				}
+			}
+		}
+	}
+	for i := range m.End / 4 {
+		if o, _ := remotelog.ParseKey(segmentKey(i)); m.Obsolete(o) {
+			l.Errorf("a sweep would delete %s", o.Key())
+		}
+	}
+	return string(seen)
+}
+
+func TestEverythingReadableIsListed(t *testing.T) {
+	const batchBytes = 68
+	remove := func(keys ...string) func(*remoteLog) {
+		return func(l *remoteLog) {
+			for _, key := range keys {
+				l.Remove(key)
+			}
+		}
+	}
+	for name, c := range map[string]struct {
+		damage      func(*remoteLog)
+		want        string
+		needsVerify bool
+	}{
+		"nothing":            {remove(), script, false},
+		"page":               {remove(at.Key(remotelog.PageObject, 0, remotelog.ID{Sequence: 3})), script, false},
+		"first indexes":      {remove(indexKey(0), indexKey(1), indexKey(2), indexKey(3)), script, false},
+		"last index":         {remove(indexKey(4)), script, false},
+		"last two indexes":   {remove(indexKey(3), indexKey(4)), "ppacacpppACpaappaapp", false},
+		"first and last":     {remove(segmentKey(0), segmentKey(4)), "----acpppACpacpp----", false},
+		"markers and index":  {remove(segmentKey(2), indexKey(2), indexKey(1)), "ppacacpp----acppacpp", false},
+		"short segment":      {func(l *remoteLog) { l.Set(segmentKey(1), l.get(segmentKey(1))[:2*batchBytes+9]) }, "ppacac--pACpacppacpp", false},
+		"bit in index":       {func(l *remoteLog) { l.flip(indexKey(1), 50) }, script, true},
+		"bit in record":      {func(l *remoteLog) { l.flip(segmentKey(0), batchBytes+65) }, "p-" + script[2:], true},
+		"bit in base offset": {func(l *remoteLog) { l.flip(segmentKey(0), batchBytes+7) }, "p-" + script[2:], true},
+		"failed upload": {func(l *remoteLog) {
+			l.Set(at.Key(remotelog.SegmentObject, 8, remotelog.ID{Sequence: 3, Attempt: 1}), l.batchAt(8))
+		}, script, false},
+	} {
+		for state, damageManifest := range map[string]func(*remoteLog){
+			"current": remove(), "missing": remove(at.ManifestKey()),
+			"old":     func(l *remoteLog) { l.Set(at.ManifestKey(), l.manifests[0]) },
+			"damaged": func(l *remoteLog) { l.flip(at.ManifestKey(), 9) },
+		} {
+			t.Run(fmt.Sprint(name, "/", state), func(t *testing.T) {
+				withLog(t, func(l *remoteLog) {
+					c.damage(l)
+					damageManifest(l)
+					for range 2 { // an interrupted restore rebuilds the manifest again
+						if got := l.rebuild(salvage.Spec{Verify: c.needsVerify}); got != c.want {
+							t.Errorf("got %s, want %s", got, c.want)
+						}
+					}
+				})
+			})
+		}
+	}
+}
+
+func TestASegmentThatIsPutBackFillsItsGap(t *testing.T) {
+	withLog(t, func(l *remoteLog) {
+		segment := l.get(segmentKey(1))
+		l.Remove(segmentKey(1))
+		l.rebuild(salvage.Spec{})
+		l.Set(segmentKey(1), segment)
+		if got := l.rebuild(salvage.Spec{}); got != script {
+			t.Error(got)
+		}
+	})
+}
+
+func TestOffsetsThatTheLeaderHasGetNoGap(t *testing.T) {
+	for localStart, want := range map[int64]string{0: "ppac", 6: "ppac--", 8: "ppac----" + script[8:], 22: "ppac----" + script[8:] + "--"} {
+		withLog(t, func(l *remoteLog) {
+			l.Remove(segmentKey(1))
+			if got := l.rebuild(salvage.Spec{Evicted: &salvage.Range{To: localStart}}); got != want {
+				t.Errorf("local start %d: got %s, want %s", localStart, got, want)
+			}
+		})
+	}
+}

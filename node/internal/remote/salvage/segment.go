@@ -1,0 +1,212 @@
+package salvage
+
+import (
+	"slices"
+
+	"seedlog/node/internal/remote/remotelog"
+	"seedlog/storage/epoch"
+	"seedlog/storage/producer"
+	"seedlog/storage/record"
+)
+
+// piece is a segment for the new manifest.
+type piece struct {
+	remotelog.Entry
+	// index is nil if the index was not read, or was dropped to save memory.
+	index *remotelog.Index
+	// epochs are the leader epochs of the batches, or nil if the batches were not read.
+	epochs []epoch.Entry
+	// reindexed is set if the index was built from the batches. The field open then lists the transactions whose
+	// outcome that index still lacks.
+	reindexed bool
+	open      []producer.Txn
+}
+
+func (b *builder) segmentKey(e remotelog.Entry) string {
+	return b.At.Key(remotelog.SegmentObject, e.Base, e.ID)
+}
+func (b *builder) indexKey(e remotelog.Entry) string {
+	return b.At.Key(remotelog.IndexObject, e.Base, e.ID)
+}
+
+// checkListed adds what is readable of an entry of the stored manifest. It always reads the newest index, which a
+// restored leader needs.
+func (b *builder) checkListed(e remotelog.Entry) error {
+	segment, err := b.stat(b.segmentKey(e))
+	if err != nil || segment.Size < 0 {
+		return err
+	}
+	if !b.Verify && e.End < b.old.End && segment.Size == e.Bytes && b.listed[b.indexKey(e)].Size == e.IndexBytes {
+		b.pieces = append(b.pieces, piece{Entry: e})
+		return nil
+	}
+	p, err := b.describe(remotelog.Object{Base: e.Base, ID: e.ID}, e.End)
+	if err != nil || p.End <= p.Base || p.End > e.End {
+		return err
+	}
+	p.UploadedMs = e.UploadedMs
+	return b.addIntact(p, b.Verify)
+}
+
+// describe returns an upload with its index. If the stored index is lost, describe builds one for the batches below
+// the offset limit.
+func (b *builder) describe(o remotelog.Object, limit int64) (piece, error) {
+	e := remotelog.Entry{Base: o.Base, ID: o.ID}
+	p, err := b.readIndex(e)
+	if isLost(err) {
+		return b.reindex(e, limit)
+	}
+	return p, err
+}
+
+// readIndex returns the piece that a stored index describes. It uses only the ID and the base offset of e.
+func (b *builder) readIndex(e remotelog.Entry) (p piece, err error) {
+	p.index = new(remotelog.Index)
+	info, err := readAll(b.t, b.Store, b.indexKey(e), remotelog.MaxIndexBytes, func(data []byte) (err error) {
+		*p.index, p.Entry, err = remotelog.DecodeUnlistedIndex(data, e.ID, e.Base)
+		return err
+	})
+	p.UploadedMs = info.ModMillis
+	return p, err
+}
+
+// indexOf returns the index of a piece that was added.
+func (b *builder) indexOf(p piece) (_ *remotelog.Index, err error) {
+	if p.index == nil {
+		p, err = b.readIndex(p.Entry)
+	}
+	return p.index, err
+}
+
+// addIntact adds p to the pieces or, if its segment is damaged, copies of its intact batches. It reads the segment
+// only if verify is set or the segment's size is wrong.
+func (b *builder) addIntact(p piece, verify bool) error {
+	if p.reindexed {
+		b.pieces = append(b.pieces, p)
+		return nil
+	}
+	segment, err := b.stat(b.segmentKey(p.Entry))
+	if err != nil || segment.Size < 0 {
+		return err
+	}
+	if verify || segment.Size != p.Bytes {
+		if p.epochs, err = b.readEpochs(p.Entry, p.index.Chunks); isLost(err) {
+			return b.copyIntact(p)
+		} else if err != nil {
+			return err
+		}
+	}
+	p.index = nil
+	b.pieces = append(b.pieces, p)
+	return nil
+}
+
+// readEpochs verifies chunks of a segment, and returns their leader epochs up to the first error.
+func (b *builder) readEpochs(e remotelog.Entry, chunks []remotelog.Chunk) (epochs []epoch.Entry, err error) {
+	for _, c := range chunks {
+		data, err := b.readRange(b.segmentKey(e), c.Pos, c.Bytes, c.Check)
+		if err != nil {
+			return epochs, err
+		}
+		for x := range batches(data) {
+			epochs = withEpoch(epochs, x.LeaderEpoch, x.BaseOffset)
+		}
+	}
+	return epochs, nil
+}
+
+// withEpoch adds a leader epoch to an ascending list, unless the list has reached that epoch.
+func withEpoch(list []epoch.Entry, leaderEpoch int32, start int64) []epoch.Entry {
+	if n := len(list); leaderEpoch < 0 || n > 0 && (list[n-1].Epoch >= leaderEpoch || list[n-1].Start >= start) {
+		return list
+	}
+	return append(list, epoch.Entry{Epoch: leaderEpoch, Start: start})
+}
+
+// addEpochs adds the leader epochs of p, the last entry of m. Most segments have only the epoch of their
+// predecessor, and their last chunk proves that.
+func (b *builder) addEpochs(m *remotelog.Manifest, p piece) error {
+	if p.epochs == nil && p.index == nil {
+		index, err := b.indexOf(p)
+		if err != nil {
+			return err
+		}
+		p.epochs, err = b.readEpochs(p.Entry, index.Chunks[len(index.Chunks)-1:])
+		if n := len(p.epochs); len(index.Chunks) > 1 && (n == 0 || p.epochs[n-1].Epoch != m.EpochAt(p.Base)) {
+			p.epochs, err = b.readEpochs(p.Entry, index.Chunks)
+		}
+		if isLost(err) {
+			b.notef("%s is damaged, and consumers stop there.", b.segmentKey(p.Entry))
+		} else if err != nil {
+			return err
+		}
+	}
+	for _, e := range p.epochs {
+		m.Epochs, m.LeaderEpoch = withEpoch(m.Epochs, e.Epoch, e.Start), max(m.LeaderEpoch, e.Epoch)
+	}
+	return nil
+}
+
+// copyIntact stores each run of intact batches of a damaged segment as a new segment, and adds those to the pieces.
+func (b *builder) copyIntact(damaged piece) error {
+	for _, c := range damaged.index.Chunks {
+		data, err := b.readRange(b.segmentKey(damaged.Entry), c.Pos, c.Bytes, c.Check)
+		runs := []run{{Range{c.Base, c.End}, slices.Collect(batches(data))}}
+		if isLost(err) {
+			runs = intactRuns(runs[0], &b.old)
+		} else if err != nil {
+			return err
+		}
+		for _, r := range runs {
+			index := &remotelog.Index{Aborted: damaged.index.Aborted}
+			if r.To == damaged.End {
+				index.Producers = damaged.index.Producers
+			}
+			p, err := b.store(r, index, remotelog.CopyAttempt(r.From), damaged.UploadedMs)
+			if err != nil {
+				return err
+			}
+			b.pieces = append(b.pieces, p)
+		}
+	}
+	return nil
+}
+
+// appendGap extends m to the offset end with a gap entry. The entry's segment holds one empty batch, as compaction
+// would leave, so that a consumer can pass a gap at the end of the log too.
+func (b *builder) appendGap(m *remotelog.Manifest, end, newestMs int64) error {
+	from := m.End
+	m.End = end
+	empty := record.AppendEmptyBatch(nil, record.Header{
+		BaseOffset: end - 1, LeaderEpoch: m.EpochAt(end - 1), MaxTimestamp: record.NoTimestamp,
+		ProducerID: record.NoProducerID, ProducerEpoch: record.NoProducerEpoch, BaseSequence: record.NoSequence,
+	})
+	p, err := b.store(run{Range{from, end}, slices.Collect(batches(empty))}, new(remotelog.Index), remotelog.GapAttempt(from), newestMs)
+	m.Entries = append(m.Entries, p.Entry)
+	return err
+}
+
+// store writes a run as a new segment. The given index must not have chunks yet.
+func (b *builder) store(r run, index *remotelog.Index, attempt uint64, uploadedMs int64) (piece, error) {
+	var data, encoded []byte
+	p, id := piece{index: index}, b.ID
+	for _, x := range r.batches {
+		data = append(data, x.raw...)
+		p.addBatch(x)
+	}
+	id.Attempt = attempt
+	p.Entry, encoded = index.Finish(id, r.From, r.To, uploadedMs)
+	if err := b.put(b.segmentKey(p.Entry), data); err != nil {
+		return p, err
+	}
+	return p, b.put(b.indexKey(p.Entry), encoded)
+}
+
+// addBatch adds the segment's next batch to the index and the epochs of p.
+func (p *piece) addBatch(x batch) {
+	if x.Count == 0 {
+		x.MaxTimestamp = record.NoTimestamp
+	}
+	p.index.AddBatch(x.raw, x.NextOffset(), x.MaxTimestamp, remotelog.ChunkBytes)
+	p.End, p.epochs = x.NextOffset(), withEpoch(p.epochs, x.LeaderEpoch, x.BaseOffset)
+}

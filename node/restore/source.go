@@ -1,0 +1,95 @@
+package restore
+
+// This file identifies the old cluster and reads its metadata, from whichever objects are left.
+
+import (
+	"errors"
+	"fmt"
+
+	"seedlog/clock/task"
+	"seedlog/disk/objstore"
+	"seedlog/node/internal/remote/bucket"
+	"seedlog/node/internal/remote/remotelog"
+	"seedlog/node/internal/remote/salvage"
+	"seedlog/node/meta"
+)
+
+var errNothing = errors.New("there is nothing to restore, because the object store has neither " + bucket.MetadataKey +
+	" nor tiered records: check the bucket and the prefix")
+
+// readObject is bucket.Read with the retries and the errors of salvage.Read.
+func readObject(t *task.T, s objstore.Store, key string, v any) (version objstore.Version, err error) {
+	if err = salvage.Read(t, s, key, func() (err error) {
+		version, err = bucket.Read(t, s, key, v)
+		return err
+	}); err != nil {
+		return version, final{err}
+	}
+	return version, nil
+}
+
+// currentOwner returns the cluster that owns the store, and the version of the object at bucket.OwnerKey. If that
+// object is lost, the result recorded is false, and the owner is the cluster that wrote the other objects.
+func currentOwner(t *task.T, spec *Spec) (owner bucket.Owner, version objstore.Version, recorded bool, err error) {
+	if version, err = readObject(t, spec.Objects, bucket.OwnerKey, &owner); !bucket.IsLost(err) {
+		return owner, version, true, err
+	}
+	keys, err := list(t, spec.Objects, bucket.ClusterPrefix)
+	if err != nil {
+		return owner, version, false, err
+	}
+	for _, key := range keys {
+		if _, err := readObject(t, spec.Objects, key, &owner); !bucket.IsLost(err) {
+			return owner, version, false, err
+		}
+	}
+	owner.ClusterID, err = lastUploader(t, spec)
+	return owner, version, false, err
+}
+
+// lastUploader names the cluster that uploaded the newest segment. Keys hold only a checksum of the cluster ID. The
+// result is spec.From if that has the same checksum, and otherwise a placeholder that works as spec.From.
+func lastUploader(t *task.T, spec *Spec) (string, error) {
+	all, err := listObjects(t, spec.Objects, remotelog.Root)
+	if err != nil {
+		return "", err
+	}
+	tag, newestMs := uint32(0), int64(-1)
+	for _, info := range all {
+		if o, ok := remotelog.ParseKey(info.Key); ok && o.Kind == remotelog.SegmentObject && info.ModMillis >= newestMs {
+			tag, newestMs = o.ID.Cluster, info.ModMillis
+		}
+	}
+	if newestMs < 0 {
+		return "", errNothing
+	} else if spec.From != "" && tag == remotelog.ClusterTag(spec.From) {
+		return spec.From, nil
+	}
+	return fmt.Sprintf("unknown-%08x", tag), nil
+}
+
+// readMetadata returns the backup of the metadata. If that is lost, it returns a warning and a substitute: the state
+// in which an earlier restore began, or else the metadata of a new cluster.
+func readMetadata(t *task.T, s objstore.Store, logs *remoteLogs) (b bucket.Backup, warning string, err error) {
+	if _, err = readObject(t, s, bucket.MetadataKey, &b); !bucket.IsLost(err) {
+		return b, "", err
+	}
+	const lost = bucket.MetadataKey + " is missing or damaged. "
+	var earlier plan
+	switch _, err = readObject(t, s, bucket.RestoreKey, &earlier); {
+	case err == nil:
+		b = bucket.Backup{Stamp: earlier.Stamp, Records: earlier.Metadata, Retention: earlier.Retention}
+		return b, lost + "Topics, settings, ACLs and quotas are as they were after the last restore.", nil
+	case !bucket.IsLost(err):
+		return b, "", err
+	case len(logs.locations) == 0:
+		return b, "", errNothing
+	}
+	// The old cluster's producer IDs are unknown. A number that grows this fast with the time is above all of them.
+	producers := &meta.ProducerIdsRecord{BrokerID: -1, BrokerEpoch: -1, NextProducerID: t.UnixMilli() << 16}
+	b = bucket.Backup{Stamp: bucket.Stamp{MetadataOffset: -1, WrittenMs: -1}}
+	for _, r := range append(meta.BootstrapRecords(), meta.Record{Body: producers}) {
+		b.Records = append(b.Records, bucket.Record{Value: meta.AppendRecord(nil, r)})
+	}
+	return b, lost + "Topics are restored from their objects. Settings, ACLs and quotas are lost.", nil
+}
