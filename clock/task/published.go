@@ -9,7 +9,8 @@ type Published[V any] struct {
 	policy Policy
 }
 
-// Init stores the first value. Later loads and stores call [Policy.Explore] if rt has a policy.
+// Init stores the first value. If rt has a [Policy], as in the simulator, later loads and stores call
+// [Policy.Explore], which may switch to another task in order to expose races.
 func (p *Published[V]) Init(rt Runtime, v *V) {
 	p.policy = rt.Policy()
 	p.p.Store(v)

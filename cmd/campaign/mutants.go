@@ -110,7 +110,8 @@ func checkScenariosOf(list []*mutant.Mutant) error {
 	return nil
 }
 
-// identify computes g.codes and creates the directory g.state. It does nothing if g.state is "".
+// identify computes g.codes, which tell whether a saved result came from the current code, and creates the
+// directory g.state for such results. It does nothing if g.state is "".
 func (g *hunter) identify() error {
 	if g.state == "" {
 		return nil
@@ -183,8 +184,9 @@ func (g *hunter) statePath(m *mutant.Mutant) string {
 	return filepath.Join(g.state, name)
 }
 
-// saveHunt stores h in the state directory, unless its last step failed or was interrupted. A saved but
-// unfinished search would later look like a mutant that no run could catch.
+// saveHunt stores h, the result of the search for a run that catches a mutant, in the state directory. It
+// stores nothing if the last step failed or was interrupted, because an unfinished search would later look
+// like a mutant that no run could catch.
 func (g *hunter) saveHunt(h *hunt, stepErr error) error {
 	if err := cmp.Or(stepErr, g.ctx.Err()); err != nil || g.state == "" {
 		return err

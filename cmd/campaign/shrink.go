@@ -104,7 +104,8 @@ func (b *build) shrinkRun(ctx context.Context, w *worker, run scenarios.Replay, 
 		}
 		spent, runs = spent+o.CPU, runs+1
 		result, fails := o.shrinkable(), first.sameFailure(o)
-		// Without a mutant, any other failure may be a second bug.
+		// Keep a candidate that fails differently from the original run, because it may show a second bug. With an
+		// injected bug (a mutant), that bug is the likely cause, so the candidate is not kept.
 		if !o.OK && !fails && run.Mutant == "" && !slices.ContainsFunc(others, func(old scenarios.Replay) bool { return old.Verdict == o.Found }) {
 			reduction := *candidate.Reduction
 			candidate.Reduction, candidate.Verdict, candidate.Trace = &reduction, o.Found, o.Trace

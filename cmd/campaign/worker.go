@@ -40,8 +40,8 @@ type outcome struct {
 	Probes map[string]int64
 	Counts checker.Counts
 
-	// PatchIdle is set if the run called none of the functions that its mutant patches. This is known only for
-	// mutants that are selected at run time (package mutantswitch).
+	// PatchIdle is set if the run called none of the functions that are changed by the mutant, the deliberately
+	// injected bug. This is known only for mutants that are selected at run time (package mutantswitch).
 	PatchIdle bool
 	// Hits is set if request.Guards was set, and Sites if request.Sites was.
 	Hits  guard.Hits
@@ -61,14 +61,14 @@ type outcome struct {
 type request struct {
 	Run              scenarios.Replay
 	Report, Timeline bool
-	// Guards requests the branch outcomes of the run. Sites requests the list of instrumented branches instead of
-	// a run.
+	// Guards requests a record of which code branches the run takes. Sites requests the list of all instrumented
+	// branches instead of a run.
 	Guards, Sites bool
 	traceFile     string
 }
 
-// maxRequestBytes limits the size of a request. It is enough for a shrunk run whose Reduction lists 100,000
-// parts.
+// maxRequestBytes limits the size of a request. It is enough for a scenarios.Reduction that lists 100,000
+// faults, clients and topics.
 const maxRequestBytes = 16 << 20
 
 // workerCommand runs the seeds that it reads from standard input, a line each:

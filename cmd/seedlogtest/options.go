@@ -17,7 +17,7 @@ type options struct {
 	inMemory      bool
 	chaos         *chaos.Config
 	chaosInterval *time.Duration
-	noFaults      bool // for this package's benchmarks of the broker
+	noFaults      bool // leave out the fault injection layer; set only by this package's benchmarks of the broker
 }
 
 // Nodes sets the number of nodes. The default is 1. Each is a broker and a controller.
@@ -32,9 +32,9 @@ func Logger(log *slog.Logger) Option { return func(o *options) { o.log = log } }
 // InMemory runs the nodes on an in-memory disk and network. Clients must connect through [Cluster.Dial].
 //
 // Such a cluster can be started inside [testing/synctest.Test], where timeouts and retention pass in virtual
-// time and a round trip takes 1 ms. Virtual time stands still while a goroutine waits for a sync.Mutex. For
-// that reason franz-go needs `go test -tags synctests` under synctest, and Sarama does not work under it at
-// all.
+// time and a round trip takes 1 ms. Virtual time stands still while a goroutine waits for a sync.Mutex, so a
+// client that holds a mutex during a request can hang. franz-go avoids this with `go test -tags synctests`.
+// Sarama does not work under synctest.
 func InMemory() Option { return func(o *options) { o.inMemory = true } }
 
 // Chaos injects faults that a correct application must survive, from the start of the cluster until

@@ -176,7 +176,7 @@ func (r *Relay) pump(src, dst net.Conn, from, to int) {
 			return
 		}
 	}
-	// A cut also blocks the FIN.
+	// While this direction is cut, hold back the EOF too, as a broken network would hold back the TCP FIN.
 	if !r.awaitOpen(from, to) {
 		return
 	}

@@ -1,5 +1,5 @@
-// Package backoff computes the pauses of the retry and polling loops below cmd, which cannot import
-// node/internal/retry.
+// Package backoff computes the pauses of retry and polling loops. It exists because the packages under cmd
+// cannot import node/internal/retry.
 package backoff
 
 import "time"

@@ -40,8 +40,8 @@ func connect() (client, server *net.TCPConn, err error) {
 	return c.(*net.TCPConn), s.(*net.TCPConn), nil
 }
 
-// runConcurrently runs the parts of a loop until all have ended. The first to fail closes the
-// connection, which ends the others.
+// runConcurrently runs each function in parts in its own goroutine, and waits for all. If one fails, it closes
+// the connection, which makes the other functions return.
 func runConcurrently(client, server *net.TCPConn, parts ...func() error) error {
 	errs := make(chan error, len(parts))
 	for _, p := range parts {

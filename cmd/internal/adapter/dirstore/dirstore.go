@@ -121,7 +121,7 @@ func expired(t *task.T, until clock.Instant) error {
 
 const lockRetry = time.Millisecond
 
-// locked runs fn under the lock of a directory. The kernel releases it if the process dies.
+// locked runs fn while holding a flock on dir. The kernel releases the lock if the process dies.
 func locked(t *task.T, dir *os.File, until clock.Instant, fn func() error) error {
 	fd := int(dir.Fd())
 	for {
@@ -140,7 +140,8 @@ func locked(t *task.T, dir *os.File, until clock.Instant, fn func() error) error
 	}
 }
 
-// current returns the version and modification time of a file. The version is empty if there is none.
+// current returns the version and modification time of a file. The version is empty if the file does not
+// exist.
 func current(path string) (objstore.Version, time.Time, error) {
 	stat, err := os.Stat(path)
 	if absent(err) || err == nil && stat.IsDir() {

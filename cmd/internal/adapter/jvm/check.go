@@ -27,9 +27,9 @@ var tlsPrefixes = []string{
 	"ssl.SocketFactory.", "ssl.TrustManagerFactory.", "sun.security.certpath.", "sun.security.ssl.", "sun.security.validator.",
 }
 
-// acceptedTLS lists the properties that Seedlog applies, and those that it can ignore without accepting a peer
-// that Kafka would refuse. The JVM's protocol lists are among the latter, because ssl.enabled.protocols
-// overrides them on Kafka's own connections.
+// acceptedTLS lists the properties that Seedlog either applies or can safely ignore. Ignoring a property is
+// safe if Seedlog still refuses every peer that Kafka would refuse. That is true of the JVM's protocol lists,
+// because ssl.enabled.protocols overrides them on Kafka's own connections.
 var acceptedTLS = strings.Fields(`
 	javax.net.ssl.trustStore javax.net.ssl.trustStorePassword javax.net.ssl.trustStoreType
 	javax.net.ssl.keyStore javax.net.ssl.keyStorePassword javax.net.ssl.keyStoreType javax.net.ssl.sessionCacheSize
@@ -129,7 +129,8 @@ func (o *Options) checkSecurityFile(usesTLS bool) error {
 		return err
 	}
 	for _, name := range slices.Sorted(maps.Keys(file)) {
-		// The JVM reads its named groups only from a system property, not from this file.
+		// Refuse named groups (the TLS key exchange curves) here. The JVM reads them only from a system property, so
+		// in this file they would have no effect.
 		if usesTLS && (refusedForTLS(name, file[name]) || name == algorithms.NamedGroups) || hasPrefix(name, "login.", "policy.", "security.provider.", "include") {
 			return fmt.Errorf("%s: the file sets %s: %s", o.describe(securityFile), name, remedy(name))
 		}

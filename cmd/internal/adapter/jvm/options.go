@@ -147,8 +147,9 @@ func expandFiles(words []string) (expanded []string, err error) {
 }
 
 // splitAtSpaces splits text at white space, even inside quotes, as the shell splits an unquoted variable. It
-// then strips quotes that enclose whole options, as in "-Da=b -Dc=d", which a container's env file may leave
-// in the value. The JVM would not start with them, and keeping them here would silently hide the options.
+// then strips quotes that enclose whole options, as in "-Da=b -Dc=d", because a container's env file may leave
+// such quotes in the value. The JVM refuses to start in that case. Here, a word that began with a quote would
+// not be recognized as an option, and would be silently ignored.
 func splitAtSpaces(text string) ([]string, error) {
 	words := strings.FieldsFunc(text, func(r rune) bool { return r == ' ' || r == '\t' || r == '\n' })
 	closing := ""

@@ -23,8 +23,8 @@ var runsOf = map[string]checker.Runs{
 	scenarios.Contract: checker.ContractRuns,
 }
 
-// IdleChecks lists the checks that never applied although the shard has run enough seeds. It returns nil for a
-// plan with shortened runs or a mutant, where that is to be expected.
+// IdleChecks lists the checks that never had anything to verify, although s has run enough seeds. It returns
+// nil if the runs were shortened or had an injected bug (a mutant), because unused checks are normal then.
 func (s *Shard) IdleChecks() []checker.Check {
 	p := s.Plan
 	if p.Ops != 0 || p.Mutant != "" || s.Totals.Runs < minRunsForIdle*len(p.Scenarios) {
@@ -44,7 +44,8 @@ func (s *Shard) IdleChecks() []checker.Check {
 type CheckRow struct {
 	checker.Check
 	checker.Share
-	// ExcusedBy lists the exemptions that the check used, with their counts, the most used first.
+	// ExcusedBy lists the reasons for which the check skipped operations ([checker.Exemption]), with their counts,
+	// the most frequent first.
 	ExcusedBy string
 }
 

@@ -27,8 +27,8 @@ type junitProblem struct {
 	Text    string `xml:",chardata"`
 }
 
-// junit returns the shard's results as JUnit XML, with one test case for the shard's completion and one for
-// each [Group] of failures.
+// junit returns the results of s, one job's share of a campaign's seeds, as JUnit XML. One test case says
+// whether the job ran to its end, and there is one more for each [Group] of failures.
 func (s *Shard) junit() ([]byte, error) {
 	name := "campaign." + s.Plan.Name()
 	suite := junitSuite{

@@ -12,7 +12,8 @@ import (
 	"syscall"
 )
 
-// Store is a shard's files in a directory. Several shards may share the directory.
+// Store holds the result files of a [Shard], which is one job's share of a campaign's seeds. Several shards
+// may keep their files in the same directory.
 type Store struct {
 	base string
 	lock *os.File

@@ -2,8 +2,8 @@ package child
 
 import "syscall"
 
-// Attributes gives a child its own process group. The child receives the signal when the thread that started
-// it ends.
+// Attributes gives a child its own process group. When the thread that started the child ends, the kernel
+// sends the child the signal `orphaned`.
 func Attributes(orphaned syscall.Signal) *syscall.SysProcAttr {
 	return &syscall.SysProcAttr{Setpgid: true, Pdeathsig: orphaned}
 }

@@ -1,7 +1,8 @@
 package audit
 
-// A transaction is open from its first accepted write until its producer tries to end it, or a successor takes
-// over its transactional ID. It counts as left open even if the coordinator aborts it after its timeout.
+// For the audit, a transaction is open from its first accepted write until its producer tries to end it, or a
+// new producer takes over the transactional ID. If the coordinator aborts the transaction after a timeout, the
+// audit still reports that the application left the transaction open.
 
 import (
 	"fmt"

@@ -41,7 +41,7 @@ func (l *Links) Heal() {
 	l.healed = make(chan struct{})
 }
 
-// cut returns nil if two nodes reach each other, and otherwise a channel that Heal closes.
+// cut returns nil if the two nodes can reach each other. Otherwise it returns a channel that Heal closes.
 func (l *Links) cut(from, to int) <-chan struct{} {
 	l.mu.Lock()
 	defer l.mu.Unlock()

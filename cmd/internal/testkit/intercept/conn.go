@@ -26,14 +26,14 @@ type Conn struct {
 
 	// Only the reading task uses these fields.
 	in       []byte // an incomplete request
-	unframed bool   // the client sent an impossible size
+	unframed bool   // the client sent an impossible frame size, so its requests are no longer parsed
 	// Only the writing task uses these fields.
 	out        []byte // an incomplete response
 	mutedUntil clock.Instant
 
 	mu      sync.Mutex
 	closed  bool
-	pending []*Request // without a response yet
+	pending []*Request // the requests that have no response yet
 	delayed []delivery
 	sender  *task.T // the task that sends the delayed responses; nil if there are none
 }

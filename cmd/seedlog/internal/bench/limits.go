@@ -149,7 +149,7 @@ func (r *limitsRun) compareProduce(b *rig.Broker, c *rig.Conn, frame int, share 
 	return nil
 }
 
-// loop returns the configuration for one round of a raw loop.
+// loop returns the configuration for one measurement of the same I/O without a broker (see package limits).
 func (r *limitsRun) loop(dir string, frame, frames int) limits.Config {
 	return limits.Config{Dir: dir, Frame: frame, Bytes: int64(frame) * int64(frames), InFlight: inFlight, Rounds: 1}
 }

@@ -53,7 +53,7 @@ func clusterLogDirs() *cobra.Command {
 					return err
 				}
 				dirs, rows := listLogDirs(described, setAsideOn(ctx, cl, c, cli.SortedKeys(described)))
-				return errors.Join(err, f.PrintTable(c, dirs, rows)) // what the other brokers sent is still useful
+				return errors.Join(err, f.PrintTable(c, dirs, rows)) // even if some brokers failed, print what the rest sent
 			})
 		},
 	}

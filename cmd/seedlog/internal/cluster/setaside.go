@@ -32,7 +32,8 @@ func (f *setAsideFlags) register(c *cobra.Command) {
 	c.Flags().StringVar(&f.controller, "bootstrap-controller", "", "only the node with this controller listener, host:port")
 }
 
-// scan runs fn with the inventories of the selected nodes.
+// scan asks each selected node for the files that it has kept but no longer serves, and passes the lists to
+// fn.
 func (f *setAsideFlags) scan(c *cobra.Command, fn func(context.Context, []inventory) error) error {
 	if f.controller != "" {
 		if c.Flags().Changed("broker") || c.Flags().Changed("bootstrap-server") {

@@ -59,7 +59,7 @@ type input struct {
 	valueOnly    bool // the whole line is the value
 	keyOnOneLine bool // the key ends at a separator, even if the value may span lines
 	parser       *kgo.RecordReader
-	number       int // of the current line or record, from 1
+	number       int // the number of the current line or record, starting at 1
 
 	lines        *bufio.Reader // nil if the parser reads the stream itself
 	terminator   []byte

@@ -31,7 +31,7 @@ func parsePosition(text string, now time.Time) (position, error) {
 	case "end", "latest":
 		return position{offset: 1<<63 - 1}, nil
 	}
-	if n, err := strconv.ParseInt(text, 10, 63); err == nil { // 63 bits, so that a shift cannot overflow
+	if n, err := strconv.ParseInt(text, 10, 63); err == nil { // limit n to 63 bits, so that adding it to an offset cannot overflow
 		return position{offset: n, relative: text[0] == '+' || text[0] == '-'}, nil
 	}
 	if d, err := time.ParseDuration(text); err == nil && text[0] != '+' {
@@ -153,7 +153,7 @@ func commit(ctx context.Context, cl *kgo.Client, group string, share bool, moves
 	if errors.Is(err, kerr.UnknownMemberID) || errors.Is(err, kerr.NonEmptyGroup) {
 		return errors.New("it has members: stop its consumers first")
 	}
-	if share && errors.Is(err, kerr.GroupIDNotFound) { // wrong group type: a missing group would have been created
+	if share && errors.Is(err, kerr.GroupIDNotFound) { // the group must exist with another type, because the request creates a missing group
 		return errors.New("it is not a share group: leave out --share, or use another group ID")
 	}
 	return err

@@ -67,7 +67,8 @@ func (r *reader) deriveKeyStore(format string) error {
 }
 
 // deriveTrustStore derives the trust store settings. Like Bitnami's image, it fails if there is no trust
-// store, because a certificate from any public authority would then authenticate a client.
+// store. Falling back to the system's trust store would let a certificate from any public authority
+// authenticate a client.
 func (r *reader) deriveTrustStore(format string) error {
 	if r.Settings["ssl.truststore.location"] != "" || r.Settings["ssl.truststore.certificates"] != "" {
 		return nil

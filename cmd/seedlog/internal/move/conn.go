@@ -21,8 +21,8 @@ const (
 	outageMax = time.Minute
 )
 
-// conn sends all requests to the same broker until one fails. Another broker's metadata could be older than
-// what the command has already seen.
+// conn sends all requests to the same broker until a request fails. It avoids switching brokers, because
+// another broker's metadata could be older than what the command has already seen.
 type conn struct {
 	client *kgo.Client
 	live   []int32   // live brokers; requests go to the first

@@ -102,8 +102,8 @@ func (j *decommission) checkNoneHidden(ctx context.Context, r *runner, v *view) 
 	return nil
 }
 
-// awaits reports whether p's reassignment in progress already moves it off all brokers in j.ids. One that
-// keeps or adds such a broker is not awaited, because the plan replaces it.
+// awaits reports whether p's reassignment in progress already moves p off all brokers in j.ids, so that the
+// command need only wait. A reassignment that keeps or adds such a broker is replaced instead.
 func (j *decommission) awaits(p *partition) bool {
 	return containsAny(p.removing, j.ids) && !containsAny(p.Replicas, j.ids)
 }

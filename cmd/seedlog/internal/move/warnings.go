@@ -15,8 +15,9 @@ import (
 )
 
 // movesPauseWrites reports whether, on this cluster, a partition might refuse writes during a reassignment.
-// That can happen if a broker counts replicas that are still being added when it applies min.insync.replicas.
-// A controller whose response has the tagged field meta.WritableMovesTag guarantees that it does not happen.
+// The required ISR size is min(min.insync.replicas, number of replicas). If a broker includes the replicas
+// that are still being added in that number, a move can raise the required size above the actual ISR. The
+// tagged field meta.WritableMovesTag in the controller's response guarantees that no broker does so.
 func (r *runner) movesPauseWrites(ctx context.Context) (pause bool, err error) {
 	req := kmsg.NewPtrListPartitionReassignmentsRequest()
 	req.TimeoutMillis, req.Topics = int32(requestTimeout.Milliseconds()/2), []kmsg.ListPartitionReassignmentsRequestTopic{}

@@ -97,8 +97,8 @@ type described struct {
 	Documentation string  `json:"documentation"`
 }
 
-// note returns the first sentence of the setting's documentation if it says that the setting has no effect,
-// and otherwise "".
+// note returns the first sentence of the setting's documentation if that sentence says that the setting has no
+// effect. Otherwise it returns "".
 func (d described) note() string {
 	if !strings.HasPrefix(d.Documentation, config.NoEffectPrefix) {
 		return ""

@@ -38,8 +38,8 @@ func resume(o *options) result {
 	})
 }
 
-// reassign moves every partition to the brokers in the -replicas flag, and measures the time until they form
-// each partition's ISR.
+// reassign moves every partition to the brokers in the -replicas flag, and measures the time until every
+// partition's ISR consists of those brokers.
 func reassign(o *options) result {
 	var replicas []int32
 	for id := range strings.SplitSeq(o.replicas, ",") {

@@ -47,7 +47,7 @@ func (o *options) batch(rng *rand.Rand) []byte {
 	b := kmsg.RecordBatch{Magic: 2, PartitionLeaderEpoch: -1, FirstTimestamp: now, MaxTimestamp: now, ProducerID: -1, ProducerEpoch: -1, FirstSequence: -1}
 	for b.NumRecords == 0 || len(b.Records)+o.recordBytes+100 <= o.batchBytes {
 		r := kmsg.Record{OffsetDelta: b.NumRecords, Value: event(rng, o.recordBytes)}
-		r.Length = int32(len(r.AppendTo(nil)) - 1) // a length of 0 takes one byte
+		r.Length = int32(len(r.AppendTo(nil)) - 1) // subtract the length field itself, which is still 0 and so takes one byte
 		b.Records, b.LastOffsetDelta = r.AppendTo(b.Records), b.NumRecords
 		b.NumRecords++
 	}

@@ -11,8 +11,9 @@ const maxNesting = 32
 
 var errBER = errors.New("invalid ASN.1")
 
-// toDER rewrites the first BER value of data so that encoding/asn1 can read it. Bouncy Castle and
-// NSS write indefinite lengths and split octet strings, which Java accepts.
+// toDER converts the first BER value of data to DER, the stricter encoding that encoding/asn1 reads. Key
+// stores from Bouncy Castle and NSS use BER's indefinite lengths and split octet strings, and Java accepts
+// those files.
 func toDER(data []byte, depth int) (der, rest []byte, err error) {
 	const constructed, numberMask, indefinite = 0x20, 0x1f, 0x80
 	if len(data) < 2 || data[0]&numberMask == numberMask || depth > maxNesting {

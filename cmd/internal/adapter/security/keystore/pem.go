@@ -9,9 +9,9 @@ import (
 	"strings"
 )
 
-// pemBlock matches a PEM block. Unlike encoding/pem, it needs no line breaks, which a value in a properties
-// file has lost. Like Kafka, it accepts any number of dashes. Its groups are the label, the headers, the body
-// and the END marker. The last group is empty if the block is truncated.
+// pemBlock matches a PEM block. Unlike encoding/pem, it needs no line breaks, because a value in a properties
+// file loses them. Like Kafka, it accepts any number of dashes. The capture groups are the label, the headers,
+// the body and the END marker. The last group is empty if the block is truncated.
 var pemBlock = regexp.MustCompile(`-+ ?BEGIN\s*([A-Z0-9][A-Z0-9 .]*?) ?-+((?:\s*[\w-]+:[^\r\n]*[\r\n])*)([A-Za-z0-9+/=\s]*)(-+ ?END)?`)
 
 func decodePEM(data []byte) (store contents, err error) {
@@ -58,7 +58,7 @@ func pemKey(matches [][]string, password string) (key any, err error) {
 	if m[1] == "ENCRYPTED PRIVATE KEY" {
 		return decryptPKCS8(der, password)
 	}
-	// Kafka reads PKCS #8 under any label.
+	// Try each key format regardless of the PEM label, because Kafka reads a PKCS #8 key under any label.
 	if key, err = x509.ParsePKCS1PrivateKey(der); err != nil {
 		if key, err = x509.ParseECPrivateKey(der); err != nil {
 			return parsePKCS8(der)

@@ -51,12 +51,12 @@ func (k *rc2) Decrypt(dst, src []byte) {
 		r[i] = binary.LittleEndian.Uint16(src[2*i:])
 	}
 	for round := 15; round >= 0; round-- {
-		for i := 3; i >= 0; i-- { // mixing
+		for i := 3; i >= 0; i-- { // undo a mixing round of RFC 2268
 			a, b, c := r[(i+3)%4], r[(i+2)%4], r[(i+1)%4]
 			r[i] = bits.RotateLeft16(r[i], -rc2Rotations[i]) - k[4*round+i] - a&b - ^a&c
 		}
 		if round == 11 || round == 5 {
-			for i := 3; i >= 0; i-- { // mashing
+			for i := 3; i >= 0; i-- { // undo a mashing round of RFC 2268
 				r[i] -= k[r[(i+3)%4]&63]
 			}
 		}

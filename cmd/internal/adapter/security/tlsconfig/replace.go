@@ -64,8 +64,8 @@ func (c *Config) checkSameIdentity(old, next *x509.Certificate) error {
 	return nil
 }
 
-// subject formats the certificate's subject with its attributes in their original order, on which the
-// principal depends. pkix.Name would sort them.
+// subject formats the certificate's subject with its attributes in their original order, because the principal
+// depends on that order. pkix.Name would reorder the attributes.
 func subject(cert *x509.Certificate) string {
 	var rdns pkix.RDNSequence
 	if _, err := asn1.Unmarshal(cert.RawSubject, &rdns); err != nil {
