@@ -33,8 +33,8 @@ func (c *cluster) in(m *member, sub, topic string) (ids []int32) {
 	return ids
 }
 
-// Only the partitions in a failed directory lose their leader. The controller knows which they are, although
-// the broker chose their directory.
+// Only the partitions in a failed directory lose their leader. The broker chose each replica's directory
+// itself, so this works only if it has reported those choices to the controller.
 func TestAFailedDirectoryLosesItsLeadershipAndNothingElse(t *testing.T) {
 	c := newCluster(t, 3, false, map[string]string{subdirs: "meta,a,b", "min.insync.replicas": "2"})
 	c.start()

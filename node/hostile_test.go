@@ -62,8 +62,8 @@ func (r *running) abrupt() *net.TCPConn {
 	return tc
 }
 
-// Every truncation of every supported request is sent as a frame. The node must close the connection and emit
-// an event, unless the prefix is itself a valid request.
+// The test cuts each supported request short at every possible length, and sends each prefix as a frame. The
+// node must close the connection and emit an event, unless the prefix is itself a valid request.
 func TestEveryPrefixOfEveryRequestIsRefused(t *testing.T) {
 	sink := newComplaints(t)
 	r := start(t, t.TempDir(), nil, &sink.events)

@@ -19,8 +19,8 @@ import (
 	"github.com/twmb/franz-go/pkg/sasl/scram"
 )
 
-// These constants describe the data that the archives in secondData and thirdData hold beyond the data of the
-// releaseData archives. writeExtendedRelease writes it.
+// The archives in secondData and thirdData hold the same data as those in releaseData, plus the data that
+// these constants describe. writeExtendedRelease writes the additional data.
 const (
 	secondData = "../testdata/release-02bb438" // 0.2.0
 	thirdData  = "../testdata/release-917d19a" // 0.3.0
@@ -219,7 +219,8 @@ func commitOpenTxn(t *testing.T, client *kgo.Client) {
 	resp, err := end.RequestWith(timeout(t), client)
 	requireNoError(t, err)
 	requireNoError(t, kerr.ErrorForCode(resp.ErrorCode))
-	// A coordinator that restarts in PrepareCommit writes the markers again, which would move the log's end.
+	// Wait until the commit is complete. If the node restarted in the state PrepareCommit, the coordinator would
+	// write the markers again, and the log would no longer end at the expected offset.
 	pollUntil(t, "the completion of the commit", func() error {
 		txns, err := kadm.NewClient(client).DescribeTransactions(timeout(t), openTxn)
 		if state := txns[openTxn].State; state != "CompleteCommit" {

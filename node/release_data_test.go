@@ -33,7 +33,8 @@ var (
 		"accounts": {"cleanup.policy": "compact", "compression.type": "zstd"},
 	}
 	releaseBrokerConfigs = map[string]string{"message.max.bytes": "3000000"}
-	// Java's hashCode is positive for the first two groups, MinInt32 for the last, and negative for the others.
+	// A group's partition of __consumer_offsets depends on Java's hashCode of its ID, so the IDs cover each kind
+	// of hash: positive for the first two groups, MinInt32 for the last, and negative for the others.
 	releaseGroups = []string{"hello", "payments", "my-group", "orders", "billing", "analytics", "polygenelubricants"}
 )
 

@@ -80,7 +80,8 @@ func (e *events) checkedBytes() (n int64) {
 	return n
 }
 
-// writeAroundPoint leaves a log with a segment point and more batches after it.
+// writeAroundPoint writes a log, waits for a background sync to store a recovery point inside the active
+// segment, and then appends more batches.
 func writeAroundPoint(m *machine) (want derivedState, covered, size int64) {
 	withSyncedLog(m, DirConfig{SyncBytes: 1 << 20, SyncMs: 1000}, func(t *task.T, l *Log) {
 		appendTxns(t, l, 100)

@@ -179,7 +179,8 @@ func TestTruncationLowersTheCleanerCheckpoint(t *testing.T) {
 	})
 }
 
-// The new leader may still have the records that compaction removed here, and the follower must fetch them.
+// A follower truncates to an offset below all batches that compaction has left. Its log start offset must not
+// rise, because the new leader may still have the records in between, and the follower must fetch them.
 func TestATruncationBelowEveryBatchKeepsTheLogStart(t *testing.T) {
 	inLog(t, Config{Compact: true}, func(tk *task.T, _ *machine, _ *Dir, l *Log) {
 		sealKeyed(tk, l, "a=1", "a=2", "a=3", "a=4", "a=5")

@@ -21,7 +21,7 @@ func TestMorePartitionsThanDescriptors(t *testing.T) {
 				l := must(d.Open(tk, "a", [16]byte{1}, p, Config{}))
 				ensure(must(l.Append(tk, 0, plainBatch(), Client)).BaseOffset == start, "partition %d lost a record", p)
 			}
-			for unread := d.Logs(); len(unread) > 0; { // fetches that each name all unread partitions
+			for unread := d.Logs(); len(unread) > 0; { // each iteration imitates one fetch that names all unread partitions
 				var left []*Log
 				held := make([]Fetched, len(unread))
 				for i, l := range unread {

@@ -17,8 +17,8 @@ import (
 	"seedlog/storage/record"
 )
 
-// writeSegments writes six segments of five offsets each, and an empty active segment. Each has a transaction
-// of two batches, whose abort marker is the first record of the next segment.
+// writeSegments writes six segments of five offsets each, and an empty active segment. A full segment has a
+// transaction of two batches, whose abort marker is the first record of the next segment.
 func writeSegments(t *task.T, env Env, dir string, cfg Config) *Log {
 	l := must(openDir(t, env, dir).Create(t, "a", [16]byte{1}, 0, cfg))
 	for i := range int32(30) {

@@ -9,8 +9,8 @@ import (
 	"seedlog/storage/producer"
 )
 
-// The retry must not get OUT_OF_ORDER_SEQUENCE_NUMBER: the Java client would then resend the batch in a new
-// epoch, and it would be stored twice.
+// A producer retries a batch that compaction has removed. The retry must not get OUT_OF_ORDER_SEQUENCE_NUMBER:
+// the Java client would then resend the batch in a new epoch, and the batch would be stored a second time.
 func TestARetryOfACompactedBatchIsADuplicate(t *testing.T) {
 	for _, replayed := range []bool{false, true} {
 		m := newMachine(t, 1)

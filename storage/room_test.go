@@ -231,7 +231,7 @@ func TestAFullDiskStartsWithoutSummaries(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			const logs = 2 * space.BallastInodes
 			m := newMachine(t, 1)
-			m.boot(func(tk *task.T, env Env) { // imitates an earlier release, without summaries or inode ballast
+			m.boot(func(tk *task.T, env Env) { // imitate an earlier release, which wrote no segment summaries and reserved no inodes
 				d := must(OpenDir(tk, env, lossDir, DirConfig{BallastBytes: 8 << 10}))
 				for i := range int32(logs) {
 					l := must(d.Create(tk, "a", [16]byte{1}, i, Config{}))
@@ -269,8 +269,8 @@ func TestAFullDiskStartsWithoutSummaries(t *testing.T) {
 	}
 }
 
-// Without segment summaries, recovery would take a tail that a crash lost for a missing segment. So a roll
-// must sync the old segment first.
+// Recovery uses the segment summaries file to tell a tail that a crash lost from a missing segment. While that
+// file cannot be written, a roll must therefore sync the old segment first, so that no tail can be lost.
 func TestARollLeavesNoTailToLoseWhileSummariesAreMissing(t *testing.T) {
 	m := newMachine(t, 1)
 	cfg := writePlain(m, true)
@@ -374,7 +374,7 @@ func TestALackOfSpaceInALogsSyncLeavesRoomToRestart(t *testing.T) {
 
 func TestCheckpointsShareTheLastInode(t *testing.T) {
 	m := newMachine(t, 1)
-	m.boot(func(tk *task.T, env Env) { // without a ballast of inodes
+	m.boot(func(tk *task.T, env Env) { // this process reserves no inodes for a full disk
 		d := openWithReserve(tk, env)
 		for i := range int32(8) {
 			must(must(d.Create(tk, "a", [16]byte{1}, i, Config{})).Append(tk, 0, plainBatch(), Client))

@@ -84,7 +84,7 @@ func TestDiskFilledByAnotherProcess(t *testing.T) {
 		ensure(fileSize(tk, env.Disk, layout.SegmentName(l.Path(), 0, layout.LogSuffix)) == l.Size(), "a part of the refused batch is left")
 	})
 	for range 10 {
-		m.d.SetCapacity(m.d.Used()) // the other process takes any freed space
+		m.d.SetCapacity(m.d.Used()) // simulate another process that takes any freed space
 		m.boot(func(tk *task.T, env Env) {
 			d := openWithReserve(tk, env)
 			must(d.Load(tk, defaultConfig, nil))

@@ -16,8 +16,8 @@ import (
 	"seedlog/storage/internal/layout"
 )
 
-// stagingLog creates a log with flush.messages=1 and one record, because a segment's first batch is never
-// staged.
+// stagingLog creates a log that stages its batches, which means that it buffers them in memory until their
+// sync. That needs flush.messages=1 and one existing record, because a segment's first batch is never staged.
 func stagingLog(t *task.T, d *Dir, partition int) *Log {
 	l := must(d.Create(t, "t", [16]byte{1}, int32(partition), Config{FlushMessages: 1}))
 	must(l.Stage(t, 0, plainBatch()))
@@ -97,7 +97,7 @@ func runRandomSteps(tb testTB, seed uint64, steps int, stage bool) (results []st
 		}
 		check(d.CloseClean(t, 1))
 		for _, in := range must(env.Disk.ReadDir(t, l.Path())) {
-			if !strings.HasSuffix(in.Name, layout.DeletedSuffix) && !strings.HasSuffix(in.Name, layout.ProducersSuffix) { // a .producers file holds the times of the appends
+			if !strings.HasSuffix(in.Name, layout.DeletedSuffix) && !strings.HasSuffix(in.Name, layout.ProducersSuffix) { // skip .producers files, which hold the times of the appends and so differ between runs
 				b := make([]byte, in.Size)
 				must(must(env.Disk.Open(t, l.Path()+"/"+in.Name, disk.Read)).ReadAt(t, b, 0))
 				note(in.Name, b)
@@ -160,7 +160,7 @@ func TestStagingTakesBoundedMemory(t *testing.T) {
 		must(late.Stage(t, 0, plainBatch()))
 		expectEnds(late, 0, 2, 2)
 
-		check(d.Delete(t, l)) // frees the log's stage
+		check(d.Delete(t, l)) // frees the log's buffer of staged batches
 		must(late.Stage(t, 0, plainBatch()))
 		expectEnds(late, 0, 2, 3)
 		for range 3 * stageBytes / len(plainBatch()) {

@@ -7,7 +7,8 @@ import (
 )
 
 // After its last retention check, a follower deletes its first segment because the leader's log start has
-// moved. The expired second segment is overdue only if the first had also expired at that check.
+// moved. The second segment had already expired at that check. Retention deletes only from the front, so
+// keeping the second segment was wrong only if the first had expired too.
 func TestAnOldSegmentIsDueOnlyWithThoseBeforeIt(t *testing.T) {
 	segment := func(offset, ms int64) Segment {
 		return Segment{Base: offset, Batches: []logfile.Batch{{Base: offset, Last: offset, MaxTs: ms}}}

@@ -124,7 +124,8 @@ func TestSealedSegmentsAreWholeUnlessTheyWereRemoved(t *testing.T) {
 	}
 }
 
-// A leader that started with an empty log accepts any sequence number, but only where it started.
+// A leader that started with an empty log has no producer state, so a sequence may jump there. The checker
+// accepts the jump only if the leader started between the two batches.
 func TestALeaderWithoutProducerStateAcceptsAnySequence(t *testing.T) {
 	p, _ := Parse("t-0", []File{{logName(0, "log"), join(batch(0, 1, 0, 7, 0), batch(5, 1, 3, 7, 32))}})
 	for _, c := range []struct {
@@ -212,7 +213,8 @@ func TestRecoveryKeepsThePrefixAndOnlyThePrefix(t *testing.T) {
 	}
 }
 
-// The segments 0 and 2 were deleted below the log start 3, and a power loss brought 0 back.
+// The segments with base offsets 0 and 2 were deleted when the log start moved to 3. A power loss then undid
+// the deletion of the first of them.
 func TestRecoveryIgnoresSegmentsBelowTheLogStart(t *testing.T) {
 	before, _ := Parse("t-0", []File{
 		{logName(0, "log"), batch(0, 2, 0, -1, -1)},

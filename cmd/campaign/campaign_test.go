@@ -61,7 +61,8 @@ func TestKilledShardResumesAndMerges(t *testing.T) {
 			t.Fatalf("got %v, want %q", err, text)
 		}
 	}
-	// Shard 0 was killed after seed 4 had failed, while seed 2 was running.
+	// Set up the saved state of shard 0 of 2, as if it had been killed after seed 4 had failed, while seed 2 was
+	// still running.
 	plan := must(parsePlan("1-8", "0/2", ""))
 	plan.Ops, plan.Build = 20, must(fileHash(must(os.Executable())))
 	store, shard, err := results.Open(dir, plan)

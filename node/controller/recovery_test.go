@@ -10,7 +10,8 @@ import (
 	"seedlog/node/meta"
 )
 
-// outage is a cluster of three brokers that report their logs of topic "t".
+// outage is a cluster of three brokers that have all failed. As they return, they tell the controller where
+// their logs of topic "t" end.
 type outage struct {
 	*world
 	logs map[int32]logreport.Report

@@ -33,7 +33,7 @@ func TestMarkersWaitForTheDecisionToCommit(t *testing.T) {
 		client := task.NewGroup(rt, "client")
 		client.Go("commit", func(t *task.T) { c.Decide(t, "t", txn.End{ID: "t", Producer: p, Commit: true}) })
 		records(3)
-		lead(2) // the new shard loads the record that decides the transaction, still above the high watermark
+		lead(2) // the new coordinator loads the record that decides the transaction, although that record is not committed yet
 		client.Wait(w.t)
 		w.t.Sleep(w.t.Now().Add(10 * time.Millisecond))
 		w.want("markers before the commit", sent.Len(), 0)

@@ -213,7 +213,7 @@ func TestRegexFollowsTopics(t *testing.T) {
 func TestMigrationDuringRebalanceAndFailover(t *testing.T) {
 	h := consumerHost(t)
 	id := h.joinClassic("", nil, 0, 1, 2, 3).MemberID
-	h.expectBeat(beatOf("a", 0), "2") // the cooperative member has no assignment, but owns everything
+	h.expectBeat(beatOf("a", 0), "2") // "a" gets nothing: the classic member has no stored assignment, but claims to own all partitions
 	generation := h.joinClassic(id, nil, 0, 1).Generation
 	h.expectBeat(beatOf("a", 2), "2 [2 3]")
 	h.expectBeat(beatOf("a", -1), "ok")

@@ -29,8 +29,9 @@ func TestAddedReplicasDoNotChangeTheRequiredISR(t *testing.T) {
 	}
 }
 
-// When a replica leaves the ISR, Kafka's controller adds it to the ELR. The leader learns that only from the
-// metadata, not from the AlterPartition response.
+// When a replica leaves the ISR, Kafka's controller may add that replica to the ELR, and then relies on the
+// high watermark standing still. The AlterPartition response does not show the ELR, so the leader must commit
+// nothing until the metadata arrives.
 func TestAShrunkISRCommitsNothingUntilTheELRIsKnown(t *testing.T) {
 	reg, now := three(1, 2), clock.Instant(time.Minute)
 	reg.Adding = 2

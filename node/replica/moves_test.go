@@ -113,7 +113,8 @@ func TestAMoveIsTakenBack(t *testing.T) {
 		if h.m.FutureOf(p) == nil {
 			t.Error("the copy went when the controller knew that the replica was to be there")
 		}
-		// The metadata now assigns the replica to the target directory. The broker must still revert that.
+		// The metadata now assigns the replica to the target directory. The move is cancelled, so the broker must keep
+		// the future log until the controller has assigned the replica back.
 		change := meta.NewPartitionChange(meta.UUID{7}, 0)
 		change.Directories = []meta.UUID{{2}}
 		h.apply(change)

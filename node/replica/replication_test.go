@@ -52,8 +52,8 @@ func TestUnreplicatedRecordsAreCutWhenTheirLeaderComesBack(t *testing.T) {
 	})
 }
 
-// After a partition has moved to another fetcher, the old fetcher may still hold a response for it. A
-// diverging epoch in that response must not truncate the records that were fetched since.
+// After a partition has moved to another fetcher, the old fetcher may still hold a response for the partition.
+// A diverging epoch in that response must not truncate the records that the new fetcher has fetched since.
 func TestALateDivergenceCutsNothingFromALogThatWasFilledAgain(t *testing.T) {
 	inCluster(t, 2, nil, func(c *cluster) {
 		k := c.create(7, 1, 2)
@@ -303,8 +303,8 @@ func TestFollowersSyncBeforeTheyFetch(t *testing.T) {
 	})
 }
 
-// A lagging follower leaves the ISR and rejoins once it catches up. The high watermark advances as soon as it
-// leaves.
+// A lagging follower leaves the ISR and rejoins once it catches up. The high watermark advances as soon as the
+// follower has left.
 func TestTheISRShrinksAndGrows(t *testing.T) {
 	inCluster(t, 3, nil, func(c *cluster) {
 		k := c.create(7, 1, 2, 3)
@@ -323,7 +323,7 @@ func TestTheISRShrinksAndGrows(t *testing.T) {
 	})
 }
 
-// A proposal is resent unchanged while its outcome is unknown.
+// An AlterPartition request is resent unchanged while its outcome is unknown.
 func TestUnsettledProposalsAreRepeated(t *testing.T) {
 	inCluster(t, 2, nil, func(c *cluster) {
 		k := c.create(7, 1, 2)
@@ -404,7 +404,8 @@ func TestAThrottledFollowerCatchesUpSlowly(t *testing.T) {
 		quick := c.tk.Now().Sub(began)
 		c.caughtUp(slow, 1, 2)
 		took := c.tk.Now().Sub(began)
-		// Allow twice the rate: a 500-byte fetch can overshoot the 11-second window's quota by half.
+		// Allow twice the configured rate. The quota is 1,100 bytes per 11-second window, and the last fetch of a
+		// window can exceed that by 500 bytes.
 		if least := time.Duration(size/200) * time.Second; took < least {
 			panic(fmt.Sprintf("%d bytes at 100 a second took %v, want at least %v", size, took, least))
 		}

@@ -55,7 +55,7 @@ func TestDuplicatesOfTheLastFiveBatchesGetTheirOffsets(t *testing.T) {
 	l := newLog(t)
 	var bases []int64
 	for i := range int32(7) {
-		l.s.SetEnd(l.s.End() + 3) // others write, too
+		l.s.SetEnd(l.s.End() + 3) // leave a gap, as if other producers had written
 		bases = append(bases, l.must(1, 0, 10*i, 10))
 	}
 	for i := int32(2); i < 7; i++ {
@@ -155,7 +155,7 @@ func TestLastStableOffsetWaitsForTheMarkerToBeReplicated(t *testing.T) {
 	}
 	unstable(0)
 	l.s.OnHighWatermark(16)
-	unstable(0) // the marker at 16 is not below 16
+	unstable(0) // the transaction stays unstable until the high watermark is above its marker at offset 16
 	l.s.OnHighWatermark(17)
 	unstable(5)
 	if open := l.s.Ongoing(); len(open) == 0 || open[0].FirstOffset != 5 {

@@ -12,8 +12,8 @@ import (
 	"seedlog/storage/record"
 )
 
-// zstdBatch is one record in a frame that declares a window of 2^windowLog bytes. Kafka's Java
-// producer declares 25, 26 and 27 at levels 20, 21 and 22.
+// zstdBatch returns a batch of one record, in a zstd frame that declares a window of 2^windowLog bytes.
+// Kafka's Java producer uses a windowLog of 25, 26 and 27 at the compression levels 20, 21 and 22.
 func zstdBatch(t testing.TB, windowLog byte, valueBytes int) []byte {
 	z, err := zstd.NewWriter(nil, zstd.WithSingleSegment(false), zstd.WithEncoderConcurrency(1))
 	if err != nil {
@@ -36,7 +36,7 @@ func TestZstdWindowsOfAllLevels(t *testing.T) {
 		{26, 100, 8 << 20, nil},
 		{27, 1 << 20, 8 << 20, nil},
 		{27, 9 << 20, 128 << 20, nil},
-		{28, 100, 8 << 20, record.ErrInvalid}, // consumers could not read it
+		{28, 100, 8 << 20, record.ErrInvalid}, // consumers could not decompress a frame with so large a window
 	} {
 		batch := zstdBatch(t, c.windowLog, c.valueBytes)
 		sent := bytes.Clone(batch)

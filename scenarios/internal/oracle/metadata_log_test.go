@@ -7,9 +7,9 @@ import (
 	"seedlog/scenarios/client"
 )
 
-// A snapshot covers a log's start if it ends within the log. A snapshot that ends above the log end is
-// accepted only if the log is empty. That happens if power is lost between emptying and removing the last
-// segment.
+// A metadata snapshot must cover the records below the log's start, and normally ends within the log. A
+// snapshot that ends above the log end is accepted only if the log is empty. A node is left in that state if
+// it loses power between emptying and removing its last segment.
 func TestASnapshotCoversTheLogStart(t *testing.T) {
 	const dir = "/data/" + MetadataDir
 	for _, c := range []struct {

@@ -140,7 +140,8 @@ func TestAPartitionIsReportedWhenSomethingChanged(t *testing.T) {
 	}
 }
 
-// A follower that moves to a new leader epoch has discarded the response that was in flight.
+// A follower that moves to a new leader epoch discards the response that was in flight. The session must
+// therefore send the high watermark again, even if it has not changed.
 func TestANewLeaderEpochResendsTheHighWatermark(t *testing.T) {
 	c := newCache(10)
 	s := newIdleSession(t, c, 1, 0)
