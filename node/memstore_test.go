@@ -18,10 +18,27 @@ import (
 type memStore struct {
 	down    atomic.Bool
 	latency atomic.Int64 // a time.Duration
+	// intercept, if set, is called in place of each Put and Get of a partition's object.
+	intercept atomic.Pointer[func(memRequest) error]
 
 	mu       sync.Mutex
 	objects  map[string]memObject
 	requests map[string]int // requests for partitions' objects, by method
+}
+
+// memRequest is an intercepted request. Calling apply carries it out.
+type memRequest struct {
+	method, key string
+	bytes       int
+	timeout     time.Duration
+	apply       func() error
+}
+
+func (s *memStore) transfer(t *task.T, r memRequest) error {
+	if f := s.intercept.Load(); f != nil && strings.HasPrefix(r.key, "topics/") {
+		return s.do(t, r.method, r.key, func() error { return (*f)(r) })
+	}
+	return s.do(t, r.method, r.key, r.apply)
 }
 
 type memObject struct {
@@ -46,29 +63,29 @@ func (s *memStore) do(t *task.T, method, key string, fn func() error) error {
 	return fn()
 }
 
-func (s *memStore) Put(t *task.T, key string, body objstore.Source, cond objstore.Condition, _ clock.Instant) (objstore.Version, error) {
+func (s *memStore) Put(t *task.T, key string, body objstore.Source, cond objstore.Condition, until clock.Instant) (objstore.Version, error) {
 	o := memObject{data: make([]byte, body.Size())}
 	if err := objstore.ReadFull(t, body, o.data, 0); err != nil {
 		return "", err
 	}
 	o.version = objstore.Version(fmt.Sprintf("%x", sha256.Sum256(o.data)))
-	return o.version, s.do(t, "put", key, func() error {
+	return o.version, s.transfer(t, memRequest{"put", key, len(o.data), until.Sub(t.Now()), func() error {
 		if !cond.Holds(s.objects[key].version) {
 			return objstore.ErrPrecondition
 		}
 		s.objects[key] = o
 		return nil
-	})
+	}})
 }
 
-func (s *memStore) Get(t *task.T, key string, off int64, p []byte, _ clock.Instant) (int, objstore.Info, error) {
+func (s *memStore) Get(t *task.T, key string, off int64, p []byte, until clock.Instant) (int, objstore.Info, error) {
 	var o memObject
-	err := s.do(t, "get", key, func() error {
+	err := s.transfer(t, memRequest{"get", key, len(p), until.Sub(t.Now()), func() error {
 		if o = s.objects[key]; o.version == "" {
 			return objstore.ErrNotExist
 		}
 		return nil
-	})
+	}})
 	size := int64(len(o.data))
 	return copy(p, o.data[min(off, size):]), objstore.Info{Key: key, Size: size, Version: o.version}, err
 }

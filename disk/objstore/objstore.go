@@ -134,6 +134,7 @@ type Store interface {
 	// Get reads an object's bytes at offset off into p. They all come from the same version of the object. On
 	// success, n is less than len(p) only at the end of the object, and info describes the whole object. An empty
 	// p reads only info. The bytes may be damaged, so the caller must verify a checksum.
+	// After an error, p[:n] holds the bytes that arrived before the failure.
 	Get(t *task.T, key string, off int64, p []byte, until clock.Instant) (n int, info Info, err error)
 	// Delete removes an object. It succeeds if there is none.
 	Delete(t *task.T, key string, until clock.Instant) error

@@ -36,6 +36,9 @@ type chunkKey struct {
 	end int64
 }
 
+// index returns the key of the index of the chunk's segment.
+func (k chunkKey) index() chunkKey { return chunkKey{k.at, k.id, -1} }
+
 // chunk holds the verified batches of a remotelog.Chunk that are visible to consumers, in a file or in memory.
 type chunk struct {
 	batchTable
@@ -145,6 +148,12 @@ func (c *chunkCache) source(p *Partition, into *cache.Cache[chunkKey, *chunk], a
 			defer c.buffers.put(b)
 		}
 		err := p.download(t, at, e, want, b)
+		c.m.rechecks.note(recheck{p, chunkKey{at, e.ID, want.End}, want.End, func(now clock.Instant) error {
+			from := c.current(now)
+			key, source := c.source(p, from, at, e, want)
+			_, err := from.Get(now, key, source, p)
+			return err
+		}}, err)
 		if err != nil {
 			return nil, err
 		}
@@ -202,7 +211,7 @@ func (c *chunkCache) writeFile(t *task.T, d *storage.Dir, path string, b []byte)
 	return err
 }
 
-// open returns a chunk's bytes for the caller to close, or ErrPending.
+// open returns a chunk's bytes for the caller to close, or ErrPending. It pins the chunk in the cache.
 func (c *chunkCache) open(t *task.T, p *Partition, at remotelog.Location, e remotelog.Entry, want remotelog.Chunk) (*chunk, chunkFile, error) {
 	from := c.current(t.Now())
 	key, source := c.source(p, from, at, e, want)

@@ -36,6 +36,8 @@ type copierState struct {
 	mayHaveGarbage bool    // the store may have obsolete objects
 	sweepAt        clock.Instant
 	evictAt        clock.Instant
+	unfinished     *segmentUpload // a failed upload whose segment object may be in the store
+	timeouts       int            // how often the deadline for a segment's bytes has been doubled
 	// On a leader, lastEnd is the log end offset, and appendedAt is when a pass first saw that value.
 	lastEnd    int64
 	appendedAt clock.Instant
@@ -198,6 +200,10 @@ func (p *Partition) prepare(t *task.T, v view, s *stored, l plan.Log) (again clo
 	topic := p.replica.Settings().Tiering
 	due := !topic.CopyDisabled && plan.UploadDue(&s.Manifest, l, plan.Limits{Ms: topic.CopyLagMs, Bytes: topic.CopyLagBytes}, t.UnixMilli())
 	if due {
+		err = p.checkUnfinished(t, s, l)
+		due = err == nil
+	}
+	if due && p.copier.unfinished == nil {
 		if d := p.m.delay(&p.m.copyQuota, p.m.config().CopyBytesPerSecond, plan.Backlog(&s.Manifest, l)[0].Size, t.Now()); d > 0 {
 			due, again = false, t.Now().Add(d)
 		} else if task.Buggify(t.Runtime(), "upload-postponed") { // imitate a quota delay, so that a sweep runs first
@@ -206,7 +212,7 @@ func (p *Partition) prepare(t *task.T, v view, s *stored, l plan.Log) (again clo
 	}
 	expired := !s.Empty() && s.Start < l.Start
 	if !due && !expired {
-		return again, nil
+		return again, err
 	}
 	x := p.newChange(v, s)
 	x.unlisted = x.next.RaiseStart(l.Start)

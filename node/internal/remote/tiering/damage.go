@@ -60,3 +60,23 @@ func (p *Partition) noteDownload(now clock.Instant, key chunkKey, from, to int64
 		p.m.env.Emit(ObjectLost{p.id(), from, to, lost})
 	}
 }
+
+// hasDamagedObject reports whether an object that the log still needs counts as lost because of its contents.
+func (p *Partition) hasDamagedObject() bool {
+	start := p.replica.Log().LogStartOffset()
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return p.suspect != nil && p.suspect.to > start && errors.Is(p.suspect.lost, remotelog.ErrDamaged)
+}
+
+// recentDamage returns the error of a chunk or index that counts as lost because of its contents, unless it is
+// time for another attempt. The pause is long because each attempt downloads the damaged bytes again.
+func (p *Partition) recentDamage(now clock.Instant, key chunkKey) error {
+	pause := millis(p.m.config().BackoffMaxMs)
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if x := p.suspect; x != nil && x.key == key && errors.Is(x.lost, remotelog.ErrDamaged) && now.Sub(x.last) < pause {
+		return x.lost
+	}
+	return nil
+}

@@ -156,6 +156,7 @@ func (p *Partition) walk(t *task.T, until clock.Instant, s *stored, e remotelog.
 				return err
 			}
 			defer f.Close(t)
+			p.m.chunks.current(t.Now()).Unpin(chunkKey{s.Location, e.ID, c.End})
 			b = make([]byte, x.size)
 			if n, err := f.ReadAt(t, b, 0); n < len(b) {
 				return err

@@ -59,6 +59,7 @@ type Manager struct {
 	sweeper            *sweeper
 	indexes            *cache.Cache[chunkKey, *remotelog.Index]
 	chunks             *chunkCache
+	rechecks           rechecker
 
 	mu                    task.Mutex // guards env.Rand and what follows
 	copyQuota, fetchQuota plan.Quota
@@ -79,7 +80,8 @@ const indexCacheBytes = 32 << 20
 
 // New returns a Manager whose tasks run in the group.
 func New(g *task.Group, env Env) *Manager {
-	m := &Manager{env: env, tasks: g}
+	m := &Manager{env: env, tasks: g, rechecks: rechecker{tasks: g}}
+	m.rechecks.mu.Init(g.Runtime(), "tiering.rechecker")
 	m.mu.Init(g.Runtime(), "tiering.Manager")
 	m.copiers = newPool(g, "remote copy", func() int { return m.config().CopierThreads }, (*Partition).maintain)
 	m.followers = newPool(g, "remote follow", func() int { return m.config().FollowerThreads }, (*Partition).catchUp)

@@ -53,10 +53,23 @@ func readManifest(t *task.T, s objstore.Store, known *remotelog.Manifest) (remot
 	return m, info.Version, err
 }
 
+// ReadRange fills b from position pos of an object that never changes. It reads less only at the object's end.
+// If a request fails after it has delivered more than a 64th of b, the next request continues from there. The
+// caller must verify a checksum.
+func ReadRange(t *task.T, s objstore.Store, key string, pos int64, b []byte) (n int, err error) {
+	const maxRequests = 64
+	for {
+		got, _, err := s.Get(t, key, pos+int64(n), b[n:], deadline(t, int64(len(b)-n)))
+		if n += got; err == nil || got <= len(b)/maxRequests {
+			return n, err
+		}
+	}
+}
+
 // ReadIndex reads the index of a remote segment.
 func ReadIndex(t *task.T, s objstore.Store, at remotelog.Location, e remotelog.Entry) (remotelog.Index, error) {
 	key, b := at.Key(remotelog.IndexObject, e.Base, e.ID), make([]byte, e.IndexBytes)
-	n, _, err := s.Get(t, key, 0, b, deadline(t, e.IndexBytes))
+	n, err := ReadRange(t, s, key, 0, b)
 	if err != nil {
 		return remotelog.Index{}, err
 	}

@@ -56,8 +56,8 @@ type Partition struct {
 	stored       *stored    // the newest manifest that was read or written, or nil
 	reload       bool       // a reader needs the manifest to be read again
 	reloadAt     clock.Instant
-	readers      [4]reader // the most recent first
-	gaps         []gap     // the most recent last
+	readers      readers
+	gaps         []gap // the most recent last
 	restart      *restartRequest
 	wroteIn      int32 // the last leader epoch in which this process began a manifest change, or -1
 	failure      error // the error of the last pass

@@ -21,6 +21,8 @@ var ErrPending = cache.ErrPending
 const (
 	// readAheadChunks is how many chunks are downloaded ahead of a consumer that reads in order.
 	readAheadChunks = 8
+	// indexOverheadBytes is the memory of a cached index without its lists.
+	indexOverheadBytes = 512
 	// readWarningInterval is the least time between two reports of failed downloads.
 	readWarningInterval = 10 * time.Second
 )
@@ -125,8 +127,12 @@ func (p *Partition) readChunk(t *task.T, s *stored, r *fetch) (done bool, err er
 		return false, err
 	}
 	c := index.From(r.offset)[0]
+	key, chunks := chunkKey{s.Location, e.ID, c.End}, p.m.chunks.current(t.Now())
+	consumer := p.noteRead(t.Now(), key, r.offset)
 	x, f, err := p.m.chunks.open(t, p, s.Location, e, c)
-	p.readAhead(t.Now(), s, c, r.offset)
+	chunks.Hold(key, consumer.holdUntil(t.Now()))
+	p.m.indexes.Hold(key.index(), consumer.holdUntil(t.Now()))
+	p.readAhead(t.Now(), s, c, consumer)
 	if err != nil {
 		return false, err
 	}
@@ -137,6 +143,12 @@ func (p *Partition) readChunk(t *task.T, s *stored, r *fetch) (done bool, err er
 		limit, _, err = x.find(t, f, r.end)
 	} else if x.emptyTail && c.End < r.end {
 		limit -= record.HeaderSize
+	}
+	if pos+max(r.maxBytes, size) >= limit { // this read finishes the chunk
+		if c.End >= p.replica.Log().LocalStartOffset() { // no later remote read will release the chunk
+			chunks.Release(key)
+		}
+		chunks.Unpin(key)
 	}
 	if err != nil || pos >= limit {
 		if err == nil && c.End < r.end {
@@ -168,9 +180,9 @@ func (p *Partition) readChunk(t *task.T, s *stored, r *fetch) (done bool, err er
 
 // readAhead prefetches the chunks after c. It prefetches only one until the consumer is seen to read
 // sequentially.
-func (p *Partition) readAhead(now clock.Instant, s *stored, c remotelog.Chunk, offset int64) {
-	window := 1
-	if p.readFrom(c, offset) {
+func (p *Partition) readAhead(now clock.Instant, s *stored, c remotelog.Chunk, consumer reader) {
+	window, until := 1, consumer.holdUntil(now)
+	if consumer.inOrder {
 		window = task.Knob(p.m.tasks.Runtime(), "remote-read-ahead", 1, readAheadChunks)
 	}
 	into, local := p.m.chunks.current(now), p.replica.Log().LocalStartOffset()
@@ -179,7 +191,7 @@ func (p *Partition) readAhead(now clock.Instant, s *stored, c remotelog.Chunk, o
 		if indexes <= 0 || e.Base >= local {
 			return
 		}
-		index, loaded := p.m.indexes.Prefetch(now, indexKey(s.Location, e), p.indexSource(s.Location, e))
+		index, loaded := p.m.indexes.Prefetch(now, indexKey(s.Location, e), p.indexSource(s.Location, e), until)
 		if !loaded {
 			window, indexes = window-1, indexes-1
 			continue
@@ -187,31 +199,25 @@ func (p *Partition) readAhead(now clock.Instant, s *stored, c remotelog.Chunk, o
 		chunks := index.From(c.End)
 		for i := 0; i < min(window, len(chunks)) && chunks[i].Base < local; i++ {
 			key, source := p.m.chunks.source(p, into, s.Location, e, chunks[i])
-			into.Prefetch(now, key, source)
+			into.Prefetch(now, key, source, until)
 		}
 		window, indexes = window-len(chunks), indexes-len(chunks)
 	}
 }
 
-// readFrom notes a read, and reports whether it follows a recent one in the same chunk or the one before.
-func (p *Partition) readFrom(c remotelog.Chunk, offset int64) (inOrder bool) {
+// noteRead records a consumer's position, and releases the chunk and the index that the consumer has left.
+func (p *Partition) noteRead(now clock.Instant, chunk chunkKey, offset int64) reader {
 	p.mu.Lock()
-	defer p.mu.Unlock()
-	for i := range p.readers {
-		if r := &p.readers[i]; r.chunkEnd > 0 && r.offset <= offset && offset <= r.chunkEnd {
-			*r = reader{offset, c.End, r.inOrder || offset > r.offset}
-			return r.inOrder
+	consumer, left := p.readers.note(now, chunk, offset)
+	p.mu.Unlock()
+	for _, key := range left {
+		if key == key.index() {
+			p.m.indexes.Release(key)
+		} else {
+			p.m.chunks.current(now).Release(key)
 		}
 	}
-	copy(p.readers[1:], p.readers[:])
-	p.readers[0] = reader{offset: offset, chunkEnd: c.End}
-	return false
-}
-
-// reader is where a consumer last read.
-type reader struct {
-	offset, chunkEnd int64
-	inOrder          bool
+	return consumer
 }
 
 func indexKey(at remotelog.Location, e remotelog.Entry) chunkKey { return chunkKey{at, e.ID, -1} }
@@ -219,14 +225,28 @@ func indexKey(at remotelog.Location, e remotelog.Entry) chunkKey { return chunkK
 // index returns the index of a remote segment, without its Producers snapshot. It returns ErrPending until the
 // index is downloaded.
 func (p *Partition) index(now clock.Instant, at remotelog.Location, e remotelog.Entry) (*remotelog.Index, error) {
-	return p.m.indexes.Get(now, indexKey(at, e), p.indexSource(at, e), p)
+	index, err := p.m.indexes.Get(now, indexKey(at, e), p.indexSource(at, e), p)
+	if err == nil {
+		p.m.indexes.Unpin(indexKey(at, e))
+	}
+	return index, err
+}
+
+// indexMemory returns the memory that a cached index takes. That can be far less than the size of the index's
+// object, which also holds the producer snapshot.
+func indexMemory(x *remotelog.Index) int64 {
+	const chunkBytes, txnBytes = 48, 32
+	return int64(indexOverheadBytes + chunkBytes*cap(x.Chunks) + txnBytes*cap(x.Aborted))
 }
 
 func (p *Partition) indexSource(at remotelog.Location, e remotelog.Entry) cache.Source[*remotelog.Index] {
-	const overheadBytes = 512
-	return cache.Source[*remotelog.Index]{Bytes: 2*e.IndexBytes + overheadBytes, Load: func(t *task.T) (*remotelog.Index, error) {
+	return cache.Source[*remotelog.Index]{Bytes: 2*e.IndexBytes + indexOverheadBytes, Size: indexMemory, Load: func(t *task.T) (*remotelog.Index, error) {
+		if err := p.recentDamage(t.Now(), indexKey(at, e)); err != nil {
+			return nil, p.downloaded(t, e, 0, ReadFailed{p.id(), "index", e.Base, err})
+		}
 		index, err := ReadIndex(t, p.m.env.Objects, at, e)
 		index.Producers = nil
+		p.m.rechecks.note(recheck{p, indexKey(at, e), e.End, func(now clock.Instant) error { _, err := p.index(now, at, e); return err }}, err)
 		p.noteDownload(t.Now(), indexKey(at, e), e.Base, e.End, err)
 		return &index, p.downloaded(t, e, e.IndexBytes, ReadFailed{p.id(), "index", e.Base, err})
 	}}
@@ -234,8 +254,11 @@ func (p *Partition) indexSource(at remotelog.Location, e remotelog.Entry) cache.
 
 // download reads and verifies a chunk. b must have the chunk's size.
 func (p *Partition) download(t *task.T, at remotelog.Location, e remotelog.Entry, c remotelog.Chunk, b []byte) error {
+	if err := p.recentDamage(t.Now(), chunkKey{at, e.ID, c.End}); err != nil {
+		return p.downloaded(t, e, 0, ReadFailed{p.id(), "records", c.Base, err})
+	}
 	key := at.Key(remotelog.SegmentObject, e.Base, e.ID)
-	n, _, err := p.m.env.Objects.Get(t, key, c.Pos, b, deadline(t, c.Bytes))
+	n, err := ReadRange(t, p.m.env.Objects, key, c.Pos, b)
 	if err == nil {
 		if err = c.Check(b[:n]); err != nil {
 			err = fmt.Errorf("%s: %w", key, err)

@@ -58,8 +58,10 @@ func (r *repairSource) load(t *task.T, offset int64) (err error) {
 	if len(entries) == 0 || offset < entries[0].Base {
 		return nil
 	}
-	if r.index, err = ReadIndex(t, r.p.m.env.Objects, r.view.at, entries[0]); err != nil {
-		return err
+	if len(r.index.Chunks) == 0 || r.index.Chunks[0].Base != entries[0].Base {
+		if r.index, err = ReadIndex(t, r.p.m.env.Objects, r.view.at, entries[0]); err != nil {
+			return err
+		}
 	}
 	r.chunk = r.index.From(offset)[0]
 	r.batches = make([]byte, r.chunk.Bytes)

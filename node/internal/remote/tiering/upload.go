@@ -1,6 +1,7 @@
 package tiering
 
 import (
+	"errors"
 	"fmt"
 	"slices"
 	"sort"
@@ -10,19 +11,69 @@ import (
 	"seedlog/disk/objstore"
 	"seedlog/node/internal/remote/remotelog"
 	"seedlog/node/internal/remote/tiering/plan"
+	"seedlog/storage/epoch"
 	"seedlog/storage/record"
 )
 
-// fullTimeoutAfter is the number of failures after which an upload gets the full timeout, which allows for a
-// transfer at slowBytesPerSecond. The first attempt gets a sixteenth of that timeout, so that a hung upload
-// does not block the partition for an hour.
-const fullTimeoutAfter = 4
+// maxDeadlineDoublings bounds how often timeouts double the time that an upload gets for its bytes. The doubling
+// lets uploads finish on a link that is slower than slowBytesPerSecond.
+const maxDeadlineDoublings = 4
+
+// segmentUpload is what remains to be written once a segment's object is in the store.
+type segmentUpload struct {
+	entry  remotelog.Entry
+	epochs []epoch.Entry
+	index  []byte // the index object, or nil once it is stored
+}
+
+// checkUnfinished forgets a failed upload unless the next upload can continue it. The segment's object must have
+// arrived, and the manifest s must be unchanged, because a newer manifest allows a sweep to delete that object.
+func (p *Partition) checkUnfinished(t *task.T, s *stored, l plan.Log) error {
+	if u := p.copier.unfinished; u != nil && u.entry.ID.Sequence == s.ID.Sequence+1 && u.entry.Base == max(s.End, l.Start) {
+		_, info, err := p.m.env.Objects.Get(t, s.Location.Key(remotelog.SegmentObject, u.entry.Base, u.entry.ID), 0, nil, deadline(t, 0))
+		unusable := err == nil && info.Size != u.entry.Bytes || errors.Is(err, objstore.ErrNotExist) || errors.Is(err, objstore.ErrDenied)
+		if !unusable {
+			return err
+		}
+	}
+	p.copier.unfinished = nil
+	return nil
+}
 
 // upload writes the local segment that contains the offset x.next.End to the store, from that offset on, along
-// with its index. It adds the new entry to the manifest x.next.
+// with its index. It adds the new entry to the manifest x.next. It skips the objects that an unfinished upload
+// has already stored.
 func (p *Partition) upload(t *task.T, x *change, l plan.Log) error {
+	c, next, mayHaveGarbage := &p.copier, x.next, p.copier.mayHaveGarbage
+	if c.unfinished == nil {
+		if err := p.putSegment(t, &next); err != nil {
+			return err
+		}
+	}
+	u := c.unfinished
+	if u.index != nil {
+		if err := p.m.create(t, next.Location.Key(remotelog.IndexObject, u.entry.Base, u.entry.ID), u.index); err != nil {
+			return err
+		}
+		u.index = nil
+	}
+	next.Append(u.entry, u.epochs)
+	if key, page := next.CutPage(task.Knob(t.Runtime(), "remote-page-entries", 1, remotelog.PageEntries)); page != nil {
+		if err := p.m.create(t, key, page); err != nil {
+			return err
+		}
+	}
+	if u.entry.Base < l.LocalStart {
+		p.m.env.Emit(Gap{p.id(), u.entry.Base, l.LocalStart})
+	}
+	x.next, x.uploaded, c.unfinished, c.mayHaveGarbage = next, &u.entry, nil, mayHaveGarbage
+	return nil
+}
+
+// putSegment writes the segment object that continues the manifest next. It records the upload in
+// p.copier.unfinished first, because a request that fails may still store the object.
+func (p *Partition) putSegment(t *task.T, next *remotelog.Manifest) error {
 	var index remotelog.Index
-	next := x.next
 	base, chunkBytes := next.End, task.Knob(t.Runtime(), "remote-chunk-bytes", 1, int64(remotelog.ChunkBytes))
 	export, err := p.replica.Log().Export(t, base, func(h *record.Header, batch []byte) {
 		newest := h.MaxTimestamp
@@ -40,28 +91,15 @@ func (p *Partition) upload(t *task.T, x *change, l plan.Log) error {
 	if entry.IndexBytes > remotelog.MaxIndexBytes {
 		return fmt.Errorf("the index of the segment at offset %d has %d bytes, and the limit is %d", base, entry.IndexBytes, remotelog.MaxIndexBytes)
 	}
-	next.Append(entry, export.Epochs)
-
-	mayHaveGarbage := p.copier.mayHaveGarbage
-	p.copier.mayHaveGarbage = true
-	until := deadline(t, entry.Bytes>>max(fullTimeoutAfter-p.copier.failures, 0))
+	c := &p.copier
+	c.unfinished, c.mayHaveGarbage = &segmentUpload{entry, export.Epochs, indexObject}, true
+	until := deadline(t, entry.Bytes<<c.timeouts)
 	body := &checkedBatches{file: export.Batches, chunks: index.Chunks}
-	if _, err := p.m.env.Objects.Put(t, next.Location.Key(remotelog.SegmentObject, base, next.ID), body, objstore.Condition{}, until); err != nil {
-		return err
+	_, err = p.m.env.Objects.Put(t, next.Location.Key(remotelog.SegmentObject, base, next.ID), body, objstore.Condition{}, until)
+	if err != nil && t.Now() >= until {
+		c.timeouts = min(c.timeouts+1, maxDeadlineDoublings)
 	}
-	if err := p.m.create(t, next.Location.Key(remotelog.IndexObject, base, next.ID), indexObject); err != nil {
-		return err
-	}
-	if key, page := next.CutPage(task.Knob(t.Runtime(), "remote-page-entries", 1, remotelog.PageEntries)); page != nil {
-		if err := p.m.create(t, key, page); err != nil {
-			return err
-		}
-	}
-	if base < l.LocalStart {
-		p.m.env.Emit(Gap{p.id(), base, l.LocalStart})
-	}
-	x.next, x.uploaded, p.copier.mayHaveGarbage = next, &entry, mayHaveGarbage
-	return nil
+	return err
 }
 
 // checkedBatches is the body of a segment upload. It rereads the segment from disk one chunk at a time, and

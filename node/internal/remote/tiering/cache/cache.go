@@ -3,6 +3,10 @@
 // No call blocks: on a miss the reader gets [ErrPending] and asks again later. Readers of one key share one
 // load, which continues even if they give up. A loaded value is not evicted until its readers have had time to
 // ask again, so every reader makes progress however small the cache is.
+//
+// A value has two kinds of protection. A pin, which [Cache.Get] sets, forbids eviction for a moment, so that
+// readers take turns in a cache that is too small for all of them. A hold, which [Cache.Hold] and
+// [Cache.Prefetch] set, lasts longer, but yields to a load that a reader waits for if nothing else can be evicted.
 package cache
 
 import (
@@ -19,11 +23,13 @@ import (
 var ErrPending = errors.New("waiting for the object store")
 
 const (
-	// readerGrace is how long a newly loaded value is protected from eviction, so that the readers that missed it
-	// can retry.
+	// readerGrace is how long a value stays pinned after its load or a Get, so that its readers can ask again.
 	readerGrace = time.Second
-	// prefetchTTL is how long a prefetched value that nobody has read counts towards the limit in Prefetch.
-	prefetchTTL = 30 * time.Second
+	// maxTurn is the time after a value's load at which all pins end, so that a slow reader cannot starve others.
+	maxTurn = 5 * time.Second
+	// pinPause is how long Get sets no pins after a load has waited for a reader that did not return. That reader
+	// may itself be waiting for the load, as a client does that fetches its partitions one after another.
+	pinPause = 10 * time.Second
 	// failureBytes is the cache size charged for a failed load.
 	failureBytes = 1 << 10
 )
@@ -45,6 +51,9 @@ type Waiter interface{ Loaded() }
 type Source[V any] struct {
 	Bytes int64
 	Load  func(t *task.T) (V, error)
+	// Size, if not nil, returns the size of the loaded value, and Bytes is then the memory that the load needs. Such
+	// loads have their own allowance of Limits.Bytes, so that their temporary memory evicts no values.
+	Size func(V) int64
 }
 
 // Cache maps keys to values that never change.
@@ -57,11 +66,14 @@ type Cache[K comparable, V any] struct {
 	mu           task.Mutex // guards what follows, and the items
 	items        map[K]*item[K, V]
 	queue        []*item[K, V]
-	recent       list.List // the items whose load has ended, least recently used first
-	bytes        int64     // the total size of the items in c.recent and of the loads in progress
+	recent       [classes]list.List // all items by class, least recently used first
+	classBytes   [classes]int64     // the size of each class, including the items that are not loaded yet
+	bytes        int64              // the size of the loaded items, and of the running loads that have no Source.Size
+	scratchBytes int64              // the memory of the running loads that have a Source.Size
 	loaders      int
-	unread       []*item[K, V] // prefetched, oldest first
-	unreadBytes  int64
+	checkHoldsAt clock.Instant
+	blockedAt    clock.Instant // when a load last had to wait for room
+	noPinsUntil  clock.Instant // see pinPause
 	hits, misses int64
 }
 
@@ -70,14 +82,13 @@ type item[K comparable, V any] struct {
 	key     K
 	value   V
 	err     error
-	place   *list.Element // nil until the load has ended
+	class   class
+	place   *list.Element
 	waiters []Waiter
-	// until is the time before which the item is not evicted: the end of readerGrace, or of Limits.Pause after a
-	// failed load.
-	until clock.Instant
-	// unreadUntil is set while the item counts in unreadBytes.
-	unreadUntil clock.Instant
-	unreadBytes int64
+	done    bool // the load has ended
+	awaited bool // a reader has missed the value, and no reader has got it since
+	// The item is not evicted before pinnedUntil. After a failed load, that is also the time of the next attempt.
+	loadedAt, pinnedUntil, heldUntil clock.Instant
 }
 
 // New returns an empty cache whose loads run in the group. drop, which may be nil, is given each evicted value.
@@ -89,7 +100,7 @@ func New[K comparable, V any](g *task.Group, limits func() Limits, drop func(t *
 }
 
 // Get returns a value, the error of its recent load, or ErrPending. After ErrPending, w is notified when the
-// load ends, unless the queue was full.
+// load ends, unless the queue was full. A returned value is pinned; see [Cache.Unpin].
 func (c *Cache[K, V]) Get(now clock.Instant, key K, s Source[V], w Waiter) (v V, err error) {
 	limits, start, freed := c.limits(), false, false
 	c.mu.Lock()
@@ -97,22 +108,24 @@ func (c *Cache[K, V]) Get(now clock.Instant, key K, s Source[V], w Waiter) (v V,
 	case x == nil && len(c.queue) >= limits.Queued:
 		err = ErrPending
 	case x == nil:
-		start, err = c.enqueue(&item[K, V]{Source: s, key: key, waiters: []Waiter{w}}, limits), ErrPending
+		start, err = c.enqueue(&item[K, V]{Source: s, key: key, waiters: []Waiter{w}, awaited: true}, idle, limits), ErrPending
 		c.misses++
-	case x.place == nil:
+	case !x.done:
 		if err = ErrPending; !slices.Contains(x.waiters, w) {
 			x.waiters = append(x.waiters, w)
 		}
-		c.markRead(x)
+		x.awaited = true
 	case x.err != nil:
 		err = x.err
 	default:
-		if v, freed = x.value, x.until != 0; !freed { // a reader that returns after a miss does not count as a hit
+		if v = x.value; !x.awaited { // a reader that returns after a miss does not count as a hit
 			c.hits++
 		}
-		x.until = 0
-		c.markRead(x)
-		c.recent.MoveToBack(x.place)
+		x.awaited, x.pinnedUntil = false, min(now.Add(readerGrace), x.loadedAt.Add(maxTurn))
+		if freed = now < c.noPinsUntil; freed {
+			x.pinnedUntil = 0
+		}
+		c.classify(x, x.class)
 	}
 	c.mu.Unlock()
 	if freed {
@@ -122,21 +135,50 @@ func (c *Cache[K, V]) Get(now clock.Instant, key K, s Source[V], w Waiter) (v V,
 	return v, err
 }
 
-// Prefetch returns a value if it is loaded. Otherwise it starts the load, unless loads are queued or
-// half of the cache is prefetched and unread.
-func (c *Cache[K, V]) Prefetch(now clock.Instant, key K, s Source[V]) (v V, loaded bool) {
+// Unpin ends the pin that Get has put on a value.
+func (c *Cache[K, V]) Unpin(key K) {
+	c.update(key, func(x *item[K, V]) { x.pinnedUntil = 0 })
+	c.freed.Raise()
+}
+
+// Hold notes that a reader will ask for a value again before the given time. The value may still be loading.
+func (c *Cache[K, V]) Hold(key K, until clock.Instant) {
+	c.update(key, func(x *item[K, V]) {
+		x.heldUntil = max(x.heldUntil, until)
+		c.classify(x, reading)
+	})
+}
+
+// Release ends the hold on a value. The value stays in the cache until its room is needed.
+func (c *Cache[K, V]) Release(key K) {
+	c.update(key, func(x *item[K, V]) { c.classify(x, idle) })
+}
+
+// update calls change with key's item, unless there is none or its load has failed.
+func (c *Cache[K, V]) update(key K, change func(*item[K, V])) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if x := c.items[key]; x != nil && x.err == nil {
+		change(x)
+	}
+}
+
+// Prefetch returns a value if it is loaded, and otherwise starts its load unless many loads are queued. It holds
+// the value until the given time. Prefetched values may take half of the room that the values passed to Hold
+// leave; the other half is for new readers. Prefetch does not repeat a failed load.
+func (c *Cache[K, V]) Prefetch(now clock.Instant, key K, s Source[V], until clock.Instant) (v V, loaded bool) {
 	limits, start := c.limits(), false
 	c.mu.Lock()
-	for len(c.unread) > 0 && c.unread[0].unreadUntil <= now {
-		c.markRead(c.unread[0])
-		c.unread[0], c.unread = nil, c.unread[1:]
-	}
-	if x := c.find(key, now); x != nil {
-		v, loaded = x.value, x.place != nil && x.err == nil
-	} else if len(c.queue) < min(limits.Loaders, limits.Queued/2) && c.unreadBytes+s.Bytes <= limits.Bytes/2 {
-		x = &item[K, V]{Source: s, key: key, unreadUntil: now.Add(prefetchTTL), unreadBytes: s.Bytes}
-		c.unread, c.unreadBytes = append(c.unread, x), c.unreadBytes+s.Bytes
-		start = c.enqueue(x, limits)
+	c.expireHolds(now)
+	room := (limits.Bytes-c.classBytes[reading])/2 - c.classBytes[ahead]
+	switch x := c.items[key]; {
+	case x == nil && s.Bytes <= room && len(c.queue) < min(limits.Loaders, limits.Queued/2):
+		start = c.enqueue(&item[K, V]{Source: s, key: key, heldUntil: until}, ahead, limits)
+	case x != nil && x.err == nil:
+		v, loaded, x.heldUntil = x.value, x.done, max(x.heldUntil, until)
+		if x.class == ahead || x.class == idle && x.Bytes <= room {
+			c.classify(x, ahead)
+		}
 	}
 	c.mu.Unlock()
 	c.startLoader(start)
@@ -147,7 +189,7 @@ func (c *Cache[K, V]) Prefetch(now clock.Instant, key K, s Source[V]) (v V, load
 func (c *Cache[K, V]) Forget(t *task.T, key K) {
 	var gone []V
 	c.mu.Lock()
-	if x := c.items[key]; x != nil && x.place != nil {
+	if x := c.items[key]; x != nil && x.done {
 		gone = c.remove(x, gone)
 	}
 	c.mu.Unlock()
@@ -159,12 +201,12 @@ func (c *Cache[K, V]) Forget(t *task.T, key K) {
 func (c *Cache[K, V]) ForgetIf(t *task.T, unneeded func(K) bool) {
 	var gone []V
 	c.mu.Lock()
-	for e := c.recent.Front(); e != nil; {
-		x := e.Value.(*item[K, V])
-		if e = e.Next(); unneeded(x.key) {
+	c.each(idle, reading, func(x *item[K, V]) bool {
+		if x.done && unneeded(x.key) {
 			gone = c.remove(x, gone)
 		}
-	}
+		return true
+	})
 	c.mu.Unlock()
 	c.dropAll(t, gone)
 }
@@ -173,7 +215,7 @@ func (c *Cache[K, V]) ForgetIf(t *task.T, unneeded func(K) bool) {
 func (c *Cache[K, V]) Shrink(t *task.T, bytes int64) {
 	now := t.Now()
 	c.mu.Lock()
-	gone := c.evict(bytes, now)
+	gone := c.evict(bytes, reading, now)
 	c.mu.Unlock()
 	c.dropAll(t, gone)
 }
@@ -188,54 +230,23 @@ func (c *Cache[K, V]) Stats() (bytes, hits, misses int64) {
 // find returns key's item, or nil if there is none or its failed load is due for a retry. The caller holds mu.
 func (c *Cache[K, V]) find(key K, now clock.Instant) *item[K, V] {
 	x := c.items[key]
-	if x != nil && x.err != nil && x.until <= now {
+	if x != nil && x.err != nil && x.pinnedUntil <= now {
 		c.remove(x, nil)
 		return nil
 	}
 	return x
 }
 
-// markRead stops counting x in c.unreadBytes. The caller holds c.mu.
-func (c *Cache[K, V]) markRead(x *item[K, V]) {
-	c.unreadBytes -= x.unreadBytes
-	x.unreadBytes, x.unreadUntil = 0, 0
-}
-
 // enqueue queues x for loading, and reports whether the caller must start another loader task. The caller
 // holds mu.
-func (c *Cache[K, V]) enqueue(x *item[K, V], limits Limits) bool {
+func (c *Cache[K, V]) enqueue(x *item[K, V], to class, limits Limits) bool {
+	c.link(x, to)
 	c.items[x.key], c.queue = x, append(c.queue, x)
 	if c.loaders >= limits.Loaders {
 		return false
 	}
 	c.loaders++
 	return true
-}
-
-// remove takes x, whose load has ended, out of the cache. Unless the load failed, it appends x's value to the
-// given slice. The caller holds c.mu.
-func (c *Cache[K, V]) remove(x *item[K, V], gone []V) []V {
-	delete(c.items, x.key)
-	c.recent.Remove(x.place)
-	c.bytes -= x.Bytes
-	c.markRead(x)
-	if x.err == nil {
-		gone = append(gone, x.value)
-	}
-	x.value = *new(V) // free the value, because c.unread may still reference the item
-	return gone
-}
-
-// evict removes items until c.bytes <= bytes, or no more can be evicted, and returns their values. The caller
-// holds c.mu.
-func (c *Cache[K, V]) evict(bytes int64, now clock.Instant) (gone []V) {
-	for e := c.recent.Front(); e != nil && c.bytes > bytes; {
-		x := e.Value.(*item[K, V])
-		if e = e.Next(); x.until <= now {
-			gone = c.remove(x, gone)
-		}
-	}
-	return gone
 }
 
 func (c *Cache[K, V]) dropAll(t *task.T, gone []V) {
@@ -259,13 +270,11 @@ func (c *Cache[K, V]) runLoader(t *task.T) {
 		now, pause := t.Now(), c.limits().Pause
 		c.mu.Lock()
 		waiters := x.waiters
-		x.value, x.err, x.waiters, x.Load, x.place = v, err, nil, nil, c.recent.PushBack(x)
-		if err != nil {
-			size := min(x.Bytes, failureBytes)
-			c.bytes, x.Bytes, x.until = c.bytes-x.Bytes+size, size, now.Add(pause)
-			c.markRead(x)
-		} else if len(waiters) > 0 {
-			x.until = now.Add(readerGrace)
+		x.value, x.err, x.waiters, x.Load, x.done, x.loadedAt = v, err, nil, nil, true, now
+		if c.settle(x); err != nil {
+			x.pinnedUntil = now.Add(pause)
+		} else if x.awaited {
+			x.pinnedUntil = now.Add(readerGrace)
 		}
 		c.mu.Unlock()
 		c.freed.Raise()
@@ -287,16 +296,22 @@ func (c *Cache[K, V]) next(t *task.T) *item[K, V] {
 			return nil
 		}
 		x := c.queue[0]
-		most := max(limits.Bytes-x.Bytes, 0)
-		gone := c.evict(most, now)
-		fits := c.bytes <= most
-		if fits {
-			c.queue[0], c.queue, c.bytes = nil, c.queue[1:], c.bytes+x.Bytes
+		gone, fits := c.reserve(x, limits.Bytes, now)
+		cancelled := !fits && !x.awaited // a prefetch must not delay the loads behind it
+		if fits || cancelled {
+			c.queue[0], c.queue = nil, c.queue[1:]
+		} else {
+			c.blockedAt = now
+		}
+		if cancelled {
+			delete(c.items, x.key)
+			c.unlink(x)
 		}
 		c.mu.Unlock()
 		if c.dropAll(t, gone); fits {
 			return x
+		} else if !cancelled {
+			c.freed.Wait(t, seen, now.Add(readerGrace/4))
 		}
-		c.freed.Wait(t, seen, now.Add(readerGrace/4))
 	}
 }

@@ -53,7 +53,7 @@ func TestEveryReaderMakesProgressWithinTheLimits(t *testing.T) {
 			loading := map[int]bool{}
 			c := New[int, int](t.Group(), func() Limits { return limits }, nil)
 			source := func(key int) Source[int] { // the key is the size too
-				return Source[int]{int64(key), func(t *task.T) (int, error) {
+				return Source[int]{Bytes: int64(key), Load: func(t *task.T) (int, error) {
 					if bytes, _, _ := c.Stats(); loading[key] || len(loading) == limits.Loaders || bytes > max(limits.Bytes, int64(key)) {
 						broken = "a load is repeated, or exceeds a limit"
 					}
@@ -67,7 +67,7 @@ func TestEveryReaderMakesProgressWithinTheLimits(t *testing.T) {
 			for _, keys := range readers {
 				g.Go("reader", func(t *task.T) {
 					for _, key := range keys {
-						c.Prefetch(t.Now(), key+1, source(key+1))
+						c.Prefetch(t.Now(), key+1, source(key+1), t.Now().Add(time.Minute))
 						if v, err := await(t, c, key, source(key)); v != -key || err != nil {
 							broken = "a reader got a wrong value"
 						}
@@ -86,7 +86,7 @@ func TestALoadOutlivesItsReaderAndAFailedOneIsRepeatedAfterAPause(t *testing.T) 
 	simulate(t, 1, func(tk *task.T) {
 		failure, loads, dropped := errors.New("down"), 0, 0
 		c := New[int](tk.Group(), func() Limits { return Limits{10, 1, 1, time.Minute} }, func(_ *task.T, v int) { dropped = v })
-		source := Source[int]{10, func(*task.T) (int, error) {
+		source := Source[int]{Bytes: 10, Load: func(*task.T) (int, error) {
 			if loads++; loads == 1 {
 				return 0, failure
 			}
