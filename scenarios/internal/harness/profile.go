@@ -53,6 +53,7 @@ const (
 	Drills
 	Restore
 	QuorumRecovery
+	Rollback
 )
 
 // Profile restricts a random run to one subsystem. A nil Profile stands for an unrestricted run.
