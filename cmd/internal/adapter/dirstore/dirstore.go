@@ -23,12 +23,19 @@ import (
 
 // Store implements objstore.Store on a directory. Its calls block the task's goroutine, so a call can overrun
 // its deadline if the file system hangs.
-type Store struct{ root string }
+type Store struct {
+	root     string
+	readOnly bool
+}
 
 var _ objstore.Store = (*Store)(nil)
 
 // New returns the store in root. While root does not exist, calls fail with objstore.ErrNoBucket.
-func New(root string) *Store { return &Store{filepath.Clean(root)} }
+func New(root string) *Store { return &Store{root: filepath.Clean(root)} }
+
+// NewReadOnly is like New, but the store never changes or syncs a file, so it works on read-only media. Put and
+// Delete fail with objstore.ErrDenied.
+func NewReadOnly(root string) *Store { return &Store{root: filepath.Clean(root), readOnly: true} }
 
 func (s *Store) path(key string) string { return filepath.Join(s.root, filepath.FromSlash(key)) }
 
@@ -57,7 +64,7 @@ func (s *Store) Get(t *task.T, key string, off int64, p []byte, until clock.Inst
 	}
 	// Sync the directory, because the caller may assume that an object it has read is durable, and the Put that
 	// renamed the file may not have synced the directory yet.
-	if off == 0 {
+	if off == 0 && !s.readOnly {
 		if err := syncDir(filepath.Dir(f.Name())); err != nil && !absent(err) {
 			return 0, info, osError(err)
 		}
@@ -68,6 +75,9 @@ func (s *Store) Get(t *task.T, key string, off int64, p []byte, until clock.Inst
 // Delete implements objstore.Store.
 func (s *Store) Delete(t *task.T, key string, until clock.Instant) (err error) {
 	defer wrap(&err, "delete", key)
+	if s.readOnly {
+		return objstore.ErrDenied
+	}
 	if err := s.begin(t, until, objstore.CheckKey(key)); err != nil {
 		return err
 	}

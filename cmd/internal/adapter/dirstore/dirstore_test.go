@@ -107,3 +107,29 @@ func TestOnlyOldTemporaryFilesAreRemoved(t *testing.T) {
 		}
 	}
 }
+
+func TestAReadOnlyStoreChangesNothing(t *testing.T) {
+	root := t.TempDir()
+	leftover, old := filepath.Join(root, tempPrefix+"1"), time.Now().Add(-2*tempMaxAge)
+	if err := errors.Join(os.WriteFile(filepath.Join(root, "a"), []byte("old"), 0o444), os.WriteFile(leftover, nil, 0o644), os.Chtimes(leftover, old, old)); err != nil {
+		t.Fatal(err)
+	}
+	run(func(tk *task.T) {
+		s := NewReadOnly(root)
+		if _, err := s.Put(tk, "a", objstore.Bytes("new"), objstore.Condition{}, clock.Never); !errors.Is(err, objstore.ErrDenied) {
+			t.Errorf("Put: %v", err)
+		}
+		if err := s.Delete(tk, "a", clock.Never); !errors.Is(err, objstore.ErrDenied) {
+			t.Errorf("Delete: %v", err)
+		}
+		if page, _, err := s.List(tk, "", "", clock.Never); len(page) != 1 {
+			t.Errorf("List: %v, %v", page, err)
+		}
+		if data, _, err := objstore.ReadAll(tk, s, "a", 10, clock.Never); string(data) != "old" {
+			t.Errorf("Get: %q, %v", data, err)
+		}
+	})
+	if _, err := os.Stat(leftover); err != nil {
+		t.Errorf("List removed a temporary file: %v", err)
+	}
+}

@@ -16,7 +16,7 @@ import (
 // behind. If the file belongs to a Put that was only stalled, that Put fails.
 const tempMaxAge = time.Hour
 
-// List implements objstore.Store. It also removes the temporary files that crashes left behind.
+// List implements objstore.Store. A writable store also removes the temporary files that crashes left behind.
 func (s *Store) List(t *task.T, prefix, token string, until clock.Instant) (page []objstore.Info, next string, err error) {
 	defer wrap(&err, "list", prefix)
 	if err := s.begin(t, until, objstore.CheckPrefix(prefix)); err != nil {
@@ -55,7 +55,7 @@ func (l *listing) walk(dir string) error {
 		case l.full():
 			return nil
 		case strings.HasPrefix(e.Name(), tempPrefix):
-			if stat, err := e.Info(); err == nil && time.Since(stat.ModTime()) > tempMaxAge && os.Remove(l.s.path(key)) == nil {
+			if stat, err := e.Info(); err == nil && !l.s.readOnly && time.Since(stat.ModTime()) > tempMaxAge && os.Remove(l.s.path(key)) == nil {
 				l.s.prune(l.s.path(dir))
 			}
 		case !strings.HasPrefix(key, l.prefix) || objstore.CheckKey(e.Name()) != nil:

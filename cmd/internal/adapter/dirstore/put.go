@@ -23,6 +23,9 @@ const (
 // Put implements objstore.Store.
 func (s *Store) Put(t *task.T, key string, body objstore.Source, cond objstore.Condition, until clock.Instant) (version objstore.Version, err error) {
 	defer wrap(&err, "put", key)
+	if s.readOnly {
+		return "", objstore.ErrDenied
+	}
 	if err := s.begin(t, until, objstore.CheckPut(key, body, cond)); err != nil {
 		return "", err
 	}

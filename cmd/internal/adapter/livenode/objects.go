@@ -52,11 +52,7 @@ func ObjectStore(cfg *config.Config) (store objstore.Store, release func(), err 
 	}
 	o := cfg.ObjectStore()
 	if o.Bucket != "" {
-		s, err := newS3(o)
-		if err != nil {
-			return nil, nil, err
-		}
-		return objstore.WithPrefix(s, o.Prefix), s.Close, nil
+		return openBucket(o)
 	}
 	if o.Dir != "" {
 		store = dirstore.New(o.Dir)
@@ -82,6 +78,14 @@ func NodeObjectStore(cfg *config.Config, log *slog.Logger) (store objstore.Store
 		}
 	}
 	return store, release, nil
+}
+
+func openBucket(o config.ObjectStore) (store objstore.Store, release func(), err error) {
+	s, err := newS3(o)
+	if err != nil {
+		return nil, nil, err
+	}
+	return objstore.WithPrefix(s, o.Prefix), s.Close, nil
 }
 
 func newS3(o config.ObjectStore) (*s3store.Store, error) {

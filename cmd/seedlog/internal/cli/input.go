@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"time"
 	"unicode/utf16"
 	"unicode/utf8"
 
@@ -82,4 +83,17 @@ func SplitSetting(pair string) (name, value string, err error) {
 		return "", "", Usagef("setting %q: the value is not UTF-8", name)
 	}
 	return name, value, nil
+}
+
+// ParseTime parses an age such as 90m, or a date with an optional time. The default time zone is UTC.
+func ParseTime(text string, now time.Time) (time.Time, bool) {
+	if d, err := time.ParseDuration(text); err == nil && text[0] != '+' {
+		return now.Add(-d.Abs()), true
+	}
+	for _, layout := range []string{time.RFC3339, "2006-01-02T15:04:05", time.DateTime, time.DateOnly} {
+		if at, err := time.Parse(layout, text); err == nil {
+			return at, true
+		}
+	}
+	return time.Time{}, false
 }

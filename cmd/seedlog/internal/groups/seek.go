@@ -34,13 +34,8 @@ func parsePosition(text string, now time.Time) (position, error) {
 	if n, err := strconv.ParseInt(text, 10, 63); err == nil { // limit n to 63 bits, so that adding it to an offset cannot overflow
 		return position{offset: n, relative: text[0] == '+' || text[0] == '-'}, nil
 	}
-	if d, err := time.ParseDuration(text); err == nil && text[0] != '+' {
-		return position{at: now.Add(-d.Abs())}, nil
-	}
-	for _, layout := range []string{time.RFC3339, "2006-01-02T15:04:05", time.DateTime, time.DateOnly} {
-		if at, err := time.Parse(layout, text); err == nil {
-			return position{at: at}, nil
-		}
+	if at, ok := cli.ParseTime(text, now); ok {
+		return position{at: at}, nil
 	}
 	return position{}, cli.Usagef("--to is %q: use start, end, an offset, +N, -N, an age such as 90m or 48h, or a time such as 2026-01-31T12:00:00Z", text)
 }
