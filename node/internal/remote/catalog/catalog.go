@@ -1,0 +1,174 @@
+// Package catalog defines the objects of the continuous backup of records. docs/formats/backup.md gives the
+// bytes.
+//
+// A pack is an object with record batches of many partitions. An extent is one partition's share of a pack. The
+// catalog lists all extents, together with the cluster's metadata and group offsets.
+//
+// The catalog also holds a cut: an offset in every partition, taken at a moment at which no transaction could
+// commit. A restore keeps the transactions that had committed by then, and aborts all later ones.
+package catalog
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+)
+
+// Catalog describes the whole backup at one time.
+type Catalog struct {
+	// Sequence grows by one with each catalog that is stored.
+	Sequence  int64
+	WrittenMs int64
+	// CutMs is the time of the cut. It is 0 if the catalog has no cut, and Groups is then empty.
+	CutMs int64
+	// MetadataOffset is the offset of the metadata log that Metadata and Topics reflect.
+	MetadataOffset int64
+
+	Owner Owner
+	// Series is a random number in the keys of new packs. It changes whenever the backup continues from a catalog
+	// that may not be the newest, as after a restore. Unlisted packs of another series are never deleted.
+	Series uint64
+	// KeepMs is how long deleted topics and records stay in the backup.
+	KeepMs int64
+	// Metadata holds the records of the metadata log that a restore needs.
+	Metadata []Record
+	// Retention is the cluster's default retention.
+	Retention Retention
+	// Groups holds the group offsets at the cut, indexed by the partition of __consumer_offsets.
+	Groups []GroupOffsets
+	// Packs is sorted by Pack.ID.
+	Packs  []Pack
+	Topics []Topic
+}
+
+// Owner identifies the cluster that wrote a catalog. It has the fields of bucket.Owner.
+type Owner struct{ ClusterID, InstanceID, RestoreID string }
+
+// Retention holds retention.ms, retention.bytes, and whether cleanup.policy includes "delete".
+type Retention struct {
+	Ms, Bytes int64
+	Deletes   bool
+}
+
+// Record is a record of the metadata log or of __consumer_offsets.
+type Record struct{ Key, Value []byte }
+
+// GroupOffsets holds the committed offsets, and the start offsets of share groups, from one partition of
+// __consumer_offsets.
+type GroupOffsets struct{ Committed, Shares []Record }
+
+// Pack is an object that holds extents.
+type Pack struct {
+	// ID is the positive number by which extents refer to the pack.
+	ID    int64
+	Name  PackName
+	Bytes int64
+	// UnusedMs is when the last of the pack's extents was deleted or replaced. It is 0 until then.
+	UnusedMs int64
+}
+
+// Setting is a topic's override of a default.
+type Setting struct{ Name, Value string }
+
+// Topic is the backup of one topic. If a topic was deleted or has lost records, several entries may have its
+// name, but at most one of them is [Topic.Current].
+type Topic struct {
+	ID       [16]byte
+	Name     string
+	Settings []Setting
+	Replicas int32
+	// Retention is the topic's effective retention.
+	Retention Retention
+	// Version distinguishes the entries of one name that are not current. It is 0 for the current entry.
+	Version int64
+	// DeletedMs is when the topic was deleted or opted out of the backup, or 0.
+	DeletedMs int64
+	// LostMs is when the cluster was found to lack these records although nobody had deleted them, as after an
+	// unclean election. It is 0 otherwise.
+	LostMs     int64
+	Partitions []Partition
+}
+
+// Current reports whether the entry follows a topic that exists in the cluster.
+func (t *Topic) Current() bool { return t.Version == 0 }
+
+// Selector is the name by which an operator chooses this entry for a restore.
+func (t *Topic) Selector() string {
+	if t.Current() {
+		return t.Name
+	}
+	return fmt.Sprintf("%s@%d", t.Name, t.Version)
+}
+
+// Partition is the backup of one partition.
+type Partition struct {
+	// Start is the log start offset just before the cut.
+	Start int64
+	Cut   Cut
+	// TieredEnd is the offset below which tiered storage holds the records, so that they need no extents.
+	// TieredGeneration is the generation of those objects; see remotelog.Location.
+	TieredEnd, TieredGeneration int64
+	// Extents is sorted, and no two overlap. Offsets between two extents left the broker's disk before they could
+	// be copied.
+	Extents []Extent
+	// Deleted holds the extents with records below Start, for Catalog.KeepMs. It is sorted by Base, and its
+	// extents may overlap later ones.
+	Deleted []DeletedExtent
+}
+
+// End is the first offset that is not backed up.
+func (p *Partition) End() int64 {
+	end := max(p.Start, p.TieredEnd)
+	if n := len(p.Extents); n > 0 {
+		end = max(end, p.Extents[n-1].End)
+	}
+	return end
+}
+
+// Extent holds all batches that a partition had in the offsets [Base, End) when they were copied. The first
+// batch may begin below Base.
+type Extent struct {
+	Base, End int64
+	// Pack is a Pack.ID. It is 0 if compaction had removed every batch of the extent.
+	Pack         int64
+	MaxTimestamp int64
+	// Pos and Bytes are the extent's byte range in the pack, and CRC is the CRC-32C of that range.
+	Pos, Bytes, CRC uint32
+	// LastCRC and LastEpoch come from the header of the last batch. A new leader compares them with its log.
+	LastCRC   uint32
+	LastEpoch int32
+	// Stale means that the offsets must be copied again, because the pack is missing or a restore changed them.
+	Stale bool
+}
+
+// DeletedExtent is an extent with records that retention or DeleteRecords has removed from the log.
+type DeletedExtent struct {
+	Extent
+	DeletedMs int64
+}
+
+// PackIndex returns the position in c.Packs of the pack with the given ID, and whether there is such a pack.
+func (c *Catalog) PackIndex(id int64) (int, bool) {
+	return slices.BinarySearchFunc(c.Packs, id, func(p Pack, id int64) int { return cmp.Compare(p.ID, id) })
+}
+
+// AddPack lists a pack, and returns the ID that it assigned.
+func (c *Catalog) AddPack(p Pack) int64 {
+	p.ID = 1
+	if n := len(c.Packs); n > 0 {
+		p.ID = c.Packs[n-1].ID + 1
+	}
+	c.Packs = append(c.Packs, p)
+	return p.ID
+}
+
+// Partitions yields every partition of every entry in c.Topics.
+func (c *Catalog) Partitions(yield func(*Topic, *Partition) bool) {
+	for i := range c.Topics {
+		for j := range c.Topics[i].Partitions {
+			if !yield(&c.Topics[i], &c.Topics[i].Partitions[j]) {
+				return
+			}
+		}
+	}
+}

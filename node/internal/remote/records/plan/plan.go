@@ -1,0 +1,217 @@
+// Package plan decides what the continuous backup copies, keeps and deletes. It edits a catalog.Catalog in
+// memory, and package records does the I/O.
+//
+// The caller takes a cut (see package catalog), and then calls Follow, Jobs, Apply and, if all went well, Settle.
+// It may repeat these steps with a new cut. It calls Finish before it stores the catalog.
+package plan
+
+import (
+	"slices"
+
+	"seedlog/node/internal/remote/catalog"
+)
+
+// Planner holds the next catalog, and what is known about the leaders' logs.
+type Planner struct {
+	Catalog *catalog.Catalog
+	limits  Limits
+
+	// current maps a topic ID to the position of its current entry in Catalog.Topics. Follow rebuilds it.
+	current map[[16]byte]int
+	// compared holds, for each partition, the leader epoch in which the log was found to match the backup.
+	compared map[Key]int32
+	// outdated holds the partitions that must be copied again from their start; see [Outdated].
+	outdated map[Key]bool
+	// undo holds the earlier state of each partition that has had extents replaced since the last Settle.
+	undo map[Key]catalog.Partition
+}
+
+// New returns a planner that continues from c.
+func New(c *catalog.Catalog, limits Limits) *Planner {
+	return &Planner{Catalog: c, limits: limits, compared: map[Key]int32{}, outdated: map[Key]bool{}, undo: map[Key]catalog.Partition{}}
+}
+
+// partition returns the current backup of a partition, or nil if the partition is not backed up.
+func (p *Planner) partition(k Key) *catalog.Partition {
+	if i, ok := p.current[k.Topic]; ok && k.Partition >= 0 && int(k.Partition) < len(p.Catalog.Topics[i].Partitions) {
+		return &p.Catalog.Topics[i].Partitions[k.Partition]
+	}
+	return nil
+}
+
+// matches reports whether the sampled leader's log is known to have the records of the backup.
+func (p *Planner) matches(s *Sample) bool {
+	epoch, ok := p.compared[s.Key]
+	return ok && epoch == s.LeaderEpoch
+}
+
+// floor returns the first offset that the extents of a partition must cover.
+func floor(b *catalog.Partition, s *Sample) int64 { return max(b.Start, b.TieredEnd, s.Start) }
+
+// Jobs returns, by broker ID, the copies that bring the backup up to the samples. If rewrite is set, it adds
+// jobs that replace existing extents.
+func (p *Planner) Jobs(samples []Sample, rewrite bool) map[int32][]Job {
+	jobs := map[int32][]Job{}
+	for i := range samples {
+		s := &samples[i]
+		b := p.partition(s.Key)
+		if b == nil {
+			continue
+		}
+		p.observe(b, s)
+		j := s.job(max(b.End(), s.Start), s.Cut.Offset, false)
+		if !p.matches(s) {
+			j.Compare = slices.Clone(b.Extents[len(b.Extents)-1:])
+		}
+		if p.outdated[s.Key] {
+			j.To = j.From
+		}
+		if j.From < j.To || j.Compare != nil {
+			jobs[s.Leader] = append(jobs[s.Leader], j)
+		}
+	}
+	if rewrite {
+		p.addRewrites(jobs, samples)
+	}
+	return jobs
+}
+
+func (s *Sample) job(from, to int64, rewrite bool) Job {
+	return Job{Key: s.Key, LeaderEpoch: s.LeaderEpoch, From: from, To: to, CutOffset: s.Cut.Offset, Rewrite: rewrite}
+}
+
+// observe applies the parts of a sample that do not depend on the cut.
+func (p *Planner) observe(b *catalog.Partition, s *Sample) {
+	if s.TieredExact || s.TieredGeneration != b.TieredGeneration || s.TieredEnd > b.TieredEnd {
+		b.TieredEnd, b.TieredGeneration = s.TieredEnd, s.TieredGeneration
+	}
+	if len(b.Extents) == 0 {
+		// The log start can fall, for example if an unclean election chose an empty replica.
+		b.Start, b.Cut.Offset = min(b.Start, s.Start), min(b.Cut.Offset, s.Cut.Offset)
+		b.Deleted = slices.DeleteFunc(b.Deleted, func(d catalog.DeletedExtent) bool { return d.Base >= b.Start })
+		p.compared[s.Key] = s.LeaderEpoch
+		delete(p.outdated, s.Key)
+	}
+}
+
+// Apply adds one broker's packs and results to the catalog. results[i] belongs to jobs[i]. Apply returns the
+// records that the backup has and the broker's logs turned out to lack.
+func (p *Planner) Apply(jobs []Job, results []Result, packs []catalog.Pack, nowMs int64) (lost []Lost) {
+	ids := make(map[int64]int64, len(packs))
+	for _, pack := range packs {
+		ids[pack.ID] = p.Catalog.AddPack(pack)
+	}
+	for i, j := range jobs {
+		r, b := &results[i], p.partition(j.Key)
+		for n := range r.Extents {
+			r.Extents[n].Pack = ids[r.Extents[n].Pack]
+		}
+		whole := r.Outcome == Copied || r.Outcome == Overtaken
+		if whole || r.Outcome == Outdated {
+			p.compared[j.Key] = j.LeaderEpoch
+		}
+		switch {
+		case r.Outcome == Diverged:
+			lost = append(lost, p.setAside(j.Key, r, nowMs))
+		case r.Outcome == Outdated:
+			p.outdated[j.Key] = true
+		case !j.Rewrite:
+			b.Extents = append(b.Extents, r.Extents...)
+		case whole:
+			p.replace(b, j, r.Extents, nowMs)
+		}
+	}
+	return lost
+}
+
+// replace substitutes the copy that a rewrite made for the extents that it overlaps.
+func (p *Planner) replace(b *catalog.Partition, j Job, copied []catalog.Extent, nowMs int64) {
+	if _, saved := p.undo[j.Key]; !saved {
+		p.undo[j.Key] = *b
+	}
+	var before, after []catalog.Extent
+	for _, e := range b.Extents {
+		switch {
+		case e.End <= j.From:
+			before = append(before, e)
+		case e.Base >= j.To:
+			after = append(after, e)
+		case e.Base < j.From && j.From > b.TieredEnd:
+			addDeleted(b, e, nowMs)
+		}
+	}
+	if b.Extents = slices.Concat(before, copied, after); j.To == j.CutOffset {
+		delete(p.outdated, j.Key)
+	}
+}
+
+// addDeleted inserts e into b.Deleted. It leaves the old slice unchanged, because Planner.undo may share it.
+func addDeleted(b *catalog.Partition, e catalog.Extent, nowMs int64) {
+	at := len(b.Deleted)
+	for ; at > 0 && b.Deleted[at-1].Base > e.Base; at-- {
+		b.Deleted = slices.Clip(b.Deleted)
+	}
+	b.Deleted = slices.Insert(b.Deleted, at, catalog.DeletedExtent{Extent: e, DeletedMs: nowMs})
+}
+
+// Uncovered returns a partition whose extents do not hold exactly the sampled records, if there is one.
+func (p *Planner) Uncovered(samples []Sample) (Key, bool) {
+	for i := range samples {
+		s := &samples[i]
+		b := p.partition(s.Key)
+		if b == nil {
+			continue
+		}
+		if !p.matches(s) || p.outdated[s.Key] || max(b.End(), s.Start) < s.Cut.Offset || s.Cut.Offset < b.Cut.Offset || len(repairs(b, s)) > 0 {
+			return s.Key, true
+		}
+	}
+	return Key{}, false
+}
+
+// Settle makes the samples the catalog's cut. They must form a valid cut of all partitions, Uncovered must have
+// found nothing, and no job of this cut may have ended as Overtaken.
+func (p *Planner) Settle(samples []Sample, offsetsTopic [16]byte, nowMs int64) {
+	c := p.Catalog
+	var groups []catalog.GroupOffsets
+	for i := range samples {
+		s := &samples[i]
+		if s.Topic == offsetsTopic {
+			for len(groups) <= int(s.Partition) {
+				groups = append(groups, catalog.GroupOffsets{})
+			}
+			if groups[s.Partition] = s.Groups; s.SharesUnknown && int(s.Partition) < len(c.Groups) {
+				groups[s.Partition].Shares = c.Groups[s.Partition].Shares
+			}
+		}
+		if b := p.partition(s.Key); b != nil {
+			b.Start, b.Cut = max(b.Start, s.Start), s.Cut
+			for ; len(b.Extents) > 0 && b.Extents[0].End <= floor(b, s); b.Extents = b.Extents[1:] {
+				if b.Extents[0].End <= b.Start {
+					addDeleted(b, b.Extents[0], nowMs)
+				}
+			}
+		}
+	}
+	c.CutMs, c.Groups = nowMs, groups
+	clear(p.undo)
+}
+
+// Finish prepares the catalog for being stored. It undoes the rewrites that no Settle has followed, because
+// compaction may have removed records from them that a restore to the older cut needs. It also applies the
+// passage of time to deleted records and unused packs.
+func (p *Planner) Finish(nowMs int64) {
+	for k := range p.undo { //order: each key changes only its own partition
+		p.revert(k)
+	}
+	p.expire(nowMs)
+}
+
+// revert undoes all changes to a partition from its first rewrite after the last Settle onward.
+func (p *Planner) revert(k Key) {
+	if old, ok := p.undo[k]; ok {
+		*p.partition(k) = old
+		delete(p.undo, k)
+		delete(p.compared, k)
+	}
+}

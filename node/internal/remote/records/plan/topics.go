@@ -1,0 +1,156 @@
+package plan
+
+import (
+	"slices"
+
+	"seedlog/node/internal/remote/catalog"
+	"seedlog/storage/epoch"
+)
+
+// Topic describes a topic of the cluster.
+type Topic struct {
+	ID         [16]byte
+	Name       string
+	Settings   []catalog.Setting
+	Replicas   int32
+	Partitions int
+	Retention  catalog.Retention
+	OptedOut   bool
+}
+
+// Lost describes records that the backup has and the cluster lacks, although nobody deleted them.
+type Lost struct {
+	// Selector names the entry of the catalog that keeps the records; see catalog.Topic.Selector.
+	Selector string
+	// Partition is -1 if the whole topic is lost. Otherwise the records have the offsets [From, To).
+	Partition int32
+	From, To  int64
+}
+
+// Follow makes the catalog's current topics match the cluster's. If sameHistory is set, the cluster's metadata
+// continues the metadata of the catalog, so a topic that is absent has been deleted. Otherwise the metadata
+// may merely be older, and Follow keeps such a topic as lost.
+func (p *Planner) Follow(topics []Topic, sameHistory bool, nowMs int64) (lost []Lost) {
+	c := p.Catalog
+	exists, optedOut, deleted := map[[16]byte]bool{}, map[string]bool{}, map[[16]byte]bool{}
+	for _, t := range topics {
+		exists[t.ID], optedOut[t.Name] = true, t.OptedOut
+	}
+	p.current = make(map[[16]byte]int, len(topics))
+	for i := range c.Topics {
+		t := &c.Topics[i]
+		if !t.Current() {
+			continue
+		}
+		if p.current[t.ID] = i; exists[t.ID] && !optedOut[t.Name] {
+			continue
+		}
+		if p.retire(t); sameHistory {
+			t.DeletedMs, deleted[t.ID] = nowMs, true
+		} else {
+			t.LostMs, lost = nowMs, append(lost, Lost{Selector: t.Selector(), Partition: -1})
+		}
+	}
+	for i := range c.Topics {
+		if t := &c.Topics[i]; t.LostMs != 0 && t.DeletedMs == 0 {
+			if deleted[t.ID] || optedOut[t.Name] || t.Retention.Deletes && t.Retention.Ms >= 0 && nowMs-t.LostMs > t.Retention.Ms {
+				t.DeletedMs = nowMs
+			}
+		}
+	}
+	for _, from := range topics {
+		if !from.OptedOut {
+			p.update(from)
+		}
+	}
+	return lost
+}
+
+// update copies a topic's description to its current entry, which it creates if necessary.
+func (p *Planner) update(from Topic) {
+	c := p.Catalog
+	if _, ok := p.current[from.ID]; !ok {
+		p.current[from.ID] = len(c.Topics)
+		c.Topics = append(c.Topics, catalog.Topic{ID: from.ID, Name: from.Name})
+	}
+	t := &c.Topics[p.current[from.ID]]
+	t.Settings, t.Replicas, t.Retention = from.Settings, from.Replicas, from.Retention
+	t.Partitions = append(t.Partitions, make([]catalog.Partition, max(from.Partitions-len(t.Partitions), 0))...)
+}
+
+// retire makes a current entry stop following the cluster.
+func (p *Planner) retire(t *catalog.Topic) {
+	for i := range t.Partitions {
+		k := Key{t.ID, int32(i)}
+		p.revert(k)
+		delete(p.compared, k)
+		delete(p.outdated, k)
+	}
+	delete(p.current, t.ID)
+	t.Version = p.nextVersion(t.Name)
+}
+
+func (p *Planner) nextVersion(name string) (version int64) {
+	for i := range p.Catalog.Topics {
+		if t := &p.Catalog.Topics[i]; t.Name == name {
+			version = max(version, t.Version)
+		}
+	}
+	return version + 1
+}
+
+// setAside moves the extents that a diverged log lacks to an entry for lost records. The current entry can then
+// follow the log again, without erasing those records.
+func (p *Planner) setAside(k Key, r *Result, nowMs int64) Lost {
+	b := p.partition(k)
+	n := sharedExtents(b.Extents, r.Epochs, r.LogEnd)
+	tail := slices.Clone(b.Extents[n:])
+	from, to := tail[0].Base, tail[len(tail)-1].End
+	aside := catalog.Partition{Start: max(from, b.Start), Cut: catalog.Cut{Offset: to, Stable: to}, Extents: tail}
+	if b.Extents = slices.Clone(b.Extents[:n]); b.Cut.Offset > from {
+		b.Cut = catalog.Cut{Offset: from, Stable: min(b.Cut.Stable, from)}
+	}
+	b.Start = min(b.Start, from)
+	delete(p.undo, k)
+	t := p.lostEntry(k, nowMs)
+	t.Partitions[k.Partition] = aside
+	return Lost{t.Selector(), k.Partition, from, to}
+}
+
+// lostEntry returns an entry for a partition's lost records. Partitions of one topic that are found at the same
+// time share an entry.
+func (p *Planner) lostEntry(k Key, nowMs int64) *catalog.Topic {
+	c := p.Catalog
+	for i := len(c.Topics) - 1; i >= 0 && c.Topics[i].LostMs == nowMs; i-- {
+		if t := &c.Topics[i]; t.ID == k.Topic && int(k.Partition) < len(t.Partitions) && len(t.Partitions[k.Partition].Extents) == 0 {
+			return t
+		}
+	}
+	t := c.Topics[p.current[k.Topic]]
+	t.Version, t.LostMs, t.Partitions = p.nextVersion(t.Name), nowMs, make([]catalog.Partition, len(t.Partitions))
+	// Tiered storage holds the log that the cluster kept, so it must not be restored along with this entry.
+	t.Settings = slices.DeleteFunc(slices.Clone(t.Settings), func(s catalog.Setting) bool { return s.Name == "remote.storage.enable" })
+	c.Topics = append(c.Topics, t)
+	return &c.Topics[len(c.Topics)-1]
+}
+
+// sharedExtents returns how many leading extents a diverged log still has, judging by the log's leader epochs
+// and end offset. The result is always less than len(extents).
+func sharedExtents(extents []catalog.Extent, epochs []epoch.Entry, logEnd int64) int {
+	inLog := func(e catalog.Extent) bool {
+		for _, x := range slices.Backward(epochs) {
+			if x.Start < e.End {
+				return x.Epoch == e.LastEpoch && e.End <= logEnd
+			}
+		}
+		return e.End <= logEnd
+	}
+	n, last := len(extents), extents[len(extents)-1]
+	// If the epochs match although the records differ, the cluster has used that leader epoch twice. That happens
+	// after all disks were put back from a copy.
+	reused := inLog(last)
+	for n > 0 && (!inLog(extents[n-1]) || reused && extents[n-1].LastEpoch == last.LastEpoch) {
+		n--
+	}
+	return n
+}

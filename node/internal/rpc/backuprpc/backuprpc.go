@@ -1,0 +1,28 @@
+// Package backuprpc carries the messages of package records between brokers. Each message is a tagged field of
+// a ListOffsets request or response without topics. Kafka and earlier releases ignore the field.
+package backuprpc
+
+import "github.com/twmb/franz-go/pkg/kmsg"
+
+const tag = 10080
+
+// Request returns the request in which the broker with the given ID sends a message.
+func Request(self int32, message []byte) *kmsg.ListOffsetsRequest {
+	req := kmsg.NewPtrListOffsetsRequest()
+	req.Version, req.ReplicaID = 7, self
+	Attach(&req.UnknownTags, message)
+	return req
+}
+
+// Attach adds a message to the tagged fields of a request or response.
+func Attach(tags *kmsg.Tags, message []byte) { tags.Set(tag, message) }
+
+// Message returns the message in the tagged fields of a request or response, or nil if there is none.
+func Message(tags *kmsg.Tags) (message []byte) {
+	tags.Each(func(key uint32, b []byte) {
+		if key == tag {
+			message = b
+		}
+	})
+	return message
+}
