@@ -20,6 +20,7 @@ import (
 	"seedlog/clock"
 	"seedlog/clock/task"
 	"seedlog/node/conn"
+	"seedlog/node/internal/rpc/backuprpc"
 	"seedlog/node/internal/rpc/producersync"
 	"seedlog/node/internal/security/acl"
 	"seedlog/node/meta"
@@ -52,6 +53,9 @@ func specialTimeSupported(timestamp int64, version int16) bool {
 func (s *Service) listOffsets(t *task.T, r *conn.Request, req *kmsg.ListOffsetsRequest) kmsg.Response {
 	image := s.Image()
 	resp := kmsg.NewPtrListOffsetsResponse()
+	if message := backuprpc.Message(&req.UnknownTags); message != nil && s.Backup != nil && callerOf(r).authorizeNode() == 0 {
+		backuprpc.Attach(&resp.UnknownTags, s.Backup(t, message))
+	}
 	type partitionKey struct {
 		topic     string
 		partition int32

@@ -66,6 +66,8 @@ type Deps struct {
 	CheckSecurity func(t *task.T, cfg *config.Config) error
 	// StoreProblem returns a lasting problem with the object store, or nil. The field itself may be nil.
 	StoreProblem func() error
+	// Backup serves a message from the broker that coordinates the backup of records. It may be nil.
+	Backup func(t *task.T, message []byte) []byte
 	// Watchdog reports whether the broker is isolated or its disk is stalled. It may be nil.
 	Watchdog *watchdog.Watchdog
 	// Reports holds the health reports of this node and others, which list work that keeps failing. It may be nil.

@@ -27,7 +27,7 @@ type ObjectStore struct {
 
 func objectStoreDefs() []*Def {
 	return []*Def{
-		def("remote.storage.backup.interval.ms", Long, "60000", "How often changed topics, ACLs and group offsets are stored in the object store, in milliseconds.").atLeast(100).dynamic(ClusterWide),
+		def("remote.storage.backup.interval.ms", Long, "60000", "How often changed topics, ACLs, group offsets and, if enabled, records are backed up, in milliseconds.").atLeast(100).dynamic(ClusterWide),
 		def("remote.storage.dir", String, "", "A directory that takes the place of a bucket. All brokers must run on its machine."),
 		def("remote.storage.s3.addressing.style", String, "auto", "Where requests name the bucket: path, virtual (in the host name), or auto to choose by the endpoint."),
 		def("remote.storage.s3.bucket", String, "", "The S3 bucket of tiered storage."),

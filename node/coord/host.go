@@ -151,3 +151,11 @@ func (c *host[C, K]) doAll(t *task.T, build func(ticket) C) (msgs []any, code in
 	}
 	return msgs, 0
 }
+
+// doIn passes a command to the shard of a partition, if that shard belongs to the given leader epoch.
+func (c *host[C, K]) doIn(t *task.T, partition, leaderEpoch int32, build func(ticket) C) (msg any, code int16) {
+	if s := c.shard(partition); s != nil && s.epoch == leaderEpoch {
+		return s.do(&op[C]{t: t, build: build})
+	}
+	return nil, CodeNotCoordinator
+}

@@ -69,6 +69,12 @@ func (c *TxnCoordinator) Do(t *task.T, id string, cmd txn.Command) (msg any, cod
 	return c.do(Partition(id, n), &op[txn.Command]{t: t, build: func(ticket) txn.Command { return cmd }})
 }
 
+// DoIn is like Do, but addresses a partition of __transaction_state. It fails unless this broker coordinates the
+// partition in the given leader epoch.
+func (c *TxnCoordinator) DoIn(t *task.T, partition, leaderEpoch int32, cmd txn.Command) (msg any, code int16) {
+	return c.doIn(t, partition, leaderEpoch, func(ticket) txn.Command { return cmd })
+}
+
 // Decide is like Do, for commands whose reply is a txn.Result. A coordinator that has lost its partition
 // without knowing could reject valid requests based on stale state. So before it returns an error that is
 // fatal to the producer (Result.Final), Decide commits a write to confirm its leadership, and runs the command

@@ -11,6 +11,15 @@ type Export struct{ Ticket Ticket }
 
 func (Export) isCommand() {}
 
+// ExportDecided is like [Export], but replies as if the open transactions of some producers had committed.
+type ExportDecided struct {
+	Ticket Ticket
+	// Committing lists the IDs of those producers.
+	Committing []int64
+}
+
+func (ExportDecided) isCommand() {}
+
 // CommittedOffset is an offset with its key.
 type CommittedOffset struct {
 	Key    OffsetKey
@@ -27,12 +36,28 @@ func SortOffsets(offsets []CommittedOffset) {
 	})
 }
 
-func (s *Shard) export(c Export) {
+func (s *Shard) export(c ExportDecided) {
+	// As in ReplayMarker, the offset that is latest in the log wins.
+	decided := map[OffsetKey]stored{}
+	for _, producer := range c.Committing {
+		for k, o := range s.txns[producer] { //order: the keys are distinct
+			if other, ok := decided[k]; !ok || other.at < o.at {
+				decided[k] = o
+			}
+		}
+	}
 	var offsets []CommittedOffset
 	for id, g := range s.groups { //order: the receiver sorts
 		for tp, o := range g.offsets { //order: the receiver sorts
-			offsets = append(offsets, CommittedOffset{OffsetKey{id, tp.topic, tp.partition}, o.Offset})
+			k := OffsetKey{id, tp.topic, tp.partition}
+			if pending, ok := decided[k]; !ok || pending.at < o.at {
+				offsets = append(offsets, CommittedOffset{k, o.Offset})
+				delete(decided, k)
+			}
 		}
+	}
+	for k, o := range decided { //order: the receiver sorts
+		offsets = append(offsets, CommittedOffset{k, o.Offset})
 	}
 	s.reply(c.Ticket, offsets)
 }

@@ -99,6 +99,8 @@ func (s *Shard) Handle(c Command, now Now) Effects {
 	case DeleteOffsets:
 		s.deleteOffsets(c)
 	case Export:
+		s.export(ExportDecided{Ticket: c.Ticket})
+	case ExportDecided:
 		s.export(c)
 	case Expired:
 		s.expired(c.Key)

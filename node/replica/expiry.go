@@ -21,13 +21,37 @@ import (
 // recordExpiryMax bounds how long a compaction waits for the controller.
 const recordExpiryMax = 5 * time.Second
 
+// expiryState coordinates expiry with those who copy the local log; see [Expiry].
+type expiryState struct {
+	holds task.Int64
+	// requested is the offset of this replica's last request for an expiry. This broker's metadata may show it only
+	// after the compaction pass has run.
+	requested task.Int64
+}
+
+// Expiry lets a backup copy a compacted log without missing expired tombstones and transaction markers.
+type Expiry struct{ p *Partition }
+
+// ExpiryOf returns the Expiry of a partition.
+func ExpiryOf(p *Partition) Expiry { return Expiry{p} }
+
+// Below returns the offset below which the log may lack tombstones and markers.
+func (e Expiry) Below() int64 { return max(e.p.removals().ExpiredBelow, e.p.expiry.requested.Load()) }
+
+// Hold keeps new compaction passes from removing tombstones and markers, until the returned function is called.
+func (e Expiry) Hold() (release func()) {
+	e.p.expiry.holds.Add(1)
+	return func() { e.p.expiry.holds.Add(-1) }
+}
+
 // RecordExpiry implements cleaner.Replica.
 func (p cleanable) RecordExpiry(t *task.T) bool {
 	_, epoch := p.Leader()
-	if !p.FullyReplicated() || p.log.NeedsRepair() {
+	if !p.FullyReplicated() || p.log.NeedsRepair() || p.expiry.holds.Load() > 0 {
 		return false
 	}
 	e := removal.Entry{Topic: p.key.Topic, Partition: p.key.Partition, LeaderEpoch: epoch, Kind: removal.Expiry, Below: p.log.CleanerOffset()}
+	p.expiry.requested.Store(e.Below)
 	if e.Below == 0 || p.env.controller == nil {
 		return true
 	}

@@ -61,6 +61,7 @@ type Partition struct {
 	// storage.Log.Fence.
 	role           task.Gate
 	lastTruncation truncation // guarded by p.role
+	expiry         expiryState
 	leaderHW       task.Int64 // the high watermark in the leader's last response
 	fetchedBy      *fetcher   // under fetcherPool.mu
 	isrQueued      bool       // under isrKeeper.mu

@@ -1,6 +1,10 @@
 package txn
 
-import "github.com/twmb/franz-go/pkg/kerr"
+import (
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"seedlog/clock"
+)
 
 func (c End) apply(s *Shard, k Ticket) {
 	e := s.ids[c.ID]
@@ -51,6 +55,9 @@ func (c End) repeat(s *Shard, k Ticket, e *entry) {
 
 // prepare moves the transaction to PrepareCommit or PrepareAbort. The reply does not wait for the markers.
 func (c End) prepare(s *Shard, k Ticket, e *entry) {
+	if c.Commit && s.pause.postpones(k, c) {
+		return
+	}
 	m := s.transition(e)
 	if m.state != ongoing {
 		m.startMs = s.now.UnixMs
@@ -88,6 +95,11 @@ func (c MarkersWritten) apply(s *Shard, _ Ticket) {
 }
 
 func (s *Shard) complete(e *entry) {
+	if e.state == prepareCommit && s.pause.postpones(0, MarkersWritten{ID: e.id}) {
+		e.deadline = clock.Never // otherwise the timer would queue the completion a second time
+		s.setTimer(e)
+		return
+	}
 	m := s.transition(e)
 	m.state = completeAbort
 	if e.state == prepareCommit {

@@ -16,6 +16,7 @@ type Shard struct {
 	ids    map[string]*entry
 	staged *stage
 	ready  []waiter // commands whose wait for markers is over
+	pause  pause
 	fx     Effects
 	// Unserved counts the records that Replay skipped because their version is unknown.
 	Unserved int64

@@ -51,6 +51,9 @@ func (s *Shard) retryLater(e *entry) func(int16) {
 }
 
 func (c Expired) apply(s *Shard, _ Ticket) {
+	if c.ID == pauseTimer {
+		s.endPause()
+	}
 	e := s.ids[c.ID]
 	if e == nil {
 		return

@@ -4,6 +4,7 @@ import "strings"
 
 // pure lists the packages of class P, which compute decisions without I/O, locks or clocks.
 var pure = []string{
+	"node/internal/remote/catalog/...", "node/internal/remote/records/plan", "node/internal/rpc/backuprpc",
 	"node/quorum/internal/lineage", "node/quorum/internal/clones",
 	"node/placement", "node/internal/retry", "node/internal/remote/remotelog", "node/internal/remote/tiering/plan",
 	"node/internal/security/acl", "node/internal/limits/quota", "node/internal/rpc/logreport", "node/internal/rpc/removal", "node/internal/failure/stall", "node/health",
@@ -28,7 +29,7 @@ var waiting = []string{
 	"node/internal/security/authn", "node/internal/rpc/envelope", "node/internal/limits/throttle",
 	"node/internal/rpc/txnrpc", "node/internal/rpc/producersync", "node/internal/logs/dirmove", "node/internal/logs/repairer", "node/internal/logs/scrubber",
 	"node/internal/rpc/peerpool", "node/internal/share/sharerpc", "node/internal/share/sharelag", "node/internal/share/sharefetch", "node/internal/share/deadletter",
-	"node/internal/remote/bucket", "node/internal/remote/backup", "node/restore", "node/internal/failure/stuck", "node/internal/logs/setaside",
+	"node/internal/remote/bucket", "node/internal/remote/backup", "node/internal/remote/records", "node/restore", "node/internal/failure/stuck", "node/internal/logs/setaside",
 }
 
 // In the packages of these three lists, only the imports are checked.

@@ -6,6 +6,7 @@
 package plan
 
 import (
+	"cmp"
 	"slices"
 
 	"seedlog/node/internal/remote/catalog"
@@ -69,6 +70,10 @@ func (p *Planner) Jobs(samples []Sample, rewrite bool) map[int32][]Job {
 		if j.From < j.To || j.Compare != nil {
 			jobs[s.Leader] = append(jobs[s.Leader], j)
 		}
+	}
+	// Short jobs go first, so that one partition's backlog does not delay the other partitions.
+	for _, list := range jobs { //order: each list is sorted by itself
+		slices.SortStableFunc(list, func(a, b Job) int { return cmp.Compare(a.To-a.From, b.To-b.From) })
 	}
 	if rewrite {
 		p.addRewrites(jobs, samples)

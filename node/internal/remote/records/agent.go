@@ -1,0 +1,143 @@
+package records
+
+import (
+	"errors"
+	"fmt"
+	"time"
+
+	"seedlog/clock"
+	"seedlog/clock/task"
+	"seedlog/node/internal/remote/bucket"
+	"seedlog/node/internal/remote/catalog/codec"
+	"seedlog/node/internal/remote/records/plan"
+	"seedlog/node/meta"
+)
+
+// stepTimeout is the longest that an agent waits before it responds.
+const stepTimeout = 2 * time.Second
+
+var errOtherCut = errors.New("the broker has restarted, or has moved on to another request")
+
+// Agent carries out the coordinator's requests on one broker.
+type Agent struct {
+	env      *Env
+	uploaded task.Int64
+	stored   task.Published[storedCut]
+
+	gate task.Gate // held while a request is served; guards the fields below
+	// cut and step identify the latest request, and reply is the response to it.
+	cut     uint64
+	step    step
+	reply   response
+	sampler *sampler
+	copier  *copier // nil until the cut reaches stepCopy
+}
+
+// storedCut is the newest cut that is known to be in the store.
+type storedCut struct {
+	at clock.Instant
+	// ends has the high watermarks of the partitions that this broker led. It is nil if no cut has been stored
+	// since the broker started or the backup was enabled, and "at" is then the time of that event.
+	ends map[plan.Key]int64
+}
+
+// NewAgent returns a broker's agent.
+func NewAgent(env *Env) *Agent {
+	a, rt := &Agent{env: env}, env.Tasks.Runtime()
+	a.gate.Init(rt, "records.Agent")
+	a.stored.Init(rt, &storedCut{at: rt.Now()})
+	return a
+}
+
+// Serve carries out an encoded request, and returns the encoded response.
+func (a *Agent) Serve(t *task.T, message []byte) []byte {
+	var req request
+	var resp response
+	var encoded []byte
+	err := codec.Decode(message, req.fields)
+	if err == nil {
+		resp, err = a.handle(t, &req)
+	}
+	if resp.metadataOffset = a.env.Image().Offset; err == nil {
+		encoded, err = codec.Encode(resp.fields)
+	}
+	if err != nil {
+		encoded, _ = codec.Encode((&response{refusal: err.Error()}).fields) // a refusal is far below the size limit
+	}
+	return encoded
+}
+
+func (a *Agent) handle(t *task.T, req *request) (response, error) {
+	a.gate.Enter(t)
+	defer a.gate.Leave(t)
+	switch {
+	case req.step == stepBegin && req.cut != a.cut:
+		if id := bucket.Writer(a.env.Image()); id != req.coordinator {
+			return response{}, fmt.Errorf("the backup is coordinated by broker %d", id)
+		}
+		if a.copier != nil {
+			a.copier.tasks.Stop()
+		}
+		a.cut, a.step, a.reply, a.copier = req.cut, stepBegin, response{}, nil
+		a.sampler = beginCut(t, a.env, req.cut)
+	case req.cut != a.cut || req.step < a.step || a.sampler == nil:
+		return response{}, errOtherCut
+	case req.step > a.step:
+		a.step, a.reply = req.step, a.advance(t, req)
+	}
+	if req.step == stepCopy {
+		return a.copier.await(t, t.Now().Add(stepTimeout)), nil
+	}
+	return a.reply, nil
+}
+
+// advance carries out a step of the current cut for the first time.
+func (a *Agent) advance(t *task.T, req *request) (resp response) {
+	switch req.step {
+	case stepPause:
+		resp.commits = a.sampler.pause(t, req.limitMs)
+	case stepOffsets:
+		a.sampler.readOffsets(t, req.committing)
+	case stepSample:
+		a.sampler.readEnds()
+	case stepResume:
+		resp.samples = a.sampler.resume(t)
+	case stepCopy:
+		a.copier = startCopier(t, a.env, req, &a.uploaded)
+	case stepStored:
+		stored := &storedCut{a.sampler.began, make(map[plan.Key]int64, len(a.sampler.led))}
+		for _, p := range a.sampler.led {
+			stored.ends[p.Key] = p.Cut.Offset
+		}
+		a.stored.Store(stored)
+		a.sampler, a.copier = nil, nil
+	}
+	return resp
+}
+
+// CoversOffsets reports whether the catalog holds the group offsets, so that package backup need not store them.
+func (a *Agent) CoversOffsets() bool {
+	return a.env.Config().Backup().Enabled && a.stored.Load().ends != nil
+}
+
+// UploadedBytes returns the size of the packs that this broker has stored since it started.
+func (a *Agent) UploadedBytes() int64 { return a.uploaded.Load() }
+
+// Age returns for how long the oldest committed record or group offset on this broker's leaders has lacked a
+// backup. It counts from the last stored cut, so it may be too high by up to one backup interval. The result is 0
+// if nothing lacks a backup.
+func (a *Agent) Age() time.Duration {
+	if !a.env.Config().Backup().Enabled {
+		return 0
+	}
+	stored, image := a.stored.Load(), a.env.Image()
+	for _, p := range a.env.Replicas.Partitions() {
+		if leader, _ := p.Leader(); leader != a.env.Self || internal(p.Topic()) && p.Topic() != meta.OffsetsTopic {
+			continue
+		}
+		if o := p.Log().Offsets(); o.HighWatermark > max(o.LogStart, stored.ends[plan.Key(p.Key())]) && inCut(image, p.Topic()) {
+			return a.env.Tasks.Runtime().Now().Sub(stored.at)
+		}
+	}
+	return 0
+}

@@ -1,0 +1,235 @@
+package records
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"time"
+
+	"seedlog/clock"
+	"seedlog/clock/task"
+	"seedlog/node/config"
+	"seedlog/node/internal/failure/stuck"
+	"seedlog/node/internal/remote/backup"
+	"seedlog/node/internal/remote/bucket"
+	"seedlog/node/internal/remote/catalog"
+	"seedlog/node/internal/remote/records/plan"
+	"seedlog/node/internal/retry"
+	"seedlog/node/meta"
+)
+
+const (
+	// cutAttempts is how many cuts one backup may take before it stores the catalog with the previous cut.
+	cutAttempts = 4
+	// firstPause is the longest that the first of these cuts may delay commits. It doubles with each attempt.
+	firstPause = 250 * time.Millisecond
+	// checkEvery bounds how long a change of the settings or of the coordinator goes unnoticed.
+	checkEvery = time.Second
+	// behindFor is how long the metadata must be older than the catalog's before the coordinator concludes that the
+	// cluster's disks were put back from a copy. Until then it assumes that this broker merely lags.
+	behindFor = 30 * time.Second
+)
+
+var (
+	errBacklog   = errors.New("the uploads have not caught up with the logs yet")
+	errOvertaken = errors.New("retention or compaction removed records while they were being copied")
+	errBehind    = errors.New("this broker's metadata is older than the backup's")
+)
+
+// Coordinator runs the backup of the whole cluster while this broker is the active broker with the lowest ID.
+type Coordinator struct {
+	env   *Env
+	agent *Agent
+
+	// keeper is nil while this broker does not coordinate.
+	keeper *keeper
+	// caughtUp means that the last jobs left no new records uncopied. Rewrites wait for that, because they are
+	// discarded unless the same backup also stores a new cut.
+	caughtUp bool
+	// behindSince is when the metadata was first found to be older than the catalog's, or clock.Never.
+	behindSince clock.Instant
+	// failures counts the consecutive backups that stored no new cut.
+	failures int
+}
+
+// NewCoordinator returns the coordinator of the broker that has the given agent.
+func NewCoordinator(agent *Agent) *Coordinator { return &Coordinator{env: agent.env, agent: agent} }
+
+// Run makes a backup at each interval, until the task's group stops.
+func (c *Coordinator) Run(t *task.T) {
+	c.agent.stored.Store(&storedCut{at: t.Now()})
+	for began, err := t.Now(), error(nil); !t.Stopping(); {
+		enabled, due := c.env.Config().Backup().Enabled, began.Add(c.pauseAfter(err))
+		switch {
+		case !enabled || bucket.Writer(c.env.Image()) != c.env.Self:
+			c.standBy(t, enabled)
+		case c.keeper == nil:
+			c.keeper, c.behindSince, err = &keeper{env: c.env, store: c.env.Guard.Store()}, clock.Never, errBacklog
+		case t.Now() < due:
+			t.Sleep(min(due, t.Now().Add(checkEvery)))
+		default:
+			began = t.Now()
+			if owner, ok := c.env.Guard.Await(t); ok {
+				err = c.backUp(t, catalog.Owner(owner))
+				c.report(t, err)
+			}
+		}
+	}
+}
+
+// pauseAfter returns the time from the start of a backup with the given result to the start of the next.
+func (c *Coordinator) pauseAfter(err error) time.Duration {
+	switch interval := c.env.interval(); {
+	case err == nil:
+		return interval
+	case err == errBacklog:
+		return 0
+	default:
+		return retry.Backoff{Min: interval / 8, Max: interval}.After(max(c.failures-1, 0))
+	}
+}
+
+// standBy waits a moment while the backup is disabled or another broker coordinates it.
+func (c *Coordinator) standBy(t *task.T, enabled bool) {
+	if c.keeper != nil {
+		c.keeper, c.failures = nil, 0
+		stuck.Resolve(c.env.Events, backupIncomplete{})
+		stuck.Resolve(c.env.Events, cleanupFailed{})
+	}
+	if !enabled {
+		c.agent.stored.Store(&storedCut{at: t.Now()})
+	}
+	t.Sleep(t.Now().Add(min(checkEvery, c.env.interval()/2)))
+}
+
+func (c *Coordinator) report(t *task.T, err error) {
+	if c.failures++; err == nil || t.Stopping() {
+		c.failures = 0
+	}
+	// A single failure is normal while leadership moves, so the log starts with the second.
+	if c.failures > 1 && c.failures&(c.failures-1) == 0 {
+		stuck.Pass(c.env.Events, backupIncomplete{err})
+	}
+	stuck.Set(c.env.Events, backupIncomplete{err}, c.failures > 0)
+}
+
+// backUp copies the new records and stores the catalog. If it finds no consistent cut, it still stores the
+// records, together with the previous cut, and returns the reason.
+func (c *Coordinator) backUp(t *task.T, owner catalog.Owner) error {
+	k := c.keeper
+	if err := k.refresh(t); err != nil {
+		return err
+	}
+	var last *cut
+	for attempt := 0; attempt < cutAttempts && (last == nil || last.err != nil && !last.lasting); attempt++ {
+		if !t.Sleep(t.Now().Add(time.Duration(attempt)*firstPause/10)) || bucket.Writer(c.env.Image()) != c.env.Self {
+			c.keeper.planner, c.keeper.loaded = nil, false
+			return nil
+		}
+		last = takeCut(t, c.env, c.agent, firstPause<<attempt)
+		if err := c.followMetadata(t, last, owner); err != nil {
+			return err
+		}
+		c.copyUpTo(t, last)
+	}
+	incomplete := last.err
+	if incomplete == nil {
+		var offsetsTopic meta.UUID
+		if topic := last.image.Topic(meta.OffsetsTopic); topic != nil {
+			offsetsTopic = topic.ID
+		}
+		k.planner.Settle(last.samples, offsetsTopic, last.takenMs)
+	}
+	k.planner.Finish(t.UnixMilli())
+	if err := k.commit(t); err != nil {
+		return err
+	}
+	if incomplete == nil {
+		last.broadcast(t, request{step: stepStored})
+	}
+	err := k.deleteExpired(t)
+	stuck.Set(c.env.Events, cleanupFailed{err}, err != nil)
+	return incomplete
+}
+
+// followMetadata updates the catalog's metadata and topics from the image of a cut.
+func (c *Coordinator) followMetadata(t *task.T, from *cut, owner catalog.Owner) error {
+	cat, image, cfg := c.keeper.planner.Catalog, from.image, c.env.Config()
+	sameHistory := cat.Owner == owner
+	if sameHistory && image.Offset < cat.MetadataOffset {
+		if c.behindSince = min(c.behindSince, t.Now()); from.dropped {
+			c.behindSince = t.Now()
+		}
+		if t.Now().Sub(c.behindSince) < behindFor {
+			return errBehind
+		}
+		sameHistory = false
+	}
+	settings := cfg.Backup()
+	if !settings.Enabled || image.InTransaction() {
+		return errors.New("the metadata is changing")
+	}
+	if c.behindSince = clock.Never; !sameHistory {
+		cat.Series = c.env.random()
+	}
+	cat.Owner, cat.MetadataOffset, cat.KeepMs = owner, image.Offset, settings.KeepMs
+	cat.Metadata, cat.Retention = CatalogRecords(backup.MetadataRecords(image)), catalog.Retention(*bucket.DefaultRetention(cfg))
+	c.reportLost(c.keeper.planner.Follow(describeTopics(image, cfg), sameHistory, t.UnixMilli()))
+	return nil
+}
+
+func describeTopics(image *meta.Image, cfg *config.Config) (list []plan.Topic) {
+	for topic := range image.Topics() {
+		if internal(topic.Name) || topic.Partition(0) == nil {
+			continue
+		}
+		overrides, first := image.Config(meta.TopicResource, topic.Name).Map(), topic.Partition(0)
+		s := cfg.Topic(overrides)
+		t := plan.Topic{
+			ID: topic.ID, Name: topic.Name, Partitions: len(topic.Partitions), Replicas: int32(len(first.Replicas) - len(first.RemovingReplicas)),
+			Retention: catalog.Retention{Ms: s.RetentionMs, Bytes: s.RetentionBytes, Deletes: s.CleanupDelete}, OptedOut: config.OptsOutOfBackup(overrides),
+		}
+		for _, name := range slices.Sorted(maps.Keys(overrides)) {
+			t.Settings = append(t.Settings, catalog.Setting{Name: name, Value: overrides[name]})
+		}
+		list = append(list, t)
+	}
+	return list
+}
+
+// copyUpTo has the leaders copy their records up to a cut. It sets to.err unless the backup then matches the cut.
+func (c *Coordinator) copyUpTo(t *task.T, to *cut) {
+	p := c.keeper.planner
+	jobs := p.Jobs(to.samples, to.err == nil && c.caughtUp)
+	packs := catalog.PackName{Series: p.Catalog.Series, Sequence: p.Catalog.Sequence + 1}
+	responses := to.exchange(t, func(t *task.T, broker int32) (response, error) {
+		return to.copyOn(t, broker, request{step: stepCopy, jobs: jobs[broker], packs: packs, limitMs: c.env.interval().Milliseconds()})
+	})
+	c.caughtUp = true
+	for i, r := range responses {
+		broker := to.brokers[i]
+		c.reportLost(p.Apply(jobs[broker], r.results, r.packs, t.UnixMilli()))
+		for n, result := range r.results {
+			switch {
+			case result.Outcome == plan.Overtaken:
+				to.err = cmp.Or(to.err, errOvertaken)
+			case result.Outcome == plan.Postponed:
+				to.err, c.caughtUp = cmp.Or(to.err, errBacklog), false
+			case result.Outcome == plan.Failed && !jobs[broker][n].Rewrite && c.caughtUp:
+				to.err, c.caughtUp = fmt.Errorf("broker %d: %s", broker, result.Error), false
+			}
+		}
+	}
+	to.lasting = to.lasting || !c.caughtUp
+	if k, found := p.Uncovered(to.samples); found && to.err == nil {
+		to.err = fmt.Errorf("%s-%d has not been copied completely", to.image.TopicByID(k.Topic).Name, k.Partition)
+	}
+}
+
+func (c *Coordinator) reportLost(list []plan.Lost) {
+	for _, lost := range list {
+		stuck.Pass(c.env.Events, recordsSetAside(lost))
+	}
+}

@@ -1,0 +1,158 @@
+package records
+
+import (
+	"cmp"
+	"crypto/sha256"
+	"slices"
+
+	"seedlog/clock"
+	"seedlog/clock/task"
+	"seedlog/disk/objstore"
+	"seedlog/node/internal/remote/catalog"
+	"seedlog/node/internal/remote/records/plan"
+)
+
+// deleters is the number of parallel deletions.
+const deleters = 8
+
+// keeper loads and stores the coordinator's catalog, and deletes the objects that have expired. Only the
+// coordinator's task uses it.
+type keeper struct {
+	env   *Env
+	store objstore.Store
+	// planner holds the catalog with the changes that are not stored yet. It is nil until the first load.
+	planner *plan.Planner
+
+	// loaded means that version and copies are believed to match the store.
+	loaded  bool
+	version objstore.Version
+	copies  []catalog.CopyName
+	// stored is the digest of the catalog that the store holds twice, or zero if the catalog must be written again.
+	stored  digest
+	sweepAt clock.Instant
+}
+
+// digest identifies the contents of a catalog, apart from its times and sequence number.
+type digest struct {
+	sum    [sha256.Size]byte
+	hasCut bool
+}
+
+func encode(c *catalog.Catalog) ([]byte, digest, error) {
+	data, err := c.Encode()
+	if err != nil {
+		return nil, digest{}, err
+	}
+	return data, digest{sha256.Sum256(data[catalog.HeaderBytes:]), c.CutMs != 0}, nil
+}
+
+// refresh reads the catalog if it may have changed. It also compares the catalog with the stored packs, after
+// such a change and once per remote.log.sweep.interval.ms.
+func (k *keeper) refresh(t *task.T) error {
+	if !k.loaded || t.Now() >= k.sweepAt {
+		found, err := ReadCatalogs(t, k.store)
+		if err != nil {
+			return err
+		}
+		k.adopt(t, found)
+	}
+	if t.Now() < k.sweepAt {
+		return nil
+	}
+	packs, err := ListPacks(t, k.store)
+	if err != nil {
+		return err
+	}
+	if stale := plan.Reconcile(k.planner.Catalog, packs, t.UnixMilli()); stale > 0 {
+		k.env.Events.Emit(packsMissing{stale})
+	}
+	k.sweepAt = t.Now().Add(millis(k.env.Config().Tiering.SweepIntervalMs))
+	return nil
+}
+
+// adopt continues from the store's catalog, unless the one in memory is at least as new. The store's may be older
+// because the bucket was put back from a copy.
+func (k *keeper) adopt(t *task.T, found Catalogs) {
+	if k.planner == nil || found.Latest != k.version {
+		k.sweepAt, k.stored = t.Now(), digest{}
+	}
+	if c := found.Newest; k.planner == nil || c != nil && c.Sequence > k.planner.Catalog.Sequence {
+		if c == nil {
+			c = new(catalog.Catalog)
+		}
+		if found.Newest == nil || found.FromCopy || len(found.Damaged) > 0 {
+			c.Series = k.env.random()
+		} else {
+			_, k.stored, _ = encode(c) // on an error, commit encodes the catalog again and reports it
+		}
+		k.planner = plan.New(c, limits(t.Runtime()))
+	}
+	c := k.planner.Catalog
+	if len(found.Damaged) > 0 || !slices.Contains(found.Copies, c.CopyName()) {
+		k.stored = digest{}
+	}
+	if n := len(found.Copies); n > 0 {
+		c.Sequence = max(c.Sequence, found.Copies[n-1].Sequence)
+	}
+	k.loaded, k.version, k.copies = true, found.Latest, found.Copies
+}
+
+func limits(rt task.Runtime) plan.Limits {
+	return plan.Limits{
+		PackBytes: packBytes(rt), RewriteBytes: 32 * packBytes(rt), WasteBytes: task.Knob(rt, "backup-waste-bytes", 1, int64(16<<10)),
+		Extents: task.Knob(rt, "backup-extents", 1, 100_000), MergeWidth: task.Knob(rt, "backup-merge-width", 4, 16),
+	}
+}
+
+// commit stores the catalog if it has changed.
+func (k *keeper) commit(t *task.T) error {
+	next := *k.planner.Catalog
+	next.Sequence, next.WrittenMs = next.Sequence+1, t.UnixMilli()
+	data, sum, err := encode(&next)
+	if err != nil || sum == k.stored {
+		return err
+	}
+	k.loaded, k.stored = false, digest{}
+	version, err := putCatalog(t, k.store, catalog.LatestKey, data, objstore.IfVersion(k.version))
+	if err != nil {
+		return err
+	}
+	*k.planner.Catalog, k.version = next, version
+	k.env.Events.Emit(catalogStored{next.Sequence, int64(len(data))})
+	if _, err := putCatalog(t, k.store, next.CopyName().Key(), data, objstore.Condition{}); err != nil {
+		return err
+	}
+	k.loaded, k.stored, k.copies = true, sum, append(k.copies, next.CopyName())
+	return nil
+}
+
+// deleteExpired deletes expired packs and earlier catalogs, for at most half a backup interval. It must follow a
+// successful commit, because the stored catalog is what records the decision to delete a pack.
+func (k *keeper) deleteExpired(t *task.T) error {
+	c, interval := k.planner.Catalog, k.env.interval()
+	// Objects stay for at least two intervals, because a restore may still be reading the previous catalog.
+	sinceMs := t.UnixMilli() - max(c.KeepMs, 2*interval.Milliseconds())
+	var keys []string
+	for _, name := range plan.ExpiredCopies(k.copies, sinceMs) {
+		keys = append(keys, name.Key())
+	}
+	for _, pack := range plan.ExpiredPacks(c, sinceMs) {
+		keys = append(keys, pack.Name.Key())
+	}
+	done, errs, until := make([]bool, len(keys)), make([]error, min(deleters, len(keys))), t.Now().Add(interval/2)
+	inParallel(t, len(errs), clock.Never, func(t *task.T, first int) {
+		for i := first; i < len(keys) && errs[first] == nil && t.Now() < until; i += len(errs) {
+			errs[first] = k.store.Delete(t, keys[i], Deadline(t, 0))
+			done[i] = errs[first] == nil
+		}
+	})
+	deleted := make(map[string]bool, len(keys))
+	for i, key := range keys {
+		deleted[key] = done[i]
+	}
+	if len(keys) > 0 {
+		k.copies = slices.DeleteFunc(k.copies, func(name catalog.CopyName) bool { return deleted[name.Key()] })
+		c.Packs = slices.DeleteFunc(c.Packs, func(pack catalog.Pack) bool { return pack.UnusedMs != 0 && deleted[pack.Name.Key()] })
+	}
+	return cmp.Or(errs...)
+}

@@ -1,0 +1,149 @@
+package records
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"seedlog/clock"
+	"seedlog/clock/task"
+	"seedlog/disk/objstore"
+	"seedlog/node/internal/remote/bucket"
+	"seedlog/node/internal/remote/catalog"
+)
+
+const (
+	// slowBytesPerSecond is the slowest transfer that does not time out.
+	slowBytesPerSecond = 256 << 10
+	// readAttempts is how often a catalog must be found missing or damaged before that is believed.
+	readAttempts = 4
+)
+
+// Deadline returns the deadline of a request that transfers the given number of bytes.
+func Deadline(t *task.T, bytes int64) clock.Instant {
+	return t.Now().Add(bucket.RequestTimeout + time.Duration(bytes/slowBytesPerSecond)*time.Second)
+}
+
+// CatalogRecords converts records to the type that a catalog uses.
+func CatalogRecords(list []bucket.Record) []catalog.Record {
+	out := make([]catalog.Record, len(list))
+	for i, r := range list {
+		out[i] = catalog.Record(r)
+	}
+	return out
+}
+
+// Catalogs describes the catalogs in a store.
+type Catalogs struct {
+	// Newest is the newest readable catalog, or nil if there is none.
+	Newest *catalog.Catalog
+	// Latest is the version of the object at catalog.LatestKey, or empty if that object does not exist.
+	Latest objstore.Version
+	// FromCopy means that Newest was read from a copy, because catalog.LatestKey is missing, damaged or older.
+	FromCopy bool
+	// Copies is sorted by sequence number.
+	Copies []catalog.CopyName
+	// Damaged has an error for each damaged catalog that was skipped.
+	Damaged []error
+}
+
+// ReadCatalogs finds the newest readable catalog in a store.
+func ReadCatalogs(t *task.T, s objstore.Store) (found Catalogs, err error) {
+	listing, err := objstore.ListAll(t, s, catalog.LatestKey, bucket.RequestTimeout) // this key is also a prefix of the copies' keys
+	if err != nil {
+		return found, err
+	}
+	read := func(key string) (*catalog.Catalog, objstore.Version, error) {
+		c, version, err := ReadCatalog(t, s, key)
+		if errors.Is(err, catalog.ErrDamaged) {
+			found.Damaged, err = append(found.Damaged, err), nil
+		} else if errors.Is(err, objstore.ErrNotExist) {
+			err = fmt.Errorf("%w: %s is listed, but cannot be found", objstore.ErrUnavailable, key)
+		}
+		return c, version, err
+	}
+	for _, o := range listing {
+		if name, ok := catalog.ParseCopyKey(o.Key); ok {
+			found.Copies = append(found.Copies, name)
+		} else if o.Key == catalog.LatestKey {
+			if found.Newest, found.Latest, err = read(o.Key); err != nil {
+				return found, err
+			}
+		}
+	}
+	for _, name := range slices.Backward(found.Copies) {
+		if found.Newest != nil && found.Newest.Sequence >= name.Sequence {
+			break
+		}
+		c, _, err := read(name.Key())
+		if err != nil {
+			return found, err
+		}
+		found.Newest, found.FromCopy = cmp.Or(c, found.Newest), c != nil
+	}
+	return found, nil
+}
+
+// ReadCatalog reads the catalog at a key. It returns the object's version even if the catalog is damaged.
+func ReadCatalog(t *task.T, s objstore.Store, key string) (c *catalog.Catalog, version objstore.Version, err error) {
+	for size, failures := int64(64<<10), 0; failures < readAttempts; {
+		data := make([]byte, size)
+		n, info, getErr := s.Get(t, key, 0, data, Deadline(t, size))
+		if getErr == nil && info.Size > size && info.Size <= catalog.MaxBytes {
+			size = info.Size
+			continue
+		}
+		if version, err = info.Version, getErr; err == nil {
+			if c, err = catalog.Decode(data[:n]); err != nil {
+				err = fmt.Errorf("%s: %w", key, err)
+			}
+		}
+		if failures++; !errors.Is(err, catalog.ErrDamaged) && !errors.Is(err, objstore.ErrNotExist) {
+			break
+		}
+	}
+	return c, version, err
+}
+
+// ListPacks returns the names and sizes of the packs in a store.
+func ListPacks(t *task.T, s objstore.Store) (packs []catalog.Pack, err error) {
+	listing, err := objstore.ListAll(t, s, catalog.PackPrefix, bucket.RequestTimeout)
+	for _, o := range listing {
+		if name, ok := catalog.ParsePackKey(o.Key); ok {
+			packs = append(packs, catalog.Pack{Name: name, Bytes: o.Size})
+		}
+	}
+	return packs, err
+}
+
+// Replace stores found.Newest, which the caller has edited, as the next catalog. It fails if another catalog was
+// stored since ReadCatalogs.
+func (found *Catalogs) Replace(t *task.T, s objstore.Store) error {
+	c := found.Newest
+	c.Sequence++
+	data, err := c.Encode()
+	if err == nil {
+		_, err = putCatalog(t, s, catalog.LatestKey, data, objstore.IfVersion(found.Latest))
+	}
+	if err == nil {
+		_, err = putCatalog(t, s, c.CopyName().Key(), data, objstore.Condition{})
+	}
+	return err
+}
+
+func putCatalog(t *task.T, s objstore.Store, key string, data []byte, cond objstore.Condition) (objstore.Version, error) {
+	return s.Put(t, key, objstore.Bytes(data), cond, Deadline(t, int64(len(data))))
+}
+
+// DropCut removes the cut from the stored catalog. It is called once the backup of records is disabled. Tiered
+// storage and the backup of group offsets continue then, and a restore must not take them back to that old cut.
+func DropCut(t *task.T, s objstore.Store) error {
+	found, err := ReadCatalogs(t, s)
+	if err != nil || found.Newest == nil || found.Newest.CutMs == 0 {
+		return err
+	}
+	found.Newest.CutMs, found.Newest.Groups = 0, nil
+	return found.Replace(t, s)
+}

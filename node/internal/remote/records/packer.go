@@ -1,0 +1,120 @@
+package records
+
+import (
+	"errors"
+	"slices"
+	"time"
+
+	"seedlog/clock"
+	"seedlog/clock/task"
+	"seedlog/disk/objstore"
+	"seedlog/node/internal/remote/catalog"
+	"seedlog/node/internal/retry"
+)
+
+const (
+	// packBuffers is how many packs a broker holds in memory. It fills one, and uploads the others.
+	packBuffers = 4
+	putAttempts = 3
+	// smallPackBytes is the size up to which a pack's buffer grows gradually, as suits a quiet broker.
+	smallPackBytes = 1 << 20
+)
+
+// packer collects batches into packs, and uploads each full pack in the background. One task uses it.
+type packer struct {
+	env      *Env
+	name     catalog.PackName
+	limit    int
+	uploaded *task.Int64
+
+	buf     []byte // the contents of the open pack
+	free    *task.Queue[[]byte]
+	uploads *task.Group
+	sealed  []*upload
+	failure task.Published[error] // the error of a failed upload, or nil
+}
+
+// upload is a pack that takes no more batches. Its field err may be read once packer.finish has returned.
+type upload struct {
+	pack catalog.Pack
+	err  error
+}
+
+func newPacker(t *task.T, env *Env, name catalog.PackName, uploaded *task.Int64) *packer {
+	p := &packer{
+		env: env, name: name, limit: int(packBytes(t.Runtime())), uploaded: uploaded,
+		free: task.NewQueue[[]byte](t.Runtime(), "records.packer", packBuffers), uploads: t.Group().Sub("backup uploads"),
+	}
+	p.failure.Init(t.Runtime(), nil)
+	for range packBuffers - 1 {
+		p.free.TryPush(nil)
+	}
+	return p
+}
+
+// openID returns the ID of the open pack. A packer numbers its packs from 1.
+func (p *packer) openID() int64 { return int64(len(p.sealed)) + 1 }
+
+// spare returns the unused memory of the open pack, and how many more bytes the pack should take. Batches that
+// are read into that memory need no further copy.
+func (p *packer) spare() ([]byte, int32) {
+	return p.buf[len(p.buf):], int32(min(p.limit-len(p.buf), max(cap(p.buf)-len(p.buf), smallPackBytes)))
+}
+
+// add appends batches to the open pack.
+func (p *packer) add(batches []byte) {
+	if need := len(p.buf) + len(batches); need > max(cap(p.buf), smallPackBytes) {
+		// A pack ends with a whole batch, so it may exceed the limit by one batch.
+		p.buf = slices.Grow(p.buf, max(need, p.limit+smallPackBytes)-len(p.buf))
+	}
+	p.buf = append(p.buf, batches...)
+}
+
+// makeRoom seals the open pack if it is full. It returns an error once any upload has failed.
+func (p *packer) makeRoom(t *task.T) error {
+	if len(p.buf) >= p.limit {
+		p.seal()
+		p.buf, _ = p.free.Pop(t, clock.Never)
+	}
+	if err := p.failure.Load(); err != nil {
+		return *err
+	} else if t.Stopping() {
+		return errOtherCut
+	}
+	return nil
+}
+
+func (p *packer) seal() {
+	p.name.Random = p.env.random()
+	u, body := &upload{catalog.Pack{ID: p.openID(), Name: p.name, Bytes: int64(len(p.buf))}, errOtherCut}, p.buf
+	p.sealed, p.buf = append(p.sealed, u), nil
+	p.uploads.Go("backup upload", func(t *task.T) {
+		if u.err = putPack(t, p.env.Guard.Store(), u.pack.Name.Key(), body); u.err != nil {
+			p.failure.Store(&u.err)
+		} else {
+			p.uploaded.Add(u.pack.Bytes)
+		}
+		p.free.TryPush(body[:0])
+	})
+}
+
+// finish uploads the open pack, waits for all uploads, and returns them in the order of their IDs.
+func (p *packer) finish(t *task.T) []*upload {
+	if len(p.buf) > 0 {
+		p.seal()
+	}
+	p.uploads.Wait(t)
+	p.uploads.Stop()
+	return p.sealed
+}
+
+func putPack(t *task.T, s objstore.Store, key string, body []byte) error {
+	pauses := retry.Backoff{Min: 100 * time.Millisecond, Max: time.Second}
+	for attempt := 1; ; attempt++ {
+		// The parallel uploads share the broker's bandwidth.
+		_, err := s.Put(t, key, objstore.Bytes(body), objstore.Condition{}, Deadline(t, packBuffers*int64(len(body))))
+		if err == nil || attempt == putAttempts || errors.Is(err, objstore.ErrDenied) || !t.Sleep(t.Now().Add(pauses.After(attempt-1))) {
+			return err
+		}
+	}
+}

@@ -1,0 +1,68 @@
+package txn
+
+import (
+	"cmp"
+	"slices"
+
+	"seedlog/clock"
+)
+
+// Pause stops transactions from entering or leaving the state PrepareCommit, so that a backup can read the
+// offsets of all partitions while the set of committed transactions stays the same. The affected commands wait
+// until [Resume], or at most Ms milliseconds. Everything else continues, including the writing of markers.
+//
+// The reply is a []Markers with the transactions that are in PrepareCommit.
+type Pause struct {
+	// Token identifies the pause, and must not be 0.
+	Token uint64
+	Ms    int64
+}
+
+// Resume ends the [Pause] with the same token. The reply is a bool, which is false if that pause had ended
+// before.
+type Resume struct{ Token uint64 }
+
+// pauseTimer is the key of the timer that ends a pause. No producer has the empty transactional id.
+const pauseTimer = ""
+
+// pause is the state of a Pause command. Its token is 0 if there is none.
+type pause struct {
+	token   uint64
+	waiters []waiter
+}
+
+// postpones reports whether commits are paused. If so, it queues the command until the pause ends.
+func (p *pause) postpones(k Ticket, c Command) bool {
+	if p.token != 0 {
+		p.waiters = append(p.waiters, waiter{ticket: k, command: c})
+	}
+	return p.token != 0
+}
+
+func (c Pause) apply(s *Shard, k Ticket) {
+	// A pause that replaces another keeps the earlier deadline, so that commits cannot wait indefinitely.
+	if s.pause.token == 0 {
+		s.fx.Timers = append(s.fx.Timers, Timer{pauseTimer, s.after(c.Ms)})
+	}
+	s.pause.token = c.Token
+	var list []Markers
+	for _, e := range s.ids { //order: sorted below
+		if e.state == prepareCommit {
+			list = append(list, Markers{ID: e.id, Producer: e.producer, Commit: true, Version: e.version, Partitions: e.partitions})
+		}
+	}
+	slices.SortFunc(list, func(a, b Markers) int { return cmp.Compare(a.ID, b.ID) })
+	s.reply(k, list)
+}
+
+func (c Resume) apply(s *Shard, k Ticket) {
+	held := s.pause.token == c.Token
+	if s.reply(k, held); held {
+		s.endPause()
+	}
+}
+
+func (s *Shard) endPause() {
+	s.ready, s.pause = append(s.ready, s.pause.waiters...), pause{}
+	s.fx.Timers = append(s.fx.Timers, Timer{pauseTimer, clock.Never})
+}
