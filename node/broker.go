@@ -23,7 +23,8 @@ type brokerRole struct {
 	*services
 	lifecycle   *brokerLifecycle
 	impairments *impairmentMonitor
-	objects     *objectStore // nil without tiered storage
+	objects     *objectStore  // nil without tiered storage
+	backup      *recordBackup // nil without tiered storage
 	replicas    *replica.Manager
 	assigner    *assigner
 	groups      *coord.Coordinator
@@ -60,6 +61,8 @@ func newBrokerRole(s *services, h *handles) *brokerRole {
 		tasks: b.tasks, replicas: b.replicas, groups: b.groups, forwarding: s.routers.forwarding,
 		dial: s.security.brokerClient, highWatermark: b.highWatermark, createStateTopic: b.createShareStateTopic,
 	})
+	b.backup = newRecordBackup(b)
+	h.backup.Store(b.backup)
 	b.assigner = newAssigner(e, s.dirs.all, b.replicas, b.lifecycle, s.routers.partitions)
 	b.assigner.start(b.tasks)
 	b.shards = hosted.New(b.groups, b.replicas, e.cfg.NodeID).WithTransactions(b.txns.Coordinator).
@@ -147,6 +150,7 @@ func (b *brokerRole) start(t *task.T) error {
 	}
 	b.objects.start(b.tasks)
 	b.serve()
+	b.backup.start()
 	b.impairments.start(b.serving, b.lifecycle.heartbeatRequest)
 	return nil
 }
@@ -158,6 +162,7 @@ func (b *brokerRole) serve() {
 	d.Replicas, d.Groups, d.Txns = b.replicas, b.groups, b.txns
 	d.ShareState, d.ShareLag, d.ShareFetches = b.shares.state, b.shares.lag, b.shares.fetches
 	d.StoreProblem, d.Watchdog, d.CheckSecurity = b.objects.problem, b.impairments.watchdog, b.security.authn.Check
+	d.Backup = b.backup.serve
 	b.serving = task.NewGroup(b.env.RT, "serving")
 	b.service.Store(api.New(d, api.Broker))
 	b.listeners.accept(b.serving, brokerListener, b.service.Load(), b.impairments.disconnect)
@@ -167,6 +172,7 @@ func (b *brokerRole) serve() {
 func (b *brokerRole) stop(t *task.T) {
 	b.txns.Close()
 	b.shares.close()
+	b.backup.close()
 	stopGroup(t, b.serving, b.routers.forwarding)
 	stopGroup(t, b.tasks, b.routers.lifecycle, b.routers.partitions)
 	b.replicas.Close(t)
@@ -199,6 +205,8 @@ func (b *brokerRole) highWatermark(topic meta.UUID, partition int32) int64 {
 func (b *brokerRole) groupOffsets(t *task.T, partition int32) ([]group.CommittedOffset, int16) {
 	return b.groups.Export(t, partition)
 }
+
+func (b *brokerRole) offsetsCovered() bool { return b.backup.agent.CoversOffsets() }
 
 func (b *brokerRole) shareOffsets(t *task.T, partition int32) ([]group.CommittedOffset, int16) {
 	return b.shares.startOffsets(t, partition)

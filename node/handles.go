@@ -12,6 +12,8 @@ type handles struct {
 	addrs    []string
 	budgets  []*conn.Budget // request memory of the broker and controller listeners
 	replicas *replica.Manager
+
+	backup task.Published[recordBackup]
 }
 
 func (h *handles) setAddrs(addrs []string) {

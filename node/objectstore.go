@@ -29,6 +29,7 @@ type backupSource interface {
 	highWatermark(topic meta.UUID, partition int32) int64
 	groupOffsets(t *task.T, partition int32) (offsets []group.CommittedOffset, code int16)
 	shareOffsets(t *task.T, partition int32) (offsets []group.CommittedOffset, code int16)
+	offsetsCovered() bool
 }
 
 func newObjectStore(e *env, dirs *logDirs, source backupSource) *objectStore {
@@ -43,7 +44,7 @@ func newObjectStore(e *env, dirs *logDirs, source backupSource) *objectStore {
 		RT: e.RT, Guard: guard, Events: e.Events, Self: e.cfg.NodeID, Image: e.image.Load,
 		Interval:      func() time.Duration { return millis(e.settings.Load().ObjectStore().BackupIntervalMs) },
 		Retention:     func() *bucket.Retention { return bucket.DefaultRetention(e.settings.Load()) },
-		HighWatermark: source.highWatermark, Offsets: source.groupOffsets, ShareOffsets: source.shareOffsets,
+		HighWatermark: source.highWatermark, Offsets: source.groupOffsets, ShareOffsets: source.shareOffsets, OffsetsCovered: source.offsetsCovered,
 	})}
 }
 

@@ -1,6 +1,9 @@
 package config
 
-import "strings"
+import (
+	"errors"
+	"strings"
+)
 
 // BackupRecords is the name of the broker setting that enables the continuous backup of records. It is also the
 // name of the topic setting with which a topic opts out.
@@ -28,6 +31,15 @@ func (c *Config) Backup() Backup {
 		return Backup{}
 	}
 	return Backup{Enabled: true, KeepMs: c.millis(backupKeep)}
+}
+
+// CheckBackup returns an error if the given broker settings enable the backup of records, although
+// remote.log.storage.system.enable is off on this node.
+func (c *Config) CheckBackup(settings map[string]string) error {
+	if !c.Tiering.Enabled && strings.EqualFold(strings.TrimSpace(settings[BackupRecords]), "true") {
+		return errors.New(BackupRecords + "=true needs remote.log.storage.system.enable=true on every node, and an object store")
+	}
+	return nil
 }
 
 // OptsOutOfBackup reports whether a topic with the given overrides is left out of the backup of records.

@@ -26,6 +26,7 @@ var brokerDefs = slices.Concat(
 	shareCoordinatorDefs(),
 	tieringDefs(),
 	objectStoreDefs(),
+	backupDefs(),
 )
 
 var brokerByName = index(brokerDefs)

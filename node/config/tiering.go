@@ -49,6 +49,9 @@ func (c *Config) resolveTiering() error {
 		FetchMaxWaitMs:       c.millis("remote.fetch.max.wait.ms"),
 		ListOffsetsTimeoutMs: c.millis("remote.list.offsets.request.timeout.ms"),
 	}
+	if err := c.CheckBackup(c.static); err != nil {
+		return rulef("%s", err)
+	}
 	if !c.Tiering.Enabled || len(c.perBroker)+len(c.allBrokers) > 0 { // skip the check if there are dynamic settings: on an error, WithDynamic would discard all of them
 		return nil
 	}

@@ -305,6 +305,9 @@ func (s *State) checkBrokerConfig(a alteration) *apiError {
 		if err := config.CheckDynamicBroker(c.Name, c.Value); err != nil {
 			return failf(kerr.InvalidRequest, "%s", err)
 		}
+		if err := s.static.CheckBackup(map[string]string{c.Name: c.Value}); err != nil {
+			return failf(kerr.InvalidConfig, "%s", err)
+		}
 		if err := s.checkInheritedCompaction(c); err != nil {
 			return err
 		}

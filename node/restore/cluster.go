@@ -15,6 +15,7 @@ import (
 	"seedlog/node/coord"
 	"seedlog/node/group"
 	"seedlog/node/internal/remote/bucket"
+	"seedlog/node/internal/remote/catalog"
 	"seedlog/node/internal/remote/remotelog"
 	"seedlog/node/internal/remote/salvage"
 	"seedlog/node/meta"
@@ -40,6 +41,8 @@ type cluster struct {
 	topics map[string]*topic
 	byID   map[meta.UUID]*topic
 	report Report
+	// retention is the old cluster's default retention, or nil if it is unknown.
+	retention *bucket.Retention
 }
 
 type topic struct {
@@ -52,6 +55,10 @@ type topic struct {
 	// newerAt is -1 for a topic that is in the backup. For a topic created after the backup, it is a metadata
 	// offset at which the topic is known to have existed.
 	newerAt int64
+	// backup is the topic's entry in the backup of records, or nil. undeleted means that the old cluster no longer had
+	// the records of that entry.
+	backup    *catalog.Topic
+	undeleted bool
 }
 
 type partition struct {
@@ -64,7 +71,13 @@ type partition struct {
 	notes    []string
 	// unreadable is set if the store refuses the objects that would show where the partition ends.
 	unreadable bool
+	// cut decides which transactions are kept. If it is nil, all keep their outcome.
+	cut *catalog.Cut
+	// local describes the backed-up records that follow those of the manifest.
+	local catalog.Partition
 }
+
+func (p *partition) end() int64 { return max(p.manifest.End, p.local.End()) }
 
 func (t *topic) tiered() bool {
 	return strings.EqualFold(strings.TrimSpace(t.settings[enableSetting]), "true")
@@ -90,7 +103,7 @@ func newCluster(stored bucket.Backup) (*cluster, error) {
 	if err != nil {
 		return nil, err
 	}
-	c := &cluster{stamp: stored.Stamp, image: image, topics: make(map[string]*topic), byID: make(map[meta.UUID]*topic)}
+	c := &cluster{stamp: stored.Stamp, retention: stored.Retention, image: image, topics: make(map[string]*topic), byID: make(map[meta.UUID]*topic)}
 	for old := range image.Topics() {
 		if old.Name == coord.TxnTopic || old.Name == meta.ShareStateTopic {
 			continue // the new cluster creates these topics on first use
@@ -126,7 +139,7 @@ func (c *cluster) sorted() []*topic {
 }
 
 func (c *cluster) warnf(format string, args ...any) {
-	c.report.Warnings = append(c.report.Warnings, fmt.Sprintf(format, args...))
+	c.report.warnf(format, args...)
 }
 
 // addManifests attaches each manifest, the list of a partition's uploaded segments, to its partition. A
@@ -290,7 +303,7 @@ func (c *cluster) keepOffsets(offsets []group.CommittedOffset) (kept []group.Com
 			continue // the offset may belong to an earlier topic with this name
 		}
 		p := t.partitions[o.Key.Partition]
-		if end := p.manifest.End; o.Offset.Offset > end && !p.unreadable {
+		if end := p.end(); o.Offset.Offset > end && !p.unreadable {
 			c.report.Rewound = append(c.report.Rewound, Rewound{o.Key.Group, t.name, o.Key.Partition, o.Offset.Offset, end})
 			o.Offset.Offset = end
 		}
@@ -350,31 +363,4 @@ func (c *cluster) partitionRecord(p *partition) *meta.PartitionRecord {
 		}
 	}
 	return r
-}
-
-func (c *cluster) finishReport() Report {
-	c.report.MetadataMs, c.report.Brokers = c.stamp.WrittenMs, c.brokers()
-	for _, t := range c.sorted() {
-		if t.name == meta.OffsetsTopic || t.name == meta.ShareStateTopic {
-			continue
-		}
-		if t.newerAt >= 0 {
-			c.warnf("Topic %s is newer than the backup of the metadata. It has retention.ms=-1 and may lack partitions: check its settings.", t.name)
-		}
-		for _, p := range t.partitions {
-			m, newest := &p.manifest, int64(-1)
-			if len(m.Entries) > 0 {
-				newest = m.Entries[len(m.Entries)-1].MaxTimestamp
-			}
-			c.report.Partitions = append(c.report.Partitions, Partition{t.name, p.index, t.tiered(), m.Start, m.End, m.Bytes(), newest})
-			for _, note := range p.notes {
-				c.warnf("%s-%d: %s", t.name, p.index, note)
-			}
-			for _, r := range p.lost {
-				c.report.Lost = append(c.report.Lost, Lost{t.name, p.index, r.From, r.To})
-				c.warnf("%s-%d lacks offsets %d to %d, whose objects are missing or damaged. Consumers skip them.", t.name, p.index, r.From, r.To-1)
-			}
-		}
-	}
-	return c.report
 }

@@ -16,13 +16,12 @@ import (
 	"seedlog/storage/checkpoint"
 )
 
-// progressFile exists in the first log directory from when a restore starts writing until it has finished. It
+// progressFile exists in each log directory from when a restore starts writing until it has finished. It
 // holds the new cluster's ID.
 const progressFile = "restore-in-progress"
 
 // nodeDirs are the directories of the node that is restored.
 type nodeDirs struct {
-	progress string
 	// formatting is true if an interrupted restore had already written the logs and begun to format the
 	// directories. A node may have used those logs since.
 	formatting bool
@@ -32,7 +31,7 @@ type nodeDirs struct {
 // same cluster.
 func inspectDirs(t *task.T, spec *Spec) (*nodeDirs, error) {
 	f := &spec.Format
-	d, paths := &nodeDirs{progress: path.Join(f.LogDirs[0], progressFile)}, slices.Clone(f.LogDirs)
+	d, paths := new(nodeDirs), slices.Clone(f.LogDirs)
 	if f.MetadataLogDir != "" && !slices.Contains(paths, f.MetadataLogDir) {
 		paths = append(paths, f.MetadataLogDir)
 	}
@@ -40,23 +39,26 @@ func inspectDirs(t *task.T, spec *Spec) (*nodeDirs, error) {
 	if err != nil {
 		return nil, err
 	}
-	begun, err := readProgress(t, spec.Disk, d.progress)
+	begun, err := readProgress(t, spec.Disk, path.Join(paths[0], progressFile))
 	if err != nil {
 		return nil, err
 	}
 	if begun != "" && begun != f.ClusterID {
 		return nil, fmt.Errorf("%s holds an interrupted restore as cluster %q: use that cluster ID, or empty the directory", f.LogDirs[0], begun)
 	}
-	for i, dir := range paths {
+	for _, dir := range paths {
+		own, err := readProgress(t, spec.Disk, path.Join(dir, progressFile))
 		id, formatted := found.IDs[dir]
 		switch {
 		case found.Unreadable[dir] != nil:
 			return nil, found.Unreadable[dir]
+		case err != nil:
+			return nil, err
 		case formatted && (begun == "" || id.ClusterID != begun):
 			return nil, fmt.Errorf("%w: %s belongs to cluster %q; restore into empty directories", quorum.ErrFormatted, dir, id.ClusterID)
 		case formatted:
 			d.formatting = true
-		case begun == "" || i > 0:
+		case begun == "" || own != begun:
 			if err := checkEmpty(t, spec.Disk, dir, paths, begun != ""); err != nil {
 				return nil, err
 			}
@@ -93,17 +95,19 @@ func checkEmpty(t *task.T, d disk.Disk, dir string, all []string, begun bool) er
 	return err
 }
 
-// write creates the node's replicas of __consumer_offsets and __share_group_state, and then formats the node's
-// directories.
-func (d *nodeDirs) write(t *task.T, spec *Spec, p *plan, image *meta.Image) error {
+// write creates the node's replicas, and then formats the node's directories.
+func (d *nodeDirs) write(t *task.T, w *replicaWriter) error {
+	spec, p, image := w.spec, w.plan, w.image
 	format := spec.Format
 	format.Records = slices.Concat(slices.Collect(image.Records()), []meta.Record{meta.RestoreIDRecord(p.RestoreID)}, format.Records)
 	format.IgnoreFormatted = true
 	if !d.formatting {
-		if err := create(t, spec.Disk, d.progress, format.ClusterID); err != nil {
-			return err
+		for _, dir := range format.LogDirs {
+			if err := create(t, spec.Disk, path.Join(dir, progressFile), format.ClusterID); err != nil {
+				return err
+			}
 		}
-		if err := writeOffsets(t, spec, p, image); err != nil {
+		if err := w.write(t); err != nil {
 			return err
 		}
 		if err := create(t, spec.Disk, path.Join(spec.Config.MetadataLogDir, bucket.MarkerFile), ""); err != nil {
@@ -113,7 +117,13 @@ func (d *nodeDirs) write(t *task.T, spec *Spec, p *plan, image *meta.Image) erro
 	if _, err := quorum.Format(t, spec.Disk, format); err != nil {
 		return err
 	}
-	return checkpoint.Remove(t, spec.Disk, d.progress)
+	// The first directory's file goes last, because inspectDirs recognizes an interrupted restore by that file.
+	for _, dir := range slices.Backward(format.LogDirs) {
+		if err := checkpoint.Remove(t, spec.Disk, path.Join(dir, progressFile)); err != nil && !errors.Is(err, disk.ErrNotExist) {
+			return err
+		}
+	}
+	return nil
 }
 
 // create writes a file durably, and makes its directory first.

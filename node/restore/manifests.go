@@ -97,7 +97,7 @@ func (r *remoteLogs) recover(t *task.T, p *partition, how salvage.Spec) error {
 // recoverLogs calls remoteLogs.recover for each tiered partition.
 func (c *cluster) recoverLogs(t *task.T, spec *Spec, logs *remoteLogs, dryRun bool) error {
 	tiered := c.tieredPartitions()
-	how := salvage.Spec{ID: remotelog.ID{Attempt: spec.Rand.Uint64()}, DryRun: dryRun, Verify: logs.bytes(tiered) <= verifiedBytes}
+	how := salvage.Spec{ID: remotelog.ID{Attempt: spec.Rand.Uint64()}, DryRun: dryRun, Verify: spec.Verify || logs.bytes(tiered) <= verifiedBytes}
 	if !how.Verify {
 		c.warnf("The tiered records exceed %d GiB, so the sizes of their objects are checked but not the checksums.", verifiedBytes>>30)
 	}

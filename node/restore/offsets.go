@@ -1,18 +1,17 @@
 package restore
 
 import (
-	"errors"
 	"fmt"
 	"slices"
 
 	"seedlog/clock/task"
 	"seedlog/node/coord"
 	"seedlog/node/group"
+	"seedlog/node/internal/remote/rebuild"
 	"seedlog/node/internal/share/sharegroup"
 	"seedlog/node/internal/share/sharestate"
 	"seedlog/node/meta"
 	"seedlog/storage"
-	"seedlog/storage/destroy"
 	"seedlog/storage/record"
 )
 
@@ -70,39 +69,28 @@ func shareSnapshot(in sharestate.Init, nowMs int64) (r group.Record) {
 
 // writeOffsets writes the restored offsets to this node's replicas of __consumer_offsets and
 // __share_group_state. Every replica of a partition gets identical bytes.
-func writeOffsets(t *task.T, spec *Spec, p *plan, image *meta.Image) error {
+func writeOffsets(t *task.T, dir *storage.Dir, self int32, p *plan, image *meta.Image) error {
 	logs, err := p.coordinatorLogs(image)
-	if err != nil || !spec.Config.IsBroker {
-		return err
-	}
-	dir, err := storage.OpenDir(t, storage.Env{RT: t.Runtime(), Disk: spec.Disk, Rand: spec.Rand}, spec.Format.LogDirs[0], storage.DirConfig{RecoveryThreads: 1})
 	if err != nil {
 		return err
 	}
 	for _, l := range logs {
-		if state := l.topic.Partitions[l.index]; slices.Contains(state.Replicas, spec.Config.NodeID) {
+		if state := l.topic.Partitions[l.index]; slices.Contains(state.Replicas, self) {
 			log, err := dir.Open(t, l.topic.Name, l.topic.ID, l.index, storage.Config{RetentionMs: -1, RetentionBytes: -1})
 			if err == nil {
 				err = fillLog(t, log, state.LeaderEpoch, l.records, p.WrittenMs)
 			}
 			if err != nil {
-				return errors.Join(fmt.Errorf("%s-%d: %w", l.topic.Name, l.index, err), dir.Close(t))
+				return fmt.Errorf("%s-%d: %w", l.topic.Name, l.index, err)
 			}
 		}
 	}
-	return dir.CloseClean(t, -1)
+	return nil
 }
 
 func fillLog(t *task.T, log *storage.Log, epoch int32, records []group.Record, nowMs int64) error {
-	if log.LogEndOffset() > 0 {
-		// Any existing records are from an interrupted restore and are safe to remove, because no node starts on the
-		// directory before a restore has finished.
-		if err := destroy.Check(0, log.LogEndOffset(), destroy.UnfinishedCopy{Unfinished: true}); err != nil {
-			return err
-		}
-		if err := log.TruncateFullyAt(t, 0); err != nil {
-			return err
-		}
+	if err := rebuild.Reset(t, log, 0); err != nil {
+		return err
 	}
 	for len(records) > 0 {
 		b := record.NewBuilder(record.NewOptions(0), nil)

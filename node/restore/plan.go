@@ -1,6 +1,7 @@
 package restore
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"slices"
@@ -12,6 +13,8 @@ import (
 	"seedlog/node/group"
 	"seedlog/node/internal/remote/backup"
 	"seedlog/node/internal/remote/bucket"
+	"seedlog/node/internal/remote/catalog"
+	"seedlog/node/internal/remote/remotelog"
 	"seedlog/node/internal/remote/salvage"
 	"seedlog/node/meta"
 	"seedlog/node/quorum"
@@ -27,6 +30,12 @@ type plan struct {
 	// Retention is the old cluster's default retention. A second restore needs it if the new cluster has not
 	// stored its own yet.
 	Retention *bucket.Retention `json:"retention,omitempty"`
+	// Contents is an encoded catalog with the records that the nodes download; see recordBackup.contents. Prefixes
+	// describes the remote logs that those records continue.
+	Contents []byte         `json:"contents,omitempty"`
+	Prefixes []tieredPrefix `json:"prefixes,omitempty"`
+	// Selection is the result of Spec.selection on the first node.
+	Selection string `json:"selection,omitempty"`
 }
 
 // purpose says what a plan is for, and so how much work newPlan does.
@@ -38,38 +47,48 @@ const (
 	restoring                 // the manifests are also rewritten, so that the old cluster's in-flight writes fail
 )
 
-// newPlan builds a plan from the old cluster's backups and remote logs in store.
+// newPlan builds a plan from the old cluster's backups and remote logs. store is the new cluster's store.
 func newPlan(t *task.T, spec *Spec, store objstore.Store, why purpose) (*plan, error) {
-	logs, err := listRemoteLogs(t, store)
+	source := cmp.Or(spec.Source, store)
+	// The catalog is read before the remote logs are listed, because it omits the records that were tiered by then.
+	b, err := readBackup(t, spec, source, why == restoring && spec.Source == nil)
 	if err != nil {
 		return nil, err
 	}
-	stored, warning, err := readMetadata(t, store, logs)
+	logs, err := listRemoteLogs(t, source)
 	if err != nil {
 		return nil, err
 	}
-	c, err := newCluster(stored)
-	if err != nil {
-		return nil, fmt.Errorf("%s: %w", bucket.MetadataKey, err)
-	}
-	if warning != "" {
-		c.warnf("%s", warning)
-	}
-	offsets, shares, err := readOffsets(t, store, c.warnf)
+	c, err := readCluster(t, spec, b, logs)
 	if err != nil {
 		return nil, err
 	}
-	manifests, err := logs.survey(t)
+	offsets, shares, err := b.offsets(t, source, c.warnf)
 	if err != nil {
 		return nil, err
 	}
-	c.addManifests(manifests, spec.From)
+	p := &plan{Stamp: bucket.Stamp{MetadataOffset: -1, WrittenMs: t.UnixMilli()}, Retention: c.retention, Selection: spec.selection()}
 	if why != checking {
 		if err := c.recoverLogs(t, spec, logs, why == previewing); err != nil {
 			return nil, err
 		}
 	}
-	c.keepRetention(stored.Retention, spec.Config)
+	contents := b.contents(c, spec)
+	if why == restoring {
+		p.Prefixes, err = readPrefixes(t, store, c)
+	} else if why == previewing && spec.Verify {
+		var keys []string
+		keys, err = b.verify(t, spec, source, contents)
+		c.report.Unreadable = append(c.report.Unreadable, keys...)
+	}
+	if err == nil && b.exists() {
+		p.Contents, err = contents.Encode()
+	}
+	if err != nil {
+		return nil, err
+	}
+	c.report.addBackup(b, spec)
+	c.keepRetention(c.retention, spec.Config)
 	c.suspendExpiry(spec.Config, t.UnixMilli())
 	if len(offsets)+len(shares) > 0 {
 		c.needOffsetsTopic(spec.Config)
@@ -80,13 +99,58 @@ func newPlan(t *task.T, spec *Spec, store objstore.Store, why purpose) (*plan, e
 	if err := c.place(spec); err != nil {
 		return nil, err
 	}
-	p := &plan{Stamp: bucket.Stamp{MetadataOffset: -1, WrittenMs: t.UnixMilli()}, Retention: stored.Retention}
 	p.Offsets, p.Shares = backup.OffsetRecords(c.keepOffsets(offsets)), backup.OffsetRecords(c.keepOffsets(shares))
 	for _, r := range c.records() {
 		p.Metadata = append(p.Metadata, bucket.Record{Value: meta.AppendRecord(nil, r)})
 	}
 	p.Report = c.finishReport()
 	return p, nil
+}
+
+// readCluster returns the topics to restore, each with its manifests and its entry in the backup of records.
+func readCluster(t *task.T, spec *Spec, b *recordBackup, logs *remoteLogs) (*cluster, error) {
+	stored, warning, err := b.metadata(t, spec, logs.store, logs)
+	if err != nil {
+		return nil, err
+	}
+	c, err := newCluster(stored)
+	if err != nil {
+		return nil, fmt.Errorf("%s: %w", bucket.MetadataKey, err)
+	}
+	if warning != "" {
+		c.warnf("%s", warning)
+	}
+	if err := b.chooseTopics(c, spec); err != nil {
+		return nil, err
+	}
+	manifests, err := logs.survey(t)
+	if err != nil {
+		return nil, err
+	}
+	c.addManifests(slices.DeleteFunc(manifests, func(m remotelog.Manifest) bool { return !c.wanted(spec, &m) }), spec.From)
+	b.assignCuts(c, spec)
+	return c, c.dropUnselected(spec)
+}
+
+// contents decodes p.Contents.
+func (p *plan) contents() (*catalog.Catalog, error) {
+	if p.Contents == nil {
+		return new(catalog.Catalog), nil
+	}
+	return catalog.Decode(p.Contents)
+}
+
+// selection describes the options on which all nodes of a restore must agree. It is empty if none is set.
+func (s *Spec) selection() string {
+	if s.Source == nil && !s.PartialTransactions {
+		return ""
+	}
+	source := ""
+	if s.Source != nil {
+		source = s.From
+	}
+	return fmt.Sprintf("source=%s topics=%s deleted=%t at=%d partial-transactions=%t",
+		source, strings.Join(slices.Sorted(slices.Values(s.Topics)), ","), s.Deleted, s.AtMs, s.PartialTransactions)
 }
 
 // readOffsets returns all backed-up committed offsets, and separately the start offsets of share groups.
@@ -111,6 +175,11 @@ func readOffsets(t *task.T, s objstore.Store, warnf func(string, ...any)) (offse
 		}
 	}
 	slices.SortStableFunc(backups, func(a, b bucket.Backup) int { return int(min(max(b.WrittenMs-a.WrittenMs, -1), 1)) })
+	return splitOffsets(backups)
+}
+
+// splitOffsets returns the committed offsets in the backups, and separately the start offsets of share groups.
+func splitOffsets(backups []bucket.Backup) (offsets, shares []group.CommittedOffset, err error) {
 	offsets, err = mergeOffsets(backups, func(b bucket.Backup) []bucket.Record { return b.Records })
 	if err == nil {
 		shares, err = mergeOffsets(backups, func(b bucket.Backup) []bucket.Record { return b.Shares })
@@ -177,6 +246,9 @@ func (p *plan) check(spec *Spec) (*meta.Image, error) {
 		return nil, err
 	}
 	problems := []error{image.CheckFeatures(spec.Config.Features)}
+	if own := spec.selection(); own != p.Selection {
+		problems = append(problems, fmt.Errorf("this restore began with the options [%s], not [%s]: use the same flags on every node", p.Selection, own))
+	}
 	if !spec.Config.Authorizer.Enabled {
 		problems = append(problems, image.CheckNoACLs())
 	}

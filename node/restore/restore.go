@@ -9,9 +9,13 @@
 //
 // The check is a dry run: it builds and validates a plan without writing anything. Every later step can be repeated
 // after an interruption.
+//
+// If the old cluster had the backup of records enabled, each node also downloads the records of its replicas. A
+// rehearsal takes an empty prefix instead of the old cluster's, and only reads the old cluster's objects.
 package restore
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"math/rand/v2"
@@ -28,7 +32,7 @@ import (
 
 // Spec says what to restore, and where to.
 type Spec struct {
-	// Objects is the old cluster's store, with its prefix applied.
+	// Objects is the new cluster's store, with its prefix applied. It is also the old cluster's, unless Source is set.
 	Objects objstore.Store
 	Disk    disk.Disk
 	Rand    *rand.Rand
@@ -43,74 +47,54 @@ type Spec struct {
 	Brokers []int32
 	// Join allows restoring a node after the new cluster has started.
 	Join bool
+
+	// Source, if not nil, is the old cluster's store. The restore only reads it, so that cluster may keep running.
+	// Objects must then be empty, and From may be omitted.
+	Source objstore.Store
+	// Topics selects the topics to restore; none means all. A name that no topic has selects the last deleted topic
+	// of that name. A [Recoverable].Name is accepted too. Run accepts Topics, Deleted and AtMs only with a Source.
+	Topics []string
+	// Deleted also restores the deleted topics and records that the backup still has.
+	Deleted bool
+	// AtMs, if not 0, selects the last state of the backup from that time or before.
+	AtMs int64
+	// PartialTransactions keeps the transactions that committed after Report.CutMs, although they may be incomplete.
+	PartialTransactions bool
+	// Verify makes Preview read and check every object.
+	Verify bool
+	// Progress, if not nil, is told how many bytes have been read. Several tasks may call it at once.
+	Progress func(done, total int64)
 }
 
-// Report says what a restore brings back.
-type Report struct {
-	// From is the ID of the old cluster. MetadataMs is the time when that cluster last backed up a metadata
-	// change.
-	From       string `json:"from"`
-	MetadataMs int64  `json:"metadataMs"`
-	// Brokers lists the brokers with replicas. A partition gets its first leader when all of its brokers have
-	// started.
-	Brokers    []int32     `json:"brokers"`
-	Partitions []Partition `json:"partitions"`
-	ACLs       int         `json:"acls"`
-	Groups     int         `json:"groups"`
-	Offsets    int         `json:"offsets"`
-	Rewound    []Rewound   `json:"rewoundOffsets"`
-	Warnings   []string    `json:"warnings"`
-	// Lost lists the offsets whose objects are missing or damaged. Warnings describes them too.
-	Lost []Lost `json:"lostOffsets,omitempty"`
-}
-
-// Lost is the offsets [Start, End) of a restored partition, which consumers skip.
-type Lost struct {
-	Topic     string `json:"topic"`
-	Partition int32  `json:"partition"`
-	Start     int64  `json:"startOffset"`
-	End       int64  `json:"endOffset"`
-}
-
-// Partition is a restored partition with the offsets [Start, End). It is empty unless it is tiered.
-type Partition struct {
-	Topic     string `json:"topic"`
-	Partition int32  `json:"partition"`
-	Tiered    bool   `json:"tiered"`
-	Start     int64  `json:"startOffset"`
-	End       int64  `json:"endOffset"`
-	Bytes     int64  `json:"bytes"`
-	// NewestMs is the largest timestamp in the last segment, or -1.
-	NewestMs int64 `json:"newestTimestamp"`
-}
-
-// Rewound describes a group's offset that was beyond the restored end of its partition, and was lowered to
-// that end.
-type Rewound struct {
-	Group     string `json:"group"`
-	Topic     string `json:"topic"`
-	Partition int32  `json:"partition"`
-	From      int64  `json:"from"`
-	To        int64  `json:"to"`
-}
-
-// Preview returns what Run would restore. It needs only Objects, Rand, Config and Brokers, and writes nothing.
+// Preview returns what Run would restore, and writes nothing. It does not use Disk, Format, From and Join.
 func Preview(t *task.T, spec Spec) (*Report, error) {
-	owner, _, _, err := currentOwner(t, &spec)
+	source := cmp.Or(spec.Source, spec.Objects)
+	owner, _, _, err := currentOwner(t, source, spec.From)
 	if err != nil {
 		return nil, err
 	}
 	spec.From = owner.ClusterID
-	p, err := newPlan(t, &spec, spec.Objects, previewing)
+	p, err := newPlan(t, &spec, readOnly(source), previewing)
 	if err != nil {
 		return nil, err
 	}
 	p.Report.From = owner.ClusterID
-	return &p.Report, nil
+	contents, err := p.contents()
+	if err != nil {
+		return nil, err
+	}
+	return p.finalReport(&spec, contents), nil
 }
 
-// Run restores one node into empty directories. From then on the old cluster cannot use the object store.
+// Run restores one node into empty directories. Unless spec.Source is set, the old cluster cannot use the object
+// store from then on.
 func Run(t *task.T, spec Spec) (*Report, error) {
+	claim := takeOver
+	if spec.Source != nil {
+		spec.Source, claim = readOnly(spec.Source), claimEmpty
+	} else if len(spec.Topics) > 0 || spec.Deleted || spec.AtMs != 0 {
+		return nil, errors.New("--topic, --deleted and --at need a restore into another prefix, because the new cluster would replace the rest of the backup")
+	}
 	if spec.Format.ClusterID == "" || spec.Format.ClusterID == spec.From {
 		return nil, errors.New("the restored cluster needs a new cluster ID, so that nodes of the old one cannot join it")
 	}
@@ -120,7 +104,7 @@ func Run(t *task.T, spec Spec) (*Report, error) {
 	}
 	var owner bucket.Owner
 	if err := withRetries(t, func() (err error) {
-		owner, err = takeOver(t, &spec)
+		owner, err = claim(t, &spec)
 		return err
 	}); err != nil {
 		return nil, err
@@ -146,12 +130,17 @@ func Run(t *task.T, spec Spec) (*Report, error) {
 	if err := p.replaceBackups(t, store, image); err != nil {
 		return nil, err
 	}
-	return &p.Report, dirs.write(t, &spec, p, image)
+	contents, err := p.contents()
+	if err != nil {
+		return nil, err
+	}
+	err = dirs.write(t, &replicaWriter{&spec, p, image, contents, store})
+	return p.finalReport(&spec, contents), err
 }
 
 // takeOver records the new cluster as the owner of the object store, unless it is the owner already.
 func takeOver(t *task.T, spec *Spec) (bucket.Owner, error) {
-	owner, version, recorded, err := currentOwner(t, spec)
+	owner, version, recorded, err := currentOwner(t, spec.Objects, spec.From)
 	id := spec.Format.ClusterID
 	switch {
 	case err != nil:
@@ -169,6 +158,11 @@ func takeOver(t *task.T, spec *Spec) (bucket.Owner, error) {
 	case owner.ClusterID != spec.From:
 		return owner, fmt.Errorf("the prefix belongs to cluster %q, not %q: check the prefix, and use the same --cluster-id on every node", owner.ClusterID, spec.From)
 	}
+	return becomeOwner(t, spec, version)
+}
+
+// becomeOwner checks that the restore can succeed, and then replaces the given version of the owner object.
+func becomeOwner(t *task.T, spec *Spec, version objstore.Version) (owner bucket.Owner, err error) {
 	p, err := newPlan(t, spec, spec.Objects, checking)
 	if err == nil {
 		_, err = p.check(spec)
@@ -178,7 +172,7 @@ func takeOver(t *task.T, spec *Spec) (bucket.Owner, error) {
 	}
 	var random meta.UUID
 	spec.Format.Entropy(random[:])
-	owner = bucket.Owner{ClusterID: id, RestoreID: meta.UUIDString(random)}
+	owner = bucket.Owner{ClusterID: spec.Format.ClusterID, RestoreID: meta.UUIDString(random)}
 	if err := bucket.Probe(t, spec.Objects, fmt.Sprintf("restore-%d", spec.Config.NodeID), spec.Format.Entropy); err != nil {
 		return owner, err
 	}

@@ -13,7 +13,7 @@ func (c *cluster) settingsOn(node *config.Config) *config.Config {
 	return node.WithDynamic(nil, c.image.Config(meta.BrokerResource, "").Map())
 }
 
-// keepRetention preserves the old cluster's default retention for tiered topics, by adding topic overrides
+// keepRetention preserves the old cluster's default retention for topics with records, by adding topic overrides
 // wherever the new node's default differs. Otherwise a line missing from the new server.properties could
 // delete the only copy of their records.
 func (c *cluster) keepRetention(old *bucket.Retention, node *config.Config) {
@@ -34,13 +34,13 @@ func (c *cluster) keepRetention(old *bucket.Retention, node *config.Config) {
 	} {
 		changed := 0
 		for _, t := range c.sorted() {
-			if _, overridden := t.settings[s.name]; s.differs && t.tiered() && !overridden {
+			if _, overridden := t.settings[s.name]; s.differs && (t.tiered() || t.backup != nil) && !overridden {
 				t.settings[s.name] = s.value
 				changed++
 			}
 		}
 		if changed > 0 {
-			c.warnf("This node's default differs from the old cluster's, so %d tiered topics get the override %s=%s.", changed, s.name, s.value)
+			c.warnf("This node's default differs from the old cluster's, so %d topics get the override %s=%s.", changed, s.name, s.value)
 		}
 	}
 }
@@ -52,7 +52,7 @@ func (c *cluster) suspendExpiry(node *config.Config, nowMs int64) {
 	for _, t := range c.sorted() {
 		s, expired := settings.Topic(t.settings), 0
 		for _, p := range t.partitions {
-			if n := len(p.manifest.Entries); n > 0 && s.CleanupDelete && s.RetentionMs >= 0 && p.manifest.Entries[n-1].NewestMs() < nowMs-s.RetentionMs {
+			if d := p.describe(); d.Bytes > 0 && s.CleanupDelete && s.RetentionMs >= 0 && d.NewestMs < nowMs-s.RetentionMs {
 				expired++
 			}
 		}

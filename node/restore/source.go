@@ -9,6 +9,7 @@ import (
 	"seedlog/clock/task"
 	"seedlog/disk/objstore"
 	"seedlog/node/internal/remote/bucket"
+	"seedlog/node/internal/remote/records"
 	"seedlog/node/internal/remote/remotelog"
 	"seedlog/node/internal/remote/salvage"
 	"seedlog/node/meta"
@@ -30,27 +31,33 @@ func readObject(t *task.T, s objstore.Store, key string, v any) (version objstor
 
 // currentOwner returns the cluster that owns the store, and the version of the object at bucket.OwnerKey. If that
 // object is lost, the result recorded is false, and the owner is the cluster that wrote the other objects.
-func currentOwner(t *task.T, spec *Spec) (owner bucket.Owner, version objstore.Version, recorded bool, err error) {
-	if version, err = readObject(t, spec.Objects, bucket.OwnerKey, &owner); !bucket.IsLost(err) {
+func currentOwner(t *task.T, s objstore.Store, from string) (owner bucket.Owner, version objstore.Version, recorded bool, err error) {
+	if version, err = readObject(t, s, bucket.OwnerKey, &owner); !bucket.IsLost(err) {
 		return owner, version, true, err
 	}
-	keys, err := list(t, spec.Objects, bucket.ClusterPrefix)
+	keys, err := list(t, s, bucket.ClusterPrefix)
 	if err != nil {
 		return owner, version, false, err
 	}
 	for _, key := range keys {
-		if _, err := readObject(t, spec.Objects, key, &owner); !bucket.IsLost(err) {
+		if _, err := readObject(t, s, key, &owner); !bucket.IsLost(err) {
 			return owner, version, false, err
 		}
 	}
-	owner.ClusterID, err = lastUploader(t, spec)
+	var found records.Catalogs
+	if err := withRetries(t, func() (err error) { found, err = records.ReadCatalogs(t, s); return err }); err != nil {
+		return owner, version, false, err
+	} else if found.Newest != nil {
+		return bucket.Owner(found.Newest.Owner), version, false, nil
+	}
+	owner.ClusterID, err = lastUploader(t, s, from)
 	return owner, version, false, err
 }
 
 // lastUploader names the cluster that uploaded the newest segment. Keys hold only a checksum of the cluster ID. The
-// result is spec.From if that has the same checksum, and otherwise a placeholder that works as spec.From.
-func lastUploader(t *task.T, spec *Spec) (string, error) {
-	all, err := listObjects(t, spec.Objects, remotelog.Root)
+// result is the given ID if that has the same checksum, and otherwise a placeholder that works as Spec.From.
+func lastUploader(t *task.T, s objstore.Store, from string) (string, error) {
+	all, err := listObjects(t, s, remotelog.Root)
 	if err != nil {
 		return "", err
 	}
@@ -62,8 +69,8 @@ func lastUploader(t *task.T, spec *Spec) (string, error) {
 	}
 	if newestMs < 0 {
 		return "", errNothing
-	} else if spec.From != "" && tag == remotelog.ClusterTag(spec.From) {
-		return spec.From, nil
+	} else if from != "" && tag == remotelog.ClusterTag(from) {
+		return from, nil
 	}
 	return fmt.Sprintf("unknown-%08x", tag), nil
 }

@@ -45,6 +45,8 @@ type Env struct {
 	// ShareOffsets is like Offsets, but returns the start offsets of the share groups in that partition. It may be
 	// nil.
 	ShareOffsets func(t *task.T, partition int32) ([]group.CommittedOffset, int16)
+	// OffsetsCovered reports whether the backup of records stores the offsets instead. It may be nil.
+	OffsetsCovered func() bool
 }
 
 // retryAfter is the longest pause after a failed pass. It also bounds how long a change to the configured
@@ -146,6 +148,9 @@ func (w *Writer) pass(t *task.T, self bucket.Owner) (err error) {
 		err = w.update(t, bucket.MetadataKey, position{offset: image.Offset}, stamp, func(*bucket.Backup) (bucket.Backup, error) {
 			return bucket.Backup{Records: MetadataRecords(image), Writer: bucket.RegistrationOf(image, w.env.Self), Retention: w.env.Retention()}, nil
 		})
+	}
+	if w.env.OffsetsCovered != nil && w.env.OffsetsCovered() {
+		return err
 	}
 	topic := image.Topic(meta.OffsetsTopic)
 	for i := int32(0); topic.Partition(i) != nil && !errors.Is(err, objstore.ErrNotReady); i++ {

@@ -6,6 +6,7 @@
 //	cluster/metadata       topics, settings, ACLs and quotas
 //	cluster/offsets/N      the group offsets of one partition of __consumer_offsets
 //	cluster/restore        the state that the last restore gave the new cluster
+//	cluster/restore-losses the offsets that each node of that restore could not read
 package bucket
 
 import (
@@ -29,6 +30,7 @@ const (
 	MetadataKey   = ClusterPrefix + "metadata"
 	OffsetsPrefix = ClusterPrefix + "offsets/"
 	RestoreKey    = ClusterPrefix + "restore"
+	LossesKey     = ClusterPrefix + "restore-losses"
 	ProbePrefix   = "probe/"
 )
 

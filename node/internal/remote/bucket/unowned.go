@@ -10,6 +10,7 @@ import (
 
 	"seedlog/clock/task"
 	"seedlog/disk/objstore"
+	"seedlog/node/internal/remote/catalog"
 	"seedlog/node/internal/remote/remotelog"
 	"seedlog/node/meta"
 )
@@ -36,15 +37,20 @@ func (g *Guard) mayClaim(t *task.T, image *meta.Image, self Owner) error {
 	if err != nil {
 		return err
 	}
-	if len(backups)+len(logs) == 0 {
+	records, err := objstore.ListAll(t, g.env.Objects, catalog.Root, RequestTimeout)
+	if err != nil {
+		return err
+	}
+	if len(backups)+len(logs)+len(records) == 0 {
 		return g.mayClaimEmpty(image)
 	}
 	ownBackups, backupErr := g.recognizeBackups(t, image, self, backups)
 	ownLogs, logErr := g.recognizeLogs(t, image, logs)
-	if err := errors.Join(backupErr, logErr); err != nil || ownBackups || ownLogs {
+	ownRecords, recordErr := g.recognizeCatalog(t, image, self, records)
+	if err := errors.Join(backupErr, logErr, recordErr); err != nil || ownBackups || ownLogs || ownRecords {
 		return err
 	}
-	return fmt.Errorf("%w or program: it has no owner, and holds %s", ErrForeign, slices.Concat(backups, logs)[0].Key)
+	return fmt.Errorf("%w or program: it has no owner, and holds %s", ErrForeign, slices.Concat(backups, logs, records)[0].Key)
 }
 
 // recognizeBackups reports whether this cluster wrote one of the objects. It returns ErrForeign if another cluster
@@ -63,6 +69,26 @@ func (g *Guard) recognizeBackups(t *task.T, image *meta.Image, self Owner, objec
 		}
 	}
 	return own, nil
+}
+
+// recognizeCatalog reports whether this cluster wrote the newest intact catalog among the sorted objects. It returns
+// ErrForeign if another cluster did.
+func (g *Guard) recognizeCatalog(t *task.T, image *meta.Image, self Owner, objects []objstore.Info) (own bool, err error) {
+	for _, o := range slices.Backward(objects) {
+		if _, isCopy := catalog.ParseCopyKey(o.Key); !isCopy && o.Key != catalog.LatestKey {
+			continue
+		}
+		b, _, err := objstore.ReadAll(t, g.env.Objects, o.Key, catalog.MaxBytes, t.Now().Add(timeoutFor(o.Size)))
+		if err != nil {
+			return false, err
+		}
+		if c, err := catalog.Decode(b); err == nil && Owner(c.Owner) != self && !precedes(Owner(c.Owner), self, image) {
+			return false, foreignError(Owner(c.Owner), self)
+		} else if err == nil {
+			return true, nil
+		}
+	}
+	return false, nil
 }
 
 // recognizeLogs reports whether one of the objects has the random ID of one of this cluster's topics. A cluster

@@ -38,7 +38,7 @@ var (
 	errBehind    = errors.New("this broker's metadata is older than the backup's")
 )
 
-// Coordinator runs the backup of the whole cluster while this broker is the active broker with the lowest ID.
+// Coordinator runs the backup of the whole cluster while this broker is the [bucket.Writer].
 type Coordinator struct {
 	env   *Env
 	agent *Agent
@@ -52,6 +52,8 @@ type Coordinator struct {
 	behindSince clock.Instant
 	// failures counts the consecutive backups that stored no new cut.
 	failures int
+	// dropAt is when to call dropCut if the backup is disabled. It is clock.Never once that call has succeeded.
+	dropAt clock.Instant
 }
 
 // NewCoordinator returns the coordinator of the broker that has the given agent.
@@ -94,14 +96,22 @@ func (c *Coordinator) pauseAfter(err error) time.Duration {
 // standBy waits a moment while the backup is disabled or another broker coordinates it.
 func (c *Coordinator) standBy(t *task.T, enabled bool) {
 	if c.keeper != nil {
-		c.keeper, c.failures = nil, 0
+		c.keeper, c.failures, c.dropAt = nil, 0, t.Now()
 		stuck.Resolve(c.env.Events, backupIncomplete{})
 		stuck.Resolve(c.env.Events, cleanupFailed{})
 	}
-	if !enabled {
-		c.agent.stored.Store(&storedCut{at: t.Now()})
+	if enabled {
+		c.dropAt = t.Now()
+		t.Sleep(t.Now().Add(min(checkEvery, c.env.interval()/2)))
+		return
 	}
-	t.Sleep(t.Now().Add(min(checkEvery, c.env.interval()/2)))
+	c.agent.stored.Store(&storedCut{at: t.Now()})
+	if t.Now() >= c.dropAt && bucket.Writer(c.env.Image()) == c.env.Self && c.env.Guard.Err() == nil {
+		if c.dropAt = t.Now().Add(c.env.interval()); dropCut(t, c.env.Guard.Store()) == nil {
+			c.dropAt = clock.Never
+		}
+	}
+	t.Sleep(t.Now().Add(checkEvery))
 }
 
 func (c *Coordinator) report(t *task.T, err error) {

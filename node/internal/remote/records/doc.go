@@ -1,8 +1,8 @@
 // Package records backs up the committed records of all topics to the object store. Package catalog defines the
 // objects, and package plan decides what to copy and delete.
 //
-// Every broker has an [Agent], which reads the partitions that the broker leads. The active broker with the lowest
-// ID also acts as the [Coordinator]. Once per backup interval, the coordinator
+// Every broker has an [Agent], which reads the partitions that the broker leads. One broker, chosen by
+// bucket.Writer, also acts as the [Coordinator]. Once per backup interval, the coordinator
 //
 //  1. takes a cut, which is a consistent set of log offsets, group offsets and committed transactions;
 //  2. has the agents upload the new records up to the cut;

@@ -30,6 +30,8 @@ type keeper struct {
 	// stored is the digest of the catalog that the store holds twice, or zero if the catalog must be written again.
 	stored  digest
 	sweepAt clock.Instant
+	// checks is the last result of bucket.Guard.Checks, which changes when objects may have been lost.
+	checks int64
 }
 
 // digest identifies the contents of a catalog, apart from its times and sequence number.
@@ -49,6 +51,9 @@ func encode(c *catalog.Catalog) ([]byte, digest, error) {
 // refresh reads the catalog if it may have changed. It also compares the catalog with the stored packs, after
 // such a change and once per remote.log.sweep.interval.ms.
 func (k *keeper) refresh(t *task.T) error {
+	if n := k.env.Guard.Checks(); n != k.checks {
+		k.checks, k.sweepAt = n, t.Now()
+	}
 	if !k.loaded || t.Now() >= k.sweepAt {
 		found, err := ReadCatalogs(t, k.store)
 		if err != nil {

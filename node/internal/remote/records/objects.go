@@ -45,8 +45,8 @@ type Catalogs struct {
 	FromCopy bool
 	// Copies is sorted by sequence number.
 	Copies []catalog.CopyName
-	// Damaged has an error for each damaged catalog that was skipped.
-	Damaged []error
+	// Damaged has the keys of the damaged catalogs that were skipped.
+	Damaged []string
 }
 
 // ReadCatalogs finds the newest readable catalog in a store.
@@ -58,7 +58,7 @@ func ReadCatalogs(t *task.T, s objstore.Store) (found Catalogs, err error) {
 	read := func(key string) (*catalog.Catalog, objstore.Version, error) {
 		c, version, err := ReadCatalog(t, s, key)
 		if errors.Is(err, catalog.ErrDamaged) {
-			found.Damaged, err = append(found.Damaged, err), nil
+			found.Damaged, err = append(found.Damaged, key), nil
 		} else if errors.Is(err, objstore.ErrNotExist) {
 			err = fmt.Errorf("%w: %s is listed, but cannot be found", objstore.ErrUnavailable, key)
 		}
@@ -137,9 +137,9 @@ func putCatalog(t *task.T, s objstore.Store, key string, data []byte, cond objst
 	return s.Put(t, key, objstore.Bytes(data), cond, Deadline(t, int64(len(data))))
 }
 
-// DropCut removes the cut from the stored catalog. It is called once the backup of records is disabled. Tiered
+// dropCut removes the cut from the stored catalog. It is called once the backup of records is disabled. Tiered
 // storage and the backup of group offsets continue then, and a restore must not take them back to that old cut.
-func DropCut(t *task.T, s objstore.Store) error {
+func dropCut(t *task.T, s objstore.Store) error {
 	found, err := ReadCatalogs(t, s)
 	if err != nil || found.Newest == nil || found.Newest.CutMs == 0 {
 		return err

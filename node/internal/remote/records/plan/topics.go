@@ -87,16 +87,7 @@ func (p *Planner) retire(t *catalog.Topic) {
 		delete(p.outdated, k)
 	}
 	delete(p.current, t.ID)
-	t.Version = p.nextVersion(t.Name)
-}
-
-func (p *Planner) nextVersion(name string) (version int64) {
-	for i := range p.Catalog.Topics {
-		if t := &p.Catalog.Topics[i]; t.Name == name {
-			version = max(version, t.Version)
-		}
-	}
-	return version + 1
+	t.Version = p.Catalog.NextVersion(t.Name)
 }
 
 // setAside moves the extents that a diverged log lacks to an entry for lost records. The current entry can then
@@ -106,32 +97,13 @@ func (p *Planner) setAside(k Key, r *Result, nowMs int64) Lost {
 	n := sharedExtents(b.Extents, r.Epochs, r.LogEnd)
 	tail := slices.Clone(b.Extents[n:])
 	from, to := tail[0].Base, tail[len(tail)-1].End
-	aside := catalog.Partition{Start: max(from, b.Start), Cut: catalog.Cut{Offset: to, Stable: to}, Extents: tail}
+	selector := p.Catalog.KeepLost(p.Catalog.Topics[p.current[k.Topic]], int(k.Partition), tail, nowMs)
 	if b.Extents = slices.Clone(b.Extents[:n]); b.Cut.Offset > from {
 		b.Cut = catalog.Cut{Offset: from, Stable: min(b.Cut.Stable, from)}
 	}
 	b.Start = min(b.Start, from)
 	delete(p.undo, k)
-	t := p.lostEntry(k, nowMs)
-	t.Partitions[k.Partition] = aside
-	return Lost{t.Selector(), k.Partition, from, to}
-}
-
-// lostEntry returns an entry for a partition's lost records. Partitions of one topic that are found at the same
-// time share an entry.
-func (p *Planner) lostEntry(k Key, nowMs int64) *catalog.Topic {
-	c := p.Catalog
-	for i := len(c.Topics) - 1; i >= 0 && c.Topics[i].LostMs == nowMs; i-- {
-		if t := &c.Topics[i]; t.ID == k.Topic && int(k.Partition) < len(t.Partitions) && len(t.Partitions[k.Partition].Extents) == 0 {
-			return t
-		}
-	}
-	t := c.Topics[p.current[k.Topic]]
-	t.Version, t.LostMs, t.Partitions = p.nextVersion(t.Name), nowMs, make([]catalog.Partition, len(t.Partitions))
-	// Tiered storage holds the log that the cluster kept, so it must not be restored along with this entry.
-	t.Settings = slices.DeleteFunc(slices.Clone(t.Settings), func(s catalog.Setting) bool { return s.Name == "remote.storage.enable" })
-	c.Topics = append(c.Topics, t)
-	return &c.Topics[len(c.Topics)-1]
+	return Lost{selector, k.Partition, from, to}
 }
 
 // sharedExtents returns how many leading extents a diverged log still has, judging by the log's leader epochs

@@ -1,0 +1,205 @@
+// Package rebuild turns the extents of a backup into partition logs; see package catalog.
+//
+// Each node of a restored cluster writes its own replicas. The batches that a [Writer] produces depend only on
+// its input, so all replicas of a partition are equal.
+package rebuild
+
+import (
+	"cmp"
+	"math"
+	"slices"
+
+	"seedlog/clock/task"
+	"seedlog/node/internal/remote/catalog"
+	"seedlog/storage"
+	"seedlog/storage/destroy"
+	"seedlog/storage/producer"
+	"seedlog/storage/record"
+)
+
+// Writer appends the extents of one partition to an empty log. It aborts the transactions that had not committed
+// at the cut, and fills lost offsets with empty batches. One task at a time may use it.
+type Writer struct {
+	log   *storage.Log
+	start int64
+	cut   catalog.Cut
+
+	// covered is the end of the offsets that have been appended or given up.
+	covered int64
+	// begun is set once the log has been moved to its first offset.
+	begun bool
+	// open maps the producer ID of each open transaction to the transaction's first offset.
+	open map[int64]int64
+	// lostEnd is the end of the last lost offsets. A transaction that began before that may have been aborted by a
+	// lost marker, so it must not commit.
+	lostEnd int64
+}
+
+// NewWriter returns a writer for a partition. If tiered is not nil, the log continues that remote log.
+func NewWriter(t *task.T, log *storage.Log, p *catalog.Partition, tiered *storage.RemotePrefix) (*Writer, error) {
+	w := &Writer{log: log, start: p.Start, cut: p.Cut, covered: p.Start, open: map[int64]int64{}}
+	if tiered == nil {
+		return w, nil
+	}
+	w.covered, w.begun = tiered.End, true
+	err := log.RestartAfter(t, *tiered)
+	for _, x := range log.OngoingTxns() {
+		w.open[x.ProducerID] = x.FirstOffset
+	}
+	return w, err
+}
+
+// Reset empties a log of a directory that is being restored, and lets it begin at the given offset. Any records
+// come from an interrupted restore, because no node starts on the directory before a restore has finished.
+func Reset(t *task.T, log *storage.Log, offset int64) error {
+	if log.LogStartOffset() == offset && log.LogEndOffset() == offset {
+		return nil
+	}
+	if err := destroy.Check(log.LogStartOffset(), log.LogEndOffset(), destroy.UnfinishedCopy{Unfinished: true}); err != nil {
+		return err
+	}
+	return log.TruncateFullyAt(t, offset)
+}
+
+// Append adds the next extent, whose bytes the caller has verified.
+func (w *Writer) Append(t *task.T, e catalog.Extent, data []byte) error {
+	if err := w.fill(t, e.Base, record.NoLeaderEpoch); err != nil {
+		return err
+	}
+	// data[:n] holds the batches that are examined but not yet written.
+	for n := 0; n < len(data); {
+		h, batch, err := catalog.FirstBatch(data[n:])
+		if err != nil {
+			return err
+		}
+		if n == 0 && (h.NextOffset() <= w.covered || w.begun && h.BaseOffset < w.log.LogEndOffset()) {
+			data = data[len(batch):]
+			continue
+		}
+		if err := w.begin(t, h.BaseOffset); err != nil {
+			return err
+		}
+		abort := w.settle(&h, batch)
+		if abort == nil {
+			n += len(batch)
+			continue
+		}
+		if _, err := w.log.AppendFollower(t, slices.Concat(data[:n], abort)); err != nil {
+			return err
+		}
+		data, n = data[n+len(batch):], 0
+	}
+	_, err := w.log.AppendFollower(t, data)
+	w.covered = max(w.covered, e.End)
+	w.log.SetHighWatermark(w.log.LogEndOffset())
+	return err
+}
+
+// Skip gives up the next extent, because it cannot be read.
+func (w *Writer) Skip(t *task.T, e catalog.Extent) error { return w.fill(t, e.End, e.LastEpoch) }
+
+// begin moves the empty log to the log start offset, or to the first batch if that batch contains the start.
+func (w *Writer) begin(t *task.T, firstBatch int64) error {
+	if w.begun {
+		return nil
+	}
+	w.begun = true
+	return Reset(t, w.log, min(w.start, firstBatch))
+}
+
+// fill marks the uncovered offsets below end as lost.
+func (w *Writer) fill(t *task.T, end int64, leaderEpoch int32) error {
+	if end <= w.covered {
+		return nil
+	}
+	w.covered, w.lostEnd = end, end
+	return w.pad(t, leaderEpoch)
+}
+
+// pad appends empty batches until the log ends at w.covered.
+func (w *Writer) pad(t *task.T, leaderEpoch int32) error {
+	err := w.begin(t, w.start)
+	for next := w.log.LogEndOffset(); next < w.covered && err == nil; next = w.log.LogEndOffset() {
+		_, err = w.log.AppendFollower(t, record.AppendEmptyBatch(nil, record.Header{
+			BaseOffset: next, LastOffsetDelta: int32(min(w.covered-next, math.MaxInt32/2) - 1), LeaderEpoch: max(leaderEpoch, w.log.LatestEpoch(), 0),
+			MaxTimestamp: record.NoTimestamp, ProducerID: record.NoProducerID, ProducerEpoch: record.NoProducerEpoch, BaseSequence: record.NoSequence,
+		}))
+	}
+	return err
+}
+
+// settle tracks the open transactions. If the batch commits a transaction that the restore does not keep, settle
+// returns an abort marker to write in its place.
+func (w *Writer) settle(h *record.Header, batch []byte) (abort []byte) {
+	if !h.IsTransactional() {
+		return nil
+	}
+	first, open := w.open[h.ProducerID]
+	if !h.IsControl() {
+		if !open {
+			w.open[h.ProducerID] = h.BaseOffset
+		}
+		return nil
+	}
+	delete(w.open, h.ProducerID)
+	if !open || first >= w.lostEnd && (h.BaseOffset < w.cut.Offset || w.cut.Commits(h.ProducerID, first)) {
+		return nil
+	}
+	return AsAbort(h, batch)
+}
+
+// AsAbort returns an abort marker with the offset and the producer of a commit marker. It returns nil for any
+// other batch.
+func AsAbort(h *record.Header, batch []byte) []byte {
+	if !h.IsControl() {
+		return nil
+	}
+	it := record.NewRecords(batch, nil, int64(len(batch)))
+	defer it.Close()
+	if !it.Next() {
+		return nil
+	}
+	m, err := record.ParseEndTxnMarker(it.Record().Key, it.Record().Value)
+	if err != nil || m.Type != record.Commit {
+		return nil
+	}
+	m.Type = record.Abort
+	abort := record.AppendEndTxnBatch(nil, h.ProducerID, h.ProducerEpoch, m, h.MaxTimestamp)
+	record.Stamp(abort, h.BaseOffset, h.LeaderEpoch)
+	return abort
+}
+
+// EndTransactions appends a marker for each open transaction, because the restored cluster's coordinators know
+// none of them. It must follow the last extent.
+func (w *Writer) EndTransactions(t *task.T, leaderEpoch int32, nowMs int64) error {
+	if err := w.pad(t, record.NoLeaderEpoch); err != nil {
+		return err
+	}
+	open := slices.DeleteFunc(w.log.Producers(), func(p producer.Entry) bool { return p.TxnFirstOffset == producer.None })
+	slices.SortFunc(open, func(a, b producer.Entry) int { return cmp.Compare(a.ProducerID, b.ProducerID) })
+	for _, p := range open {
+		m := record.EndTxnMarker{Type: record.Abort, CoordinatorEpoch: max(p.CoordinatorEpoch, 0)}
+		if p.TxnFirstOffset >= w.lostEnd && w.cut.Commits(p.ProducerID, p.TxnFirstOffset) {
+			m.Type = record.Commit
+		}
+		marker := record.AppendEndTxnBatch(nil, p.ProducerID, p.Epoch, m, nowMs)
+		record.Stamp(marker, w.log.LogEndOffset(), leaderEpoch)
+		if _, err := w.log.AppendFollower(t, marker); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// Finish sets the log's start offset and high watermark, and syncs the log.
+func (w *Writer) Finish(t *task.T) error {
+	if err := w.pad(t, record.NoLeaderEpoch); err != nil {
+		return err
+	}
+	if w.log.SetHighWatermark(w.log.LogEndOffset()); w.start > w.log.LogStartOffset() {
+		if err := w.log.AdoptLogStart(t, destroy.RecordedStart{Offset: w.start}); err != nil {
+			return err
+		}
+	}
+	return w.log.Flush(t)
+}

@@ -1,0 +1,71 @@
+package node
+
+import (
+	"time"
+
+	"seedlog/clock/task"
+	"seedlog/node/internal/remote/records"
+	"seedlog/node/internal/rpc/peerpool"
+)
+
+// recordBackup is a broker's part in the continuous backup of records. It is nil without an object store, and its
+// methods then do nothing.
+type recordBackup struct {
+	env   records.Env
+	agent *records.Agent
+}
+
+func newRecordBackup(b *brokerRole) *recordBackup {
+	if b.objects == nil {
+		return nil
+	}
+	e := b.env
+	r := &recordBackup{env: records.Env{
+		Tasks: b.tasks, Self: e.cfg.NodeID, Events: e.Events, Entropy: e.Entropy, Config: e.settings.Load, Image: e.image.Load,
+		Guard: b.objects.guard, Replicas: b.replicas, Groups: b.groups, Txns: b.txns.Coordinator, ShareOffsets: b.shareOffsets,
+		Peers: peerpool.New(peerpool.Env{RT: e.RT, Config: e.settings.Load, Image: e.image.Load, Dial: b.security.brokerClient}, "backup"),
+	}}
+	r.agent = records.NewAgent(&r.env)
+	return r
+}
+
+func (r *recordBackup) start() {
+	if r != nil {
+		r.env.Tasks.Go("record backup", records.NewCoordinator(r.agent).Run)
+	}
+}
+
+// close fails the requests to other brokers, so that the backup's tasks can end.
+func (r *recordBackup) close() {
+	if r != nil {
+		r.env.Peers.Close()
+	}
+}
+
+// serve implements api.Deps.Backup.
+func (r *recordBackup) serve(t *task.T, message []byte) []byte {
+	if r == nil {
+		return nil
+	}
+	return r.agent.Serve(t, message)
+}
+
+// BackupStats is the state of the backup of records on one broker.
+type BackupStats struct {
+	// Age is for how long the oldest record in this broker's leaders has lacked a backup, or 0 if none does. It may be
+	// too high by up to one backup interval, and never exceeds the time since the broker started.
+	Age time.Duration
+	// UploadedBytes is the size of the records that this broker has backed up since it started.
+	UploadedBytes int64
+}
+
+func (r *recordBackup) stats() (BackupStats, bool) {
+	if r == nil || !r.env.Config().Backup().Enabled {
+		return BackupStats{}, false
+	}
+	return BackupStats{r.agent.Age(), r.agent.UploadedBytes()}, true
+}
+
+// Backup returns the state of the backup of records. It reports false unless the node is a started broker that has
+// the backup enabled.
+func (n *Node) Backup() (BackupStats, bool) { return n.handles.backup.Load().stats() }

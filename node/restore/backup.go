@@ -1,0 +1,221 @@
+package restore
+
+// This file reads the continuous backup of records, and chooses what to restore from it.
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	"seedlog/clock/task"
+	"seedlog/disk/objstore"
+	"seedlog/node/group"
+	"seedlog/node/internal/remote/bucket"
+	"seedlog/node/internal/remote/catalog"
+	"seedlog/node/internal/remote/records"
+	"seedlog/node/internal/remote/remotelog"
+	"seedlog/node/meta"
+)
+
+// recordBackup is the catalog that a restore uses. The catalog is empty if the store has none.
+type recordBackup struct {
+	*catalog.Catalog
+	found records.Catalogs
+	// image is the parsed Catalog.Metadata, once existedAtCut has needed it.
+	image *meta.Image
+	// missing holds the IDs of the catalog's packs that are not in the store.
+	missing map[int64]bool
+	// newerPacks counts the stored packs that were uploaded for a later catalog.
+	newerPacks int
+}
+
+// readBackup reads the catalog that the spec asks for. If fence is set, it also replaces that catalog, so that an
+// in-flight write of the old cluster fails.
+func readBackup(t *task.T, spec *Spec, s objstore.Store, fence bool) (b *recordBackup, err error) {
+	err = withRetries(t, func() (err error) {
+		b = &recordBackup{Catalog: new(catalog.Catalog), missing: map[int64]bool{}}
+		if b.found, err = records.ReadCatalogs(t, s); err != nil {
+			return err
+		}
+		if spec.AtMs != 0 {
+			b.Catalog, err = readEarlier(t, s, b.found.Copies, spec.AtMs)
+		} else if b.found.Newest != nil {
+			b.Catalog = b.found.Newest
+		}
+		if err == nil {
+			err = b.findMissing(t, s)
+		}
+		if err != nil || !fence || !b.exists() {
+			return err
+		}
+		for _, p := range b.Partitions {
+			if b.CutMs != 0 {
+				markStale(p, p.Cut.Offset)
+			}
+		}
+		return b.found.Replace(t, s)
+	})
+	return b, err
+}
+
+func (b *recordBackup) exists() bool { return b.Sequence > 0 }
+
+func readEarlier(t *task.T, s objstore.Store, copies []catalog.CopyName, atMs int64) (*catalog.Catalog, error) {
+	for _, name := range slices.Backward(copies) {
+		if name.WrittenMs <= atMs {
+			c, _, err := records.ReadCatalog(t, s, name.Key())
+			return c, err
+		}
+	}
+	return nil, errors.New("the backup of records does not reach back to that time: a dry run without --at lists the available times")
+}
+
+func (b *recordBackup) findMissing(t *task.T, s objstore.Store) error {
+	objects, err := listObjects(t, s, catalog.PackPrefix)
+	stored := make(map[catalog.PackName]bool, len(objects))
+	for _, o := range objects {
+		name, ok := catalog.ParsePackKey(o.Key)
+		// Packs for the very next catalog are normal: the cluster was in the middle of a backup.
+		if stored[name] = ok; ok && (!b.exists() || name.Series == b.Series && name.Sequence > b.Sequence+1) {
+			b.newerPacks++
+		}
+	}
+	for _, pack := range b.Packs {
+		b.missing[pack.ID] = !stored[pack.Name]
+	}
+	if err != nil {
+		return final{err}
+	}
+	return nil
+}
+
+// metadata returns the newer of the catalog's metadata and the object at bucket.MetadataKey. The warning is that of
+// readMetadata.
+func (b *recordBackup) metadata(t *task.T, spec *Spec, s objstore.Store, logs *remoteLogs) (stored bucket.Backup, warning string, err error) {
+	if stored, warning, err = readMetadata(t, s, logs); !b.exists() || errors.Is(err, bucket.ErrNewer) {
+		return stored, warning, err
+	}
+	own := bucket.Backup{
+		Stamp:   bucket.Stamp{Owner: bucket.Owner(b.Owner), MetadataOffset: b.MetadataOffset, WrittenMs: b.WrittenMs},
+		Records: bucketRecords(b.Metadata), Retention: new(bucket.Retention(b.Retention)),
+	}
+	newer := stored.WrittenMs > own.WrittenMs
+	if stored.Owner == own.Owner {
+		newer = stored.MetadataOffset > own.MetadataOffset
+	}
+	if err == nil && newer && spec.AtMs == 0 {
+		return stored, warning, nil
+	}
+	return own, "", nil
+}
+
+func bucketRecords(list []catalog.Record) []bucket.Record {
+	out := make([]bucket.Record, len(list))
+	for i, r := range list {
+		out[i] = bucket.Record(r)
+	}
+	return out
+}
+
+// offsets returns the group offsets of the cut. Without a cut, it returns the result of readOffsets.
+func (b *recordBackup) offsets(t *task.T, s objstore.Store, warnf func(string, ...any)) (offsets, shares []group.CommittedOffset, err error) {
+	if b.CutMs == 0 {
+		return readOffsets(t, s, warnf)
+	}
+	backups := make([]bucket.Backup, len(b.Groups))
+	for i, g := range b.Groups {
+		backups[i] = bucket.Backup{Records: bucketRecords(g.Committed), Shares: bucketRecords(g.Shares)}
+	}
+	return splitOffsets(backups)
+}
+
+// chooseTopics gives each topic of c its entry of the catalog, and adds the deleted topics that the spec asks for.
+func (b *recordBackup) chooseTopics(c *cluster, spec *Spec) error {
+	newest, versions := map[string]*catalog.Topic{}, map[string]*catalog.Topic{}
+	for i := range b.Topics {
+		entry := &b.Topics[i]
+		versions[entry.Selector()] = entry
+		if t := c.byID[entry.ID]; t != nil && entry.Current() {
+			t.attach(entry)
+		} else if newest[entry.Name] == nil || entry.LostMs == 0 {
+			newest[entry.Name] = entry
+		}
+	}
+	for i := range b.Topics {
+		entry := &b.Topics[i]
+		wanted := slices.Contains(spec.Topics, entry.Name) || spec.Deleted && len(spec.Topics) == 0
+		// A topic that exists with the same ID but has no entry has opted out of the backup.
+		if t := c.topics[entry.Name]; wanted && newest[entry.Name] == entry && (t == nil || t.id == entry.ID && t.backup == nil) {
+			c.undelete(entry)
+		}
+	}
+	chosen := map[string]string{}
+	for _, selector := range spec.Topics {
+		name, _, versioned := strings.Cut(selector, "@")
+		switch {
+		case chosen[name] != "" && chosen[name] != selector:
+			return fmt.Errorf("%q and %q would have the same name: restore one at a time", chosen[name], selector)
+		case versioned && versions[selector] == nil:
+			return errNoTopic(selector)
+		case versioned:
+			c.undelete(versions[selector])
+		}
+		chosen[name] = selector
+	}
+	return nil
+}
+
+func errNoTopic(selector string) error {
+	return fmt.Errorf("the backup has no topic %q: a dry run without --topic lists the topics", selector)
+}
+
+func (t *topic) attach(entry *catalog.Topic) {
+	t.backup = entry
+	t.grow(len(entry.Partitions))
+}
+
+// undelete adds the topic of an entry that the old cluster no longer had. It replaces any topic of that name.
+func (c *cluster) undelete(entry *catalog.Topic) {
+	t := c.add(entry.Name, entry.ID, -1)
+	for _, s := range entry.Settings {
+		t.settings[s.Name] = s.Value
+	}
+	t.factor, t.undeleted = int(entry.Replicas), true
+	t.attach(entry)
+}
+
+// wanted reports whether the restore looks at a remote log.
+func (c *cluster) wanted(spec *Spec, m *remotelog.Manifest) bool {
+	t, name := c.byID[m.Location.Topic], m.TopicName
+	switch {
+	case t != nil && (t.undeleted || spec.AtMs != 0) && !t.tiered():
+		return false
+	case t != nil:
+		name = t.name
+	case spec.AtMs != 0, c.topics[name] != nil && c.topics[name].undeleted:
+		return false
+	}
+	return spec.selects(name)
+}
+
+// selects reports whether the restore includes the topic with the given name.
+func (s *Spec) selects(topic string) bool {
+	return len(s.Topics) == 0 || slices.ContainsFunc(s.Topics, func(selector string) bool { return selector == topic || strings.HasPrefix(selector, topic+"@") })
+}
+
+// dropUnselected removes the topics that the spec does not select.
+func (c *cluster) dropUnselected(spec *Spec) error {
+	for _, selector := range spec.Topics {
+		if name, _, _ := strings.Cut(selector, "@"); c.topics[name] == nil {
+			return errNoTopic(selector)
+		}
+	}
+	for _, t := range c.sorted() {
+		if t.name != meta.OffsetsTopic && !spec.selects(t.name) {
+			delete(c.topics, t.name)
+			delete(c.byID, t.id)
+		}
+	}
+	return nil
+}

@@ -1,0 +1,164 @@
+package restore
+
+// This file decides which backed-up records each partition's local log gets.
+
+import (
+	"errors"
+	"slices"
+
+	"seedlog/clock/task"
+	"seedlog/disk/objstore"
+	"seedlog/node/internal/remote/catalog"
+	"seedlog/node/internal/remote/remotelog"
+	"seedlog/node/internal/remote/salvage"
+	"seedlog/node/internal/remote/tiering"
+	"seedlog/storage"
+)
+
+// tieredPrefix is the remote log that the local log of a partition continues.
+type tieredPrefix struct {
+	Topic     string               `json:"topic"`
+	Partition int32                `json:"partition"`
+	Prefix    storage.RemotePrefix `json:"prefix"`
+}
+
+// mirrors reports whether a topic with the given overrides is a mirror that has not been promoted. Its transactions
+// belong to the source cluster, from which it continues to copy after a restore.
+func mirrors(settings map[string]string) bool {
+	state := settings["mirror.state"]
+	return state != "" && state != "promoted"
+}
+
+// assignCuts gives each partition the cut after which its transactions are aborted, if it has one.
+func (b *recordBackup) assignCuts(c *cluster, spec *Spec) {
+	for _, t := range c.sorted() {
+		if b.CutMs == 0 || spec.PartialTransactions || mirrors(t.settings) || t.backup == nil && b.existedAtCut(t) {
+			continue
+		}
+		for i, p := range t.partitions {
+			p.cut = new(catalog.Cut) // a partition that is newer than the catalog was empty at the cut
+			if t.backup != nil && i < len(t.backup.Partitions) {
+				p.cut = &t.backup.Partitions[i].Cut
+			}
+		}
+	}
+}
+
+// existedAtCut reports whether the catalog's metadata has a topic. Such a topic lacks an entry only if it had opted
+// out of the backup.
+func (b *recordBackup) existedAtCut(t *topic) bool {
+	if b.image == nil {
+		_, b.image, _ = parseMetadata(bucketRecords(b.Metadata))
+	}
+	return b.image == nil || b.image.TopicByID(t.id) != nil
+}
+
+// contents returns a catalog that lists exactly what the nodes write to their logs. In that catalog, a stale extent
+// is one whose pack is missing. contents also updates the partitions of c to match.
+func (b *recordBackup) contents(c *cluster, spec *Spec) *catalog.Catalog {
+	out := &catalog.Catalog{Packs: b.Packs}
+	for _, t := range c.sorted() {
+		if t.backup == nil {
+			continue
+		}
+		entry := catalog.Topic{ID: t.id, Name: t.name, Partitions: make([]catalog.Partition, len(t.backup.Partitions))}
+		for i := range entry.Partitions {
+			if p := t.partitions[i]; !p.unreadable {
+				p.local = b.localLog(p, t.backup.Partitions[i], spec.Deleted && b.KeepMs > 0)
+				entry.Partitions[i] = p.local
+			}
+		}
+		if out.Topics = append(out.Topics, entry); spec.Deleted || t.undeleted || spec.AtMs != 0 {
+			t.keepEverything()
+		}
+	}
+	return out
+}
+
+// localLog returns the part of a partition's backup that lies above its remote log. The result is zero if the
+// partition needs no local log.
+func (b *recordBackup) localLog(p *partition, from catalog.Partition, deleted bool) (out catalog.Partition) {
+	extents := from.Extents
+	if out.Start = from.Start; deleted {
+		extents = nil
+		for _, d := range from.Deleted {
+			extents = append(extents, d.Extent)
+		}
+		if extents = append(extents, from.Extents...); len(extents) > 0 {
+			out.Start = min(out.Start, extents[0].Base)
+		}
+	}
+	if m := &p.manifest; deleted && !m.Empty() || out.Start < m.Start {
+		out.Start = m.Start
+	}
+	next := max(out.Start, p.manifest.End)
+	for _, e := range extents {
+		if e.End > next {
+			e.Stale = b.missing[e.Pack]
+			out.Extents, next, p.epoch = append(out.Extents, e), e.End, max(p.epoch, e.LastEpoch)
+		}
+	}
+	if next < from.TieredEnd && from.TieredGeneration == p.topic.generation() { // the end of the remote log is lost
+		out.Extents, next = append(out.Extents, catalog.Extent{Base: next, End: from.TieredEnd, MaxTimestamp: -1, Stale: true}), from.TieredEnd
+	}
+	if next == p.manifest.End && out.Start == p.manifest.Start {
+		return catalog.Partition{}
+	}
+	if out.Cut = from.Cut; p.cut == nil && next > from.Cut.Offset {
+		out.Cut = catalog.Cut{Offset: next, Stable: next}
+	}
+	if p.manifest.End > out.Start {
+		out.TieredEnd = p.manifest.End
+	}
+	return out
+}
+
+// keepEverything turns off the cleanup that would remove a topic's recovered records again.
+func (t *topic) keepEverything() {
+	t.settings["retention.ms"], t.settings["retention.bytes"] = "-1", "-1"
+}
+
+// lostRanges returns the offsets of a local log that are in no extent or in a stale one.
+func lostRanges(p *catalog.Partition) (lost []salvage.Range) {
+	next := max(p.Start, p.TieredEnd)
+	for _, e := range p.Extents {
+		end := e.Base
+		if e.Stale {
+			end = e.End
+		}
+		if n := len(lost); end > next && n > 0 && lost[n-1].To == next {
+			lost[n-1].To = end
+		} else if end > next {
+			lost = append(lost, salvage.Range{From: next, To: end})
+		}
+		next = e.End
+	}
+	return lost
+}
+
+// readPrefixes describes the remote logs that a local log continues. s is the new cluster's store.
+func readPrefixes(t *task.T, s objstore.Store, c *cluster) ([]tieredPrefix, error) {
+	continued := slices.DeleteFunc(c.tieredPartitions(), func(p *partition) bool { return p.local.TieredEnd == 0 })
+	list := make([]tieredPrefix, len(continued))
+	return list, each(t, len(list), func(t *task.T, i int) error {
+		p := continued[i]
+		m, index := &p.manifest, remotelog.Index{}
+		last := m.Entries[len(m.Entries)-1]
+		err := salvage.Read(t, s, m.Location.Key(remotelog.IndexObject, last.Base, last.ID), func() (err error) {
+			index, err = tiering.ReadIndex(t, s, m.Location, last)
+			return err
+		})
+		list[i] = tieredPrefix{p.topic.name, p.index, storage.RemotePrefix{
+			Generation: m.Location.Generation, LogStart: m.Start, End: m.End, Epochs: m.EpochsBelow(m.End), Producers: index.Producers,
+		}}
+		if unreadable(err) {
+			p.notes, err = append(p.notes, "The transactions that were open at the end of its tiered records are unknown."), nil
+		}
+		return err
+	})
+}
+
+// unreadable reports whether an error of salvage.Read concerns only the object that was read.
+func unreadable(err error) bool {
+	return errors.Is(err, objstore.ErrNotExist) || errors.Is(err, remotelog.ErrDamaged) || errors.Is(err, salvage.ErrUnreadable)
+}

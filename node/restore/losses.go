@@ -1,0 +1,85 @@
+package restore
+
+// This file records which backed-up records a node could not read.
+
+import (
+	"fmt"
+	"slices"
+
+	"seedlog/clock/task"
+	"seedlog/node/internal/remote/bucket"
+	"seedlog/node/internal/remote/catalog"
+	"seedlog/node/internal/remote/records"
+)
+
+// losses is the object at bucket.LossesKey.
+type losses struct {
+	bucket.Stamp
+	Nodes []nodeLosses `json:"nodes"`
+}
+
+// nodeLosses lists the offsets that one restored node could not read.
+type nodeLosses struct {
+	Node int32  `json:"node"`
+	Lost []Lost `json:"lostOffsets"`
+}
+
+// agreeOnLosses checks that this node lacks the same offsets as the other restored nodes, in the partitions that
+// they share. Otherwise the replicas would differ, and replication would not notice.
+func (w *replicaWriter) agreeOnLosses(t *task.T) error {
+	var all losses
+	version, err := readObject(t, w.store, bucket.LossesKey, &all)
+	if err != nil && !bucket.IsLost(err) {
+		return err
+	} else if all.RestoreID != w.plan.RestoreID {
+		all = losses{Stamp: w.plan.Stamp}
+	}
+	own := nodeLosses{w.spec.Config.NodeID, lostOffsets(w.contents)}
+	all.Nodes = slices.DeleteFunc(all.Nodes, func(other nodeLosses) bool { return other.Node == own.Node })
+	for _, other := range all.Nodes {
+		unshared := func(l Lost) bool {
+			return !w.hosts(own.Node, l.Topic, l.Partition) || !w.hosts(other.Node, l.Topic, l.Partition)
+		}
+		if !slices.Equal(slices.DeleteFunc(slices.Clone(own.Lost), unshared), slices.DeleteFunc(slices.Clone(other.Lost), unshared)) {
+			return fmt.Errorf("this node and node %d could not read the same objects, so their replicas would differ: check the store and run the "+
+				"command again, or restore all nodes with another cluster ID; if the cluster runs, empty this node's directories and format it instead", other.Node)
+		}
+	}
+	all.Nodes = append(all.Nodes, own)
+	return bucket.Write(t, w.store, bucket.LossesKey, all, version)
+}
+
+// keepUnread lists the unreadable extents as lost records in the catalog that the new cluster continues. Their packs
+// may become readable again, and the new cluster would otherwise replace them with its own empty batches.
+func (w *replicaWriter) keepUnread(t *task.T) error {
+	if w.spec.Source != nil || len(lostOffsets(w.contents)) == 0 {
+		return nil
+	}
+	found, err := records.ReadCatalogs(t, w.store)
+	c := found.Newest
+	if err != nil || c == nil || c.Owner.RestoreID == w.plan.RestoreID { // in the last case, the new cluster has begun its own backups
+		return err
+	}
+	for _, entry := range w.contents.Topics {
+		at := slices.IndexFunc(c.Topics, func(x catalog.Topic) bool { return x.ID == entry.ID && x.Current() })
+		for i, p := range entry.Partitions {
+			unread := slices.DeleteFunc(slices.Clone(p.Extents), func(e catalog.Extent) bool { return !e.Stale || e.Pack == 0 })
+			if len(unread) == 0 || at < 0 || i >= len(c.Topics[at].Partitions) {
+				continue
+			}
+			c.KeepLost(c.Topics[at], i, unread, w.plan.WrittenMs)
+			markStale(&c.Topics[at].Partitions[i], unread[0].Base)
+		}
+	}
+	return found.Replace(t, w.store)
+}
+
+// markStale makes the new cluster back up a partition again from the given offset on, because the restore may have
+// changed its transaction markers there.
+func markStale(p *catalog.Partition, from int64) {
+	for i := range p.Extents {
+		if e := &p.Extents[i]; e.End > from {
+			e.Stale = true
+		}
+	}
+}

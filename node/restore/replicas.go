@@ -1,0 +1,136 @@
+package restore
+
+import (
+	"cmp"
+	"errors"
+	"math/rand/v2"
+	"slices"
+
+	"seedlog/clock/task"
+	"seedlog/disk"
+	"seedlog/disk/objstore"
+	"seedlog/node/internal/remote/catalog"
+	"seedlog/node/internal/remote/rebuild"
+	"seedlog/node/meta"
+	"seedlog/node/replica"
+	"seedlog/storage"
+)
+
+// replicaWriter writes the logs of the node that is restored.
+type replicaWriter struct {
+	spec  *Spec
+	plan  *plan
+	image *meta.Image
+	// contents is the decoded plan.Contents. The writer marks the extents that it cannot read as stale.
+	contents *catalog.Catalog
+	// store is the new cluster's store.
+	store objstore.Store
+}
+
+// localReplica is a replica of this node that gets records from the backup.
+type localReplica struct {
+	topic  *meta.Topic
+	index  int32
+	from   *catalog.Partition
+	tiered *storage.RemotePrefix
+	dir    *storage.Dir
+	config storage.Config
+	mirror bool
+}
+
+func (w *replicaWriter) write(t *task.T) (err error) {
+	if !w.spec.Config.IsBroker {
+		return nil
+	}
+	paths, cfg := w.spec.Format.LogDirs, storage.DirConfig{RecoveryThreads: parallelism}
+	if limited, ok := w.spec.Disk.(disk.DescriptorLimiter); ok {
+		cfg.DescriptorLimit = max(limited.DescriptorLimit(), 0) / 2 / len(paths)
+	}
+	var dirs []*storage.Dir
+	for i := 0; i < len(paths) && err == nil && (i == 0 || len(w.contents.Topics) > 0); i++ {
+		// Each directory draws random numbers under its own lock, so they must not share a generator.
+		env := storage.Env{RT: t.Runtime(), Disk: w.spec.Disk, Rand: rand.New(rand.NewPCG(w.spec.Rand.Uint64(), 0))}
+		var dir *storage.Dir
+		if dir, err = storage.OpenDir(t, env, paths[i], cfg); err == nil {
+			dirs = append(dirs, dir)
+		}
+	}
+	if err == nil {
+		err = writeOffsets(t, dirs[0], w.spec.Config.NodeID, w.plan, w.image)
+	}
+	if err == nil && len(w.contents.Topics) > 0 {
+		if err = w.writeRecords(t, w.localReplicas(dirs)); err == nil {
+			err = withRetries(t, func() error { return w.agreeOnLosses(t) })
+		}
+		if err == nil {
+			err = withRetries(t, func() error { return w.keepUnread(t) })
+		}
+	}
+	for _, dir := range dirs {
+		if err == nil {
+			err = dir.CloseClean(t, -1)
+		} else {
+			err = errors.Join(err, dir.Close(t))
+		}
+	}
+	return err
+}
+
+// localReplicas lists the replicas to write, and spreads them over the directories by size.
+func (w *replicaWriter) localReplicas(dirs []*storage.Dir) (list []localReplica) {
+	cfg, used := w.spec.Config.WithDynamic(nil, w.image.Config(meta.BrokerResource, "").Map()), make([]int64, len(dirs))
+	prefixes := map[replica.Key]*storage.RemotePrefix{}
+	for i, p := range w.plan.Prefixes {
+		prefixes[replica.Key{Topic: w.image.Topic(p.Topic).ID, Partition: p.Partition}] = &w.plan.Prefixes[i].Prefix
+	}
+	for _, entry := range w.contents.Topics {
+		topic, overrides := w.image.TopicByID(entry.ID), w.image.Config(meta.TopicResource, entry.Name).Map()
+		logConfig := replica.LogConfig(cfg, new(cfg.Topic(overrides)))
+		for i := range int32(len(entry.Partitions)) {
+			from := &entry.Partitions[i]
+			if from.End() == 0 || !w.hosts(w.spec.Config.NodeID, entry.Name, i) {
+				continue
+			}
+			emptiest := slices.Index(used, slices.Min(used))
+			used[emptiest] += 1 + extentBytes(from)
+			list = append(list, localReplica{topic, i, from, prefixes[replica.Key{Topic: entry.ID, Partition: i}], dirs[emptiest], logConfig, mirrors(overrides)})
+		}
+	}
+	return list
+}
+
+func (w *replicaWriter) hosts(node int32, topic string, partition int32) bool {
+	p := w.image.Topic(topic).Partition(partition)
+	return p != nil && slices.Contains(p.Replicas, node)
+}
+
+func (w *replicaWriter) writeRecords(t *task.T, list []localReplica) error {
+	d := downloader{
+		store: cmp.Or(w.spec.Source, w.spec.Objects), contents: w.contents, progress: w.spec.Progress,
+		logs: make([][]catalog.Extent, len(list)), writers: make([]*rebuild.Writer, len(list)),
+	}
+	if err := each(t, len(list), func(t *task.T, i int) error {
+		r := &list[i]
+		log, err := r.dir.Open(t, r.topic.Name, r.topic.ID, r.index, r.config)
+		if err == nil {
+			err = rebuild.Reset(t, log, 0)
+		}
+		if d.logs[i] = r.from.Extents; err == nil {
+			d.writers[i], err = rebuild.NewWriter(t, log, r.from, r.tiered)
+		}
+		return err
+	}); err != nil {
+		return err
+	}
+	if err := d.run(t); err != nil {
+		return err
+	}
+	return each(t, len(list), func(t *task.T, i int) error {
+		if r := &list[i]; !r.mirror {
+			if err := d.writers[i].EndTransactions(t, r.topic.Partitions[r.index].LeaderEpoch, w.plan.WrittenMs); err != nil {
+				return err
+			}
+		}
+		return d.writers[i].Finish(t)
+	})
+}
