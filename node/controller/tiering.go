@@ -51,12 +51,13 @@ func (s *State) keepTieringGeneration(a *alteration, next map[string]string) *ap
 }
 
 // withDeletionTimes extends a list of RemoveTopicRecords, so that the metadata remembers the deletion of each topic
-// that may have objects in the object store. Brokers need that proof to delete objects that they find later.
+// that may have objects in the object store. Brokers need that proof to delete objects that they find later. In a
+// cluster with a store that is every topic, because the brokers may have the backup of records enabled.
 func (s *State) withDeletionTimes(removals []meta.Record, nowMs int64) []meta.Record {
 	var ids []meta.UUID
 	for _, r := range removals {
 		t := s.image.TopicByID(r.Body.(*meta.RemoveTopicRecord).TopicID)
-		if _, wasTiered := s.image.Config(meta.TopicResource, t.Name).Get(config.TieringGeneration); wasTiered || s.image.IsTiered(t.Name) {
+		if _, wasTiered := s.image.Config(meta.TopicResource, t.Name).Get(config.TieringGeneration); wasTiered || s.image.IsTiered(t.Name) || s.static.Tiering.Enabled {
 			ids = append(ids, t.ID)
 		}
 	}

@@ -12,6 +12,7 @@ import (
 	"seedlog/node/internal/remote/remotelog"
 	"seedlog/node/internal/remote/salvage"
 	"seedlog/node/internal/remote/tiering"
+	"seedlog/node/mirror"
 	"seedlog/storage"
 )
 
@@ -25,8 +26,8 @@ type tieredPrefix struct {
 // mirrors reports whether a topic with the given overrides is a mirror that has not been promoted. Its transactions
 // belong to the source cluster, from which it continues to copy after a restore.
 func mirrors(settings map[string]string) bool {
-	state := settings["mirror.state"]
-	return state != "" && state != "promoted"
+	state := mirror.State(settings["mirror.state"])
+	return state != "" && state != mirror.Promoted
 }
 
 // assignCuts gives each partition the cut after which its transactions are aborted, if it has one.

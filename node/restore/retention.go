@@ -52,7 +52,11 @@ func (c *cluster) suspendExpiry(node *config.Config, nowMs int64) {
 	for _, t := range c.sorted() {
 		s, expired := settings.Topic(t.settings), 0
 		for _, p := range t.partitions {
-			if d := p.describe(); d.Bytes > 0 && s.CleanupDelete && s.RetentionMs >= 0 && d.NewestMs < nowMs-s.RetentionMs {
+			d := p.describe()
+			if n := len(p.manifest.Entries); n > 0 {
+				d.NewestMs = max(d.NewestMs, p.manifest.Entries[n-1].NewestMs()) // a segment without timestamps ages from its upload
+			}
+			if d.Bytes > 0 && d.NewestMs >= 0 && s.CleanupDelete && s.RetentionMs >= 0 && d.NewestMs < nowMs-s.RetentionMs {
 				expired++
 			}
 		}

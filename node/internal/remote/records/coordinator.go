@@ -186,7 +186,8 @@ func (c *Coordinator) followMetadata(t *task.T, from *cut, owner catalog.Owner) 
 	}
 	cat.Owner, cat.MetadataOffset, cat.KeepMs = owner, image.Offset, settings.KeepMs
 	cat.Metadata, cat.Retention = CatalogRecords(backup.MetadataRecords(image)), catalog.Retention(*bucket.DefaultRetention(cfg))
-	c.reportLost(c.keeper.planner.Follow(describeTopics(image, cfg), sameHistory, t.UnixMilli()))
+	wasDeleted := func(id meta.UUID) bool { _, ok := image.TopicDeletedAt(id); return ok }
+	c.reportLost(c.keeper.planner.Follow(describeTopics(image, cfg), wasDeleted, t.UnixMilli()))
 	return nil
 }
 

@@ -27,12 +27,12 @@ type Lost struct {
 	From, To  int64
 }
 
-// Follow makes the catalog's current topics match the cluster's. If sameHistory is set, the cluster's metadata
-// continues the metadata of the catalog, so a topic that is absent has been deleted. Otherwise the metadata
-// may merely be older, and Follow keeps such a topic as lost.
-func (p *Planner) Follow(topics []Topic, sameHistory bool, nowMs int64) (lost []Lost) {
+// Follow makes the catalog's current topics match the cluster's. wasDeleted reports whether the metadata records
+// the deletion of a topic. If an absent topic has no such record, the metadata may merely be older than the backup,
+// so Follow keeps the topic as lost.
+func (p *Planner) Follow(topics []Topic, wasDeleted func(id [16]byte) bool, nowMs int64) (lost []Lost) {
 	c := p.Catalog
-	exists, optedOut, deleted := map[[16]byte]bool{}, map[string]bool{}, map[[16]byte]bool{}
+	exists, optedOut := map[[16]byte]bool{}, map[string]bool{}
 	for _, t := range topics {
 		exists[t.ID], optedOut[t.Name] = true, t.OptedOut
 	}
@@ -45,15 +45,15 @@ func (p *Planner) Follow(topics []Topic, sameHistory bool, nowMs int64) (lost []
 		if p.current[t.ID] = i; exists[t.ID] && !optedOut[t.Name] {
 			continue
 		}
-		if p.retire(t); sameHistory {
-			t.DeletedMs, deleted[t.ID] = nowMs, true
+		if p.retire(t); exists[t.ID] || wasDeleted(t.ID) {
+			t.DeletedMs = nowMs
 		} else {
 			t.LostMs, lost = nowMs, append(lost, Lost{Selector: t.Selector(), Partition: -1})
 		}
 	}
 	for i := range c.Topics {
 		if t := &c.Topics[i]; t.LostMs != 0 && t.DeletedMs == 0 {
-			if deleted[t.ID] || optedOut[t.Name] || t.Retention.Deletes && t.Retention.Ms >= 0 && nowMs-t.LostMs > t.Retention.Ms {
+			if wasDeleted(t.ID) || optedOut[t.Name] || t.Retention.Deletes && t.Retention.Ms >= 0 && nowMs-t.LostMs > t.Retention.Ms {
 				t.DeletedMs = nowMs
 			}
 		}
