@@ -70,7 +70,7 @@ func (p *Plan) watch() {
 		return
 	}
 	p.wire, p.triggers.seen = &wire{p: p, asked: make(map[uint64]kmsg.Key)}, make(map[signalKind]int)
-	p.Run.World.Net.Tap(p.wire.tap)
+	p.Run.Tap(p.wire.tap)
 	p.Run.Observe(func(s *harness.Server, e event.Event) {
 		p.triggers.saw(signal{signalKind: signalKind{source: fromNode, name: e.Name()}, machine: s.Name, partition: harness.PartitionOf(e)})
 	})

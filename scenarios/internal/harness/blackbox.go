@@ -62,16 +62,21 @@ func (r *Run) UseBlackBox() {
 	r.World.Sched.SetConfig(noise)
 }
 
-// Settle heals all faults, and waits until the applications are done and all replicas are in sync.
+// Settle heals all faults, and waits until the applications are done and the replicas of all sites are in sync.
 func (b *BlackBox) Settle(done func() bool) bool {
 	r := b.r
 	r.World.Phase("liveness")
-	r.Stopping = true
+	for _, site := range r.sites {
+		site.Stopping = true
+	}
 	r.Heal()
 	inSync := func() bool {
-		return r.RequireNonePending("every partition has a full ISR", time.Minute, r.Cluster.UnderReplicated)
+		return !slices.ContainsFunc(r.sites, func(site *Run) bool {
+			return !r.RequireNonePending("every partition has a full ISR", time.Minute, site.Cluster.UnderReplicated)
+		})
 	}
-	if !r.Require("every node is ready", time.Minute, func() bool { return !b.cloned && r.BringUp() }) ||
+	cloned := func(site *Run) bool { return site.BlackBox.cloned }
+	if !r.Require("every node is ready", time.Minute, func() bool { return !slices.ContainsFunc(r.sites, cloned) && r.BringUp() }) ||
 		!r.Require("every application finishes", ReadyWithin, r.withRestarts(done)) || !inSync() {
 		return false
 	}
@@ -152,7 +157,7 @@ func (b *BlackBox) recovered(s *Server) bool {
 	broker := b.Image.Broker(s.ID)
 	return !b.cloned && s.Ready() && (!s.Voter || s.CaughtUp()) && broker != nil && broker.Epoch >= b.damagedAt &&
 		!slices.ContainsFunc(b.partitions(), func(p *cluster.Partition) bool {
-			return slices.Contains(p.Replicas, s.ID) && (!slices.Contains(p.ISR, s.ID) || len(p.ISR) < 2)
+			return slices.Contains(p.Replicas, s.ID) && (!slices.Contains(p.ISR, s.ID) || len(p.ISR) < min(2, len(p.Replicas)))
 		})
 }
 

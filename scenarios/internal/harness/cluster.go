@@ -1,6 +1,7 @@
 package harness
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strconv"
@@ -86,7 +87,7 @@ func (r *Run) StartCluster(sh Shape) bool {
 		if sh.Skew != nil {
 			cp = sh.Skew()
 		}
-		s := r.addServer(fmt.Sprintf("b%d", i+1), simdisk.Config{}, cp)
+		s := r.addServer(fmt.Sprintf("%s%d", cmp.Or(r.prefix, "b"), i+1), simdisk.Config{}, cp)
 		if sh.Racks > 0 {
 			s.Rack = fmt.Sprintf("rack%d", i%sh.Racks)
 			s.Settings["broker.rack"] = s.Rack
@@ -149,7 +150,7 @@ func (r *Run) StartCluster(sh Shape) bool {
 	return true
 }
 
-// ClusterID is the id of every simulated cluster.
+// ClusterID is the id of every simulated cluster, except those of [Run.AddSite].
 const ClusterID = "AAAAAAAAQACAAAAAAAAAAA"
 
 // Format formats a server's directories before the first start.
@@ -173,7 +174,7 @@ func (c *Cluster) FormatSpec(s *Server) (quorum.FormatSpec, error) {
 		return quorum.FormatSpec{}, err
 	}
 	s.Recovery.LogDirs = cfg.LogDirs
-	spec := quorum.FormatSpec{LogDirs: cfg.LogDirs, MetadataLogDir: cfg.MetadataLogDir, NodeID: s.ID, ClusterID: ClusterID, Voters: quorum.NoVoters}
+	spec := quorum.FormatSpec{LogDirs: cfg.LogDirs, MetadataLogDir: cfg.MetadataLogDir, NodeID: s.ID, ClusterID: cmp.Or(c.r.clusterID, ClusterID), Voters: quorum.NoVoters}
 	if c.Dynamic && s.Voter && (s.Boots == 0 || c.r.BlackBox != nil) {
 		spec.Voters = quorum.InitialVoters
 		for _, v := range c.r.Servers {

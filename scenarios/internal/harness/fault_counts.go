@@ -55,7 +55,7 @@ func (r *Run) faultCounts() []FaultCount {
 		case simdisk.PowerLost, simdisk.NoSpace, simdisk.ReadOnly, simdisk.Wiped:
 		default:
 			var sum simdisk.Counter
-			for _, s := range r.Servers {
+			for _, s := range r.allServers {
 				c := s.Disk.Count(f)
 				sum.Fired, sum.Effective = sum.Fired+c.Fired, sum.Effective+c.Effective
 			}

@@ -119,7 +119,7 @@ func (c *recording) sample() {
 		c.Healed = now
 		r.NoteFault("", "all faults are healed")
 	}
-	for i, s := range r.Servers {
+	for i, s := range r.allServers {
 		if i == len(c.Nodes) {
 			c.Nodes = append(c.Nodes, &timeline.Node{Name: s.Name, Replicas: make(map[string]*timeline.Series[timeline.Replica])})
 			c.diskFaults = append(c.diskFaults, make([]int64, len(c.diskKinds)))

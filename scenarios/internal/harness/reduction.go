@@ -83,6 +83,7 @@ type Gate struct {
 
 // Gate returns the gate of a part. The name must not depend on which other parts exist.
 func (r *Run) Gate(kind PartKind, name string) *Gate {
+	name = r.qualify(name)
 	if g := r.gateByName[name]; g != nil {
 		return g
 	}
@@ -202,6 +203,7 @@ func (r *Run) RunSafetyPhase(start func(), clientsDone func() bool) {
 	extended := r.startWindows()
 	start()
 	limit, events := r.safetyLimits()
+	events *= uint64(len(r.sites))
 	red, lastEvent := r.Options.Reduction, r.World.Trace.Count()+events
 	if red != nil {
 		limit = red.Length

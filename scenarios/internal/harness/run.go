@@ -8,7 +8,6 @@ import (
 	"time"
 
 	"seedlog/checker"
-	"seedlog/clock"
 	"seedlog/clock/task"
 	"seedlog/node/config"
 	"seedlog/node/event"
@@ -62,7 +61,6 @@ type Run struct {
 	BlackBox    *BlackBox        // nil unless UseBlackBox was called
 	SASL        *SASL            // nil unless EnableSASL was called
 	Tiers       *Tiers           // nil without tiered storage
-	faults      []FaultCount
 	// ClientCount is the number of clients so far.
 	ClientCount int
 	// Stopping is set when the faults have ended and clients should finish.
@@ -84,15 +82,11 @@ type Run struct {
 
 	observers []func(s *Server, e event.Event)
 	checks    []Check
-	wire      *wiretap.Tap
+	tap       func(simnet.Write) simnet.Fate
 
-	gates         []*Gate
-	gateByName    map[string]*Gate
-	safetyStart   clock.Instant
-	safetyLength  time.Duration
-	safetyAborted bool
-	setup         setupNetwork
-	recording     *recording // nil unless the timeline is recorded
+	*shared
+	// prefix and clusterID are the arguments of AddSite. They are empty for the run's first site.
+	prefix, clusterID string
 }
 
 // Check verifies a property of a random run and reports violations with Failf.
@@ -140,6 +134,7 @@ func execute(s Scenario, o Options, random, record bool) (*Result, *timeline.Tim
 	}
 	began := time.Now()
 	r := &Run{Options: o, Ops: o.Ops, Rec: client.NewRecorder(), Settings: make(map[string]string)}
+	r.shared = &shared{sites: []*Run{r}}
 	draw := sched.Stream(o.Seed, "scenario")
 	sc, nc := sched.DrawConfig(draw), simnet.DrawConfig(draw)
 	if !random {
@@ -220,7 +215,7 @@ func (r *Run) dispatchEvent(m *sim.Machine, e event.Event) {
 }
 
 // Rand returns the run's random stream with this name.
-func (r *Run) Rand(name string) *rand.Rand { return r.World.Sched.Stream(name) }
+func (r *Run) Rand(name string) *rand.Rand { return r.World.Sched.Stream(r.qualify(name)) }
 
 // Aborted reports whether the run has already failed.
 func (r *Run) Aborted() bool { return r.World.Failure() != nil || r.Rec.Failed() || r.Found }
@@ -249,7 +244,9 @@ func (r *Run) Boot() bool {
 
 // Env returns the environment and the task group for a new client.
 func (r *Run) Env(timeout time.Duration) (client.Env, *task.Group) {
-	r.ClientCount++
+	for _, site := range r.sites {
+		site.ClientCount++
+	}
 	name := fmt.Sprintf("client%d", r.ClientCount)
 	group, iface := r.World.Client(name)
 	rng, enough := r.clientStream(name, r.ClientCount)

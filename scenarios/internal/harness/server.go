@@ -42,7 +42,8 @@ func (r *Run) addServer(name string, dc simdisk.Config, cp sched.ClockParams) *S
 			s.HandleFact(fact)
 		}
 	})
-	r.Servers = append(r.Servers, s)
+	r.Servers, r.allServers = append(r.Servers, s), append(r.allServers, s)
+	s.ID = int32(len(r.Servers)) // each site counts its nodes from 1
 	r.Brokers = append(r.Brokers, s.Machine)
 	return s
 }

@@ -114,7 +114,7 @@ func (r *Run) Heal() {
 	r.World.Net.SetConfig(simnet.Calm())
 	r.World.Sched.SetConfig(sched.Calm())
 	r.World.Store.CalmDown()
-	for _, s := range r.Servers {
+	for _, s := range r.allServers {
 		s.Disk.CalmDown()
 		s.RestoreSpace()
 		s.Resume()
@@ -125,7 +125,7 @@ func (r *Run) Heal() {
 // true.
 func (r *Run) BringUp() bool {
 	all := true
-	for _, s := range r.Servers {
+	for _, s := range r.allServers {
 		all = (s.Gone || s.serving()) && all
 	}
 	return all
@@ -133,7 +133,7 @@ func (r *Run) BringUp() bool {
 
 // anyOffline reports whether a server has an offline directory.
 func (r *Run) anyOffline() bool {
-	return slices.ContainsFunc(r.Servers, func(s *Server) bool { return s.Offline && !s.Gone })
+	return slices.ContainsFunc(r.allServers, func(s *Server) bool { return s.Offline && !s.Gone })
 }
 
 // withRestarts wraps a condition so that polling it restarts brokers with an offline directory. A directory
@@ -174,7 +174,7 @@ func (r *Run) Require(what string, limit time.Duration, cond func() bool) bool {
 
 // ReportNodeStates records a liveness violation, with the node's state, for each node that is not ready.
 func (r *Run) ReportNodeStates() {
-	for _, s := range r.Servers {
+	for _, s := range r.allServers {
 		inc := s.Incarnation()
 		switch {
 		case inc == nil:

@@ -55,7 +55,7 @@ func scheduleAudits(r *harness.Run) {
 	refused, busyUntil := map[*harness.Server]simdisk.Counter{}, map[*harness.Server]clock.Instant{}
 	var audit func()
 	audit = func() {
-		for _, s := range r.Servers {
+		for _, s := range r.AllServers() {
 			// Delay the audit after the node has run out of file descriptors. An audit needs an idle node, and a task that
 			// sleeps until it gets a descriptor looks idle but is in the middle of a disk call.
 			if n := s.Disk.Count(simdisk.TooManyFiles); n != refused[s] {
