@@ -38,6 +38,8 @@ type Report struct {
 	// transactions and group offsets are restored consistently, or 0 if they are not.
 	BackupMs int64 `json:"backupMs,omitempty"`
 	CutMs    int64 `json:"cutMs,omitempty"`
+	// BackedUp lists, in sorted order, the restored topics that are in the backup of records.
+	BackedUp []string `json:"backedUpTopics,omitempty"`
 	// Times lists the earlier states of the backup that Spec.AtMs can select.
 	Times       []int64       `json:"times,omitempty"`
 	Recoverable []Recoverable `json:"recoverable,omitempty"`
@@ -73,8 +75,6 @@ type Partition struct {
 	Bytes     int64  `json:"bytes"`
 	// NewestMs is the largest timestamp in the last tiered segment and the backed-up records, or -1.
 	NewestMs int64 `json:"newestTimestamp"`
-	// BackedUp means that the topic is in the backup of records.
-	BackedUp bool `json:"backedUp"`
 }
 
 // Rewound describes a group's offset that was beyond the restored end of its partition, and was lowered to
@@ -92,6 +92,9 @@ func (c *cluster) finishReport() Report {
 	for _, t := range c.sorted() {
 		if t.name == meta.OffsetsTopic || t.name == meta.ShareStateTopic {
 			continue
+		}
+		if t.backup != nil {
+			c.report.BackedUp = append(c.report.BackedUp, t.name)
 		}
 		if t.newerAt >= 0 {
 			c.warnf("Topic %s is newer than the backup of the metadata. It has retention.ms=-1 and may lack partitions: check its settings.", t.name)
@@ -113,7 +116,7 @@ func (c *cluster) finishReport() Report {
 func (p *partition) describe() Partition {
 	m := &p.manifest
 	d := Partition{
-		Topic: p.topic.name, Partition: p.index, Tiered: p.topic.tiered(), BackedUp: p.topic.backup != nil,
+		Topic: p.topic.name, Partition: p.index, Tiered: p.topic.tiered(),
 		Start: max(m.Start, p.local.Start), End: p.end(), Bytes: m.Bytes() + extentBytes(&p.local), NewestMs: -1,
 	}
 	if len(m.Entries) > 0 {
@@ -220,7 +223,10 @@ func (p *plan) finalReport(spec *Spec, contents *catalog.Catalog) *Report {
 
 // optsOut reports whether a restored topic is not in the backup of records.
 func (p *plan) optsOut() bool {
-	return slices.ContainsFunc(p.Report.Partitions, func(x Partition) bool { return !x.BackedUp })
+	return slices.ContainsFunc(p.Report.Partitions, func(x Partition) bool {
+		_, found := slices.BinarySearch(p.Report.BackedUp, x.Topic)
+		return !found
+	})
 }
 
 // groupNames lists the groups that resume after the beginning of some partition.
