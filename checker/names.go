@@ -60,6 +60,19 @@ const (
 	ShareRecordsDelivered     = "I46"
 )
 
+// The invariants of mirroring.
+const (
+	CopiesEqual              = "M1"
+	CopiedOutcomesEqual      = "M2"
+	PromotionFences          = "M3"
+	PlannedPromotionComplete = "M4"
+	PromotedTopicsWork       = "M5"
+	CopiedOffsetsSafe        = "M6"
+	DivergenceReported       = "M7"
+	MirrorsCatchUp           = "M8"
+	SourceUntouched          = "M9"
+)
+
 // The replication and storage rules.
 const (
 	HighWatermarkIsMinimum  = "R1"
