@@ -24,6 +24,10 @@ type Cursor struct {
 	ReadCommitted bool
 	// epoch is the leader epoch that goes with Offset. The client ignores older leaders.
 	epoch int32
+	// consumed is set if the position comes from a fetch or a commit. Only such a position is validated.
+	consumed bool
+	// validatedIn is the epoch of the last leader that has confirmed the position.
+	validatedIn int32
 }
 
 // leader returns a destination that finds the leader of the cursor's partition, and stores its leader epoch in
@@ -52,28 +56,60 @@ func (c *Client) Seek(t *task.T, at *Cursor, end int64) bool {
 	})
 	if r == succeed {
 		found := resp.(*kmsg.ListOffsetsResponse).Topics[0].Partitions[0]
-		at.Offset, at.epoch = found.Offset, found.LeaderEpoch
+		at.Offset, at.epoch, at.consumed = found.Offset, found.LeaderEpoch, false
 	}
 	return r == succeed
 }
 
-// Poll fetches once from the leader. An offset that is out of range moves the cursor to the end of the log.
-func (c *Client) Poll(t *task.T, at *Cursor) { c.poll(t, at, func() bool { return false }) }
+// Poll fetches once from the leader, and reports whether the fetch succeeded. An offset that is out of range
+// moves the cursor to the end of the log.
+func (c *Client) Poll(t *task.T, at *Cursor) bool { return c.poll(t, at, func() bool { return false }) }
 
 // poll implements Poll. After a successful fetch, it calls current() to learn whether the response came from
 // the current leader.
-func (c *Client) poll(t *task.T, at *Cursor, current func() bool) {
+func (c *Client) poll(t *task.T, at *Cursor, current func() bool) bool {
 	op := contract.Op{Kind: contract.Poll, Call: c.History.Now(), Partition: at.String(), From: at.Offset, ReadCommitted: at.ReadCommitted}
-	var r reaction
-	switch op.Records, r = c.fetch(t, at, ""); r {
+	r := c.validate(t, at)
+	if r == succeed {
+		op.Records, r = c.fetch(t, at, "")
+	}
+	switch r {
 	case succeed:
 		op.Current = current()
 	case reset:
 		c.Seek(t, at, Latest)
 	}
-	if op.To = at.Offset; op.To != op.From {
+	if op.To = at.Offset; op.To != op.From || len(op.Records) > 0 {
 		c.record(op)
 	}
+	return r == succeed
+}
+
+// validate asks a new leader where the cursor's epoch ends (KIP-320). If the epoch ends below the cursor, the
+// client concludes that the log was truncated, and rewinds.
+func (c *Client) validate(t *task.T, at *Cursor) reaction {
+	if !c.Library.validates {
+		return succeed
+	}
+	if _, epoch := c.Env.Find(t, at.Topic, at.Index); !at.consumed || epoch >= 0 && epoch == at.validatedIn {
+		at.validatedIn = epoch
+		return succeed
+	}
+	asked := []kmsg.OffsetForLeaderEpochRequestTopicPartition{{Partition: at.Index, LeaderEpoch: at.epoch}}
+	resp, r := c.try(t, c.leader(at, &asked[0].CurrentLeaderEpoch), &kmsg.OffsetForLeaderEpochRequest{
+		ReplicaID: -1, Topics: []kmsg.OffsetForLeaderEpochRequestTopic{{Topic: at.Topic.Name, Partitions: asked}},
+	})
+	if r != succeed {
+		return r
+	}
+	switch found := resp.(*kmsg.OffsetForLeaderEpochResponse).Topics[0].Partitions[0]; {
+	case found.EndOffset < 0 || found.LeaderEpoch < 0:
+		return reset
+	case found.EndOffset < at.Offset:
+		at.Offset, at.epoch = found.EndOffset, found.LeaderEpoch
+	}
+	at.validatedIn = asked[0].CurrentLeaderEpoch
+	return succeed
 }
 
 // ReadAll reads a partition from one replica, up to the leader's high watermark. It begins with the
@@ -133,7 +169,7 @@ func (at *Cursor) advance(p *kmsg.FetchResponseTopicPartition) (out []contract.R
 				out = append(out, received(r))
 			}
 		}
-		at.Offset, at.epoch = b.Last+1, b.Epoch
+		at.Offset, at.epoch, at.consumed = b.Last+1, b.Epoch, true
 	}
 	return out, int(end) == len(p.RecordBatches) || logfile.Partial(p.RecordBatches[end:])
 }

@@ -58,6 +58,8 @@ type Library struct {
 	// drains selects librdkafka's producer behavior. It sends one batch per request, waits for all responses
 	// before it retries or bumps its epoch, and treats an acknowledgement as covering all earlier batches.
 	drains bool
+	// validates is set if consumers check their position with each new leader, and rewind if the log was truncated.
+	validates bool
 	// nextOutOfOrder is the reaction to OUT_OF_ORDER_SEQUENCE_NUMBER for the batch after the last
 	// acknowledged one, and laterOutOfOrder for any other.
 	nextOutOfOrder, laterOutOfOrder reaction
@@ -106,7 +108,7 @@ var (
 
 // Java is Kafka's own client, version 4, with the classic group protocol.
 var Java = &Library{
-	Name: "java", nextOutOfOrder: bump, laterOutOfOrder: retry,
+	Name: "java", validates: true, nextOutOfOrder: bump, laterOutOfOrder: retry,
 	apis: map[kmsg.Key]rules{
 		kmsg.Produce: {13, on{
 			succeed: duplicate, sequence: outOfOrder, bump: {kerr.UnknownProducerID}, reroute: staleMetadata,
@@ -125,6 +127,8 @@ var Java = &Library{
 		kmsg.OffsetFetch:     {9, on{reroute: coordinatorMoved, retry: {kerr.CoordinatorLoadInProgress, kerr.UnstableOffsetCommit}}, fatal, fatal},
 		kmsg.DeleteRecords:   {2, nil, reroute, fatal},
 		kmsg.DeleteTopics:    {6, on{succeed: {kerr.UnknownTopicID}}, reroute, reroute},
+
+		kmsg.OffsetForLeaderEpoch: {4, nil, reroute, reroute},
 	},
 }
 

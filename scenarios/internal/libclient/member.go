@@ -107,5 +107,5 @@ func (c *Client) Committed(t *task.T, group string, p Partition) (at *Cursor, ok
 	found := resp.(*kmsg.OffsetFetchResponse).Groups[0].Topics[0].Partitions[0]
 	op.Offset = found.Offset
 	c.record(op)
-	return &Cursor{Partition: p, Offset: found.Offset, epoch: found.LeaderEpoch}, true
+	return &Cursor{Partition: p, Offset: found.Offset, epoch: found.LeaderEpoch, consumed: found.LeaderEpoch >= 0, validatedIn: -1}, true
 }
