@@ -1,5 +1,5 @@
-// Package apps holds the simulated Kafka applications of the scenario "contract", which checks what they see
-// against the guarantees of docs/durability.md.
+// Package apps holds the simulated Kafka applications of the scenarios "contract" and "mirror", which check
+// what they see against the guarantees of docs/durability.md.
 package apps
 
 import (
@@ -32,6 +32,8 @@ const (
 type Apps struct {
 	workload.Clients
 	r          *harness.Run
+	spec       Spec
+	move       move
 	history    libclient.History
 	partitions []libclient.Partition
 	// recreated is a topic that is deleted and created again, or nil.
@@ -48,11 +50,13 @@ type Spec struct {
 	// and recreates a separate topic.
 	Deleter, Recreator                 bool
 	Producers, Transactions, Consumers int
+	// Moves is set if the applications will move to another cluster. They do not finish before [Apps.MoveTo].
+	Moves bool
 }
 
 // New creates the topics and the applications that spec lists, with random settings.
 func New(r *harness.Run, rng *rand.Rand, spec Spec) *Apps {
-	a := &Apps{r: r}
+	a := &Apps{r: r, spec: spec}
 	a.history = libclient.History{Now: func() time.Duration { return time.Duration(r.World.Now()) }, OnReturn: a.note}
 	if spec.Events {
 		a.partitions = a.create(rng, "events", "delete")
@@ -98,6 +102,8 @@ func (a *Apps) create(rng *rand.Rand, name, policy string) (partitions []libclie
 	if policy == "compact" {
 		topic.Keys = 6
 		configs = append(configs, [2]string{"delete.retention.ms", draw(100, 1000)}, [2]string{"min.cleanable.dirty.ratio", "0.01"})
+	} else {
+		configs = append(configs, a.r.TieredSettings()...)
 	}
 	a.r.TopicText = append(a.r.TopicText, fmt.Sprintf("%s*%d %v", name, topic.Partitions, configs))
 	a.r.CreateTopic(topic, configs)
@@ -113,7 +119,7 @@ func (a *Apps) add(rng *rand.Rand, role string, library *libclient.Library, run 
 		// With default settings, these timestamps neither expire nor are rejected as too far in the future.
 		eventAge: []time.Duration{0, 0, 72 * time.Hour, -50 * time.Minute}[rng.IntN(4)],
 	}
-	a.Add(group, fmt.Sprintf("%s %s (%s)", role, env.Name, p.library.Name), func(t *task.T) { run(t, p) })
+	a.Add(group, fmt.Sprintf("%s %s (%s)", role, env.Name, p.library.Name), func(t *task.T) { p.live(t, run) })
 }
 
 func (a *Apps) name(prefix string) string {

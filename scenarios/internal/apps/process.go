@@ -33,10 +33,10 @@ func (p *process) newClient() *libclient.Client {
 // round sleeps until the application's next unit of work is due, and reports whether that will be the last.
 func (p *process) round(t *task.T) (last bool) {
 	p.sleep(t, p.pace/4, 2*p.pace)
-	for last = p.env.Enough(); last && !p.r.Stopping; { // the last round waits for the faults to end, even if a harness.Reduction stops this client early
+	for last = p.env.Enough(); last && !p.r.Stopping && !p.move.leaving; { // the last round waits for the faults to end, even if a harness.Reduction stops this client early
 		p.sleep(t, p.pace, p.pace)
 	}
-	return last
+	return last || p.move.leaving
 }
 
 func (p *process) sleep(t *task.T, lo, hi time.Duration) {
@@ -111,7 +111,7 @@ func (p *process) transaction(t *task.T, producer *libclient.Producer, last bool
 		// Use one group per transactional ID. In a shared group, another application's open transaction would block
 		// OffsetFetch.
 		group := transactionGroup + "-" + producer.TransactionalID
-		if producer.SendOffset(t, group, to, int64(p.named)) && other != to {
+		if producer.SendOffset(t, group, to, p.inputOffset(t, to)) && other != to {
 			producer.Committed(t, group, other)
 		}
 	}
@@ -172,7 +172,8 @@ func (p *process) generation(t *task.T, m *libclient.Member, assigned []libclien
 		if p.oneIn(8) {
 			m.Seek(t, at, libclient.Earliest)
 		}
-		if m.Poll(t, at); !m.Commit(t, at) {
+		last = m.Poll(t, at) && last // a consumer that cannot fetch has not resumed
+		if !m.Commit(t, at) {
 			return false
 		}
 		if m.Committed(t, m.Group, p.anyPartition()); !last && p.oneIn(40) {

@@ -21,29 +21,40 @@ var contractFaults = []string{
 // one other fault.
 func NewContractPlan(r *harness.Run, rng *rand.Rand, favorites []string) *Plan {
 	p := &Plan{Run: r}
-	enable := func(n int, kinds []kind) {
-		for _, i := range rng.Perm(len(kinds))[:n] {
-			if k := kinds[i]; k.fault.Applies(r) && !p.Has(k.name) {
-				mean := harness.LogUniform(rng, 500*time.Millisecond, 4*time.Second)
-				p.classes = append(p.classes, &class{kind: k, mean: mean, rng: r.Rand("fault/" + k.name)})
-				r.EnableFault(k.name)
-			}
+	kinds, retries := kindsNamed(contractFaults...), retryFaults()
+	if all := slices.Concat(kinds, retries, mistakes()); favorites != nil {
+		p.enable(rng, rng.IntN(2), all)
+		p.enable(rng, 1+rng.IntN(2), slices.DeleteFunc(all, func(k kind) bool { return !slices.Contains(favorites, k.name) }))
+		return p
+	}
+	p.enable(rng, rng.IntN(4), kinds)
+	p.enable(rng, rng.IntN(3), slices.DeleteFunc(kinds, func(k kind) bool { return !k.often }))
+	p.enable(rng, rng.IntN(4), mistakes())
+	p.enable(rng, 1+rng.IntN(2), retries)
+	return p
+}
+
+// enable adds n random faults of the given kinds to the plan, except those that do not apply to the run.
+func (p *Plan) enable(rng *rand.Rand, n int, kinds []kind) {
+	r := p.Run
+	for _, i := range rng.Perm(len(kinds))[:n] {
+		if k := kinds[i]; k.fault.Applies(r) && !p.Has(k.name) {
+			mean := harness.LogUniform(rng, 500*time.Millisecond, 4*time.Second)
+			p.classes = append(p.classes, &class{kind: k, mean: mean, rng: r.Rand("fault/" + k.name)})
+			r.EnableFault(k.name)
 		}
 	}
-	kinds := slices.DeleteFunc(catalog(), func(k kind) bool { return !slices.Contains(contractFaults, k.name) })
-	retries := []kind{
+}
+
+func kindsNamed(names ...string) []kind {
+	return slices.DeleteFunc(catalog(), func(k kind) bool { return !slices.Contains(names, k.name) })
+}
+
+// retryFaults returns the faults that make clients and nodes repeat requests.
+func retryFaults() []kind {
+	return []kind{
 		{name: "lost-acknowledgements", fault: when{anyRun, (*Plan).loseAcknowledgements}},
 		{name: "late-requests", fault: when{anyRun, (*Plan).delayRequests}},
 		{name: "elect-all", fault: when{anyRun, (*Plan).electAll}},
 	}
-	if all := slices.Concat(kinds, retries, mistakes()); favorites != nil {
-		enable(rng.IntN(2), all)
-		enable(1+rng.IntN(2), slices.DeleteFunc(all, func(k kind) bool { return !slices.Contains(favorites, k.name) }))
-		return p
-	}
-	enable(rng.IntN(4), kinds)
-	enable(rng.IntN(3), slices.DeleteFunc(kinds, func(k kind) bool { return !k.often }))
-	enable(rng.IntN(4), mistakes())
-	enable(1+rng.IntN(2), retries)
-	return p
 }

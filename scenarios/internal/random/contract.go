@@ -18,9 +18,7 @@ import (
 // guarantees the cluster to survive.
 func Contract(r *harness.Run) {
 	rng := r.Rand("contract")
-	sh := harness.Shape{Nodes: 3 + rng.IntN(4)/3, Voters: 3, Dynamic: rng.IntN(3) == 0, ELR: 1, Strict: true, Skew: func() sched.ClockParams {
-		return sched.ClockParams{SkewMs: rng.Int64N(libclient.ClockSkew.Milliseconds())}
-	}}
+	sh := drawContractShape(rng, 3+rng.IntN(4)/3)
 	drawContractSettings(r, rng)
 	r.UseBlackBox()
 	r.BeginSetup()
@@ -49,6 +47,12 @@ func Contract(r *harness.Run) {
 		r.CollectClientFailures()
 		r.Verdict.Merge(a.Judge())
 	}
+}
+
+func drawContractShape(rng *rand.Rand, nodes int) harness.Shape {
+	return harness.Shape{Nodes: nodes, Voters: 3, Dynamic: rng.IntN(3) == 0, ELR: 1, Strict: true, Skew: func() sched.ClockParams {
+		return sched.ClockParams{SkewMs: rng.Int64N(libclient.ClockSkew.Milliseconds())}
+	}}
 }
 
 // drawApps chooses the applications at random. Most runs concentrate on one guarantee of docs/durability.md.

@@ -1,0 +1,87 @@
+package apps
+
+import (
+	"slices"
+	"time"
+
+	"seedlog/checker/contract"
+	"seedlog/clock/task"
+	"seedlog/scenarios/client"
+	"seedlog/scenarios/internal/harness"
+	"seedlog/scenarios/internal/libclient"
+)
+
+// move is the progress of the applications' move to another cluster.
+type move struct {
+	// leaving is set from the call of Leave until the call of MoveTo.
+	leaving bool
+	// working counts the applications that still use the first cluster.
+	working int
+	// bootstrap has the addresses of the second cluster, and firstOp is the length of the history at the move.
+	bootstrap []string
+	firstOp   int
+}
+
+const movePoll = 50 * time.Millisecond
+
+// live runs an application. If the applications move, it runs the application once in each cluster.
+func (p *process) live(t *task.T, run func(*task.T, *process)) {
+	if m := &p.move; p.spec.Moves {
+		if !m.leaving && m.bootstrap == nil {
+			m.working++
+			run(t, p)
+			m.working--
+		}
+		for m.bootstrap == nil {
+			if !t.Sleep(t.Now().Add(movePoll)) {
+				return
+			}
+		}
+		p.env.Routes = &client.Routes{Bootstrap: m.bootstrap}
+	}
+	run(t, p)
+}
+
+// Topics returns the topics that the applications write.
+func (a *Apps) Topics() (topics []*client.Topic) {
+	for _, p := range a.partitions {
+		topics = append(topics, p.Topic)
+	}
+	return slices.Compact(topics)
+}
+
+// Leave asks the applications to do a last round of work in their cluster, and reports whether all have done so.
+func (a *Apps) Leave() bool {
+	a.move.leaving = true
+	return a.move.working == 0
+}
+
+// MoveTo restarts the applications in another cluster, which must have all their topics. Leave must have
+// returned true.
+func (a *Apps) MoveTo(site *harness.Run) {
+	for _, topic := range a.Topics() {
+		topic.ID = site.BlackBox.Image.Topic(topic.Name).ID
+	}
+	a.r, a.move = site, move{firstOp: len(a.history.Ops())}
+	for _, s := range site.Servers {
+		a.move.bootstrap = append(a.move.bootstrap, s.Addr())
+	}
+}
+
+// History returns the applications' operations before and after their move.
+func (a *Apps) History() (before, after []contract.Op) {
+	ops := a.history.Ops()
+	return slices.Clip(ops[:a.move.firstOp]), ops[a.move.firstOp:]
+}
+
+// inputOffset returns an offset for a transaction to commit. A unique number tells the checker most. But a mirror
+// caps offsets at its high watermark, so applications that move commit the partition's end offset.
+func (p *process) inputOffset(t *task.T, of libclient.Partition) int64 {
+	if !p.spec.Moves {
+		return int64(p.named)
+	}
+	consumer, end := p.newClient(), &libclient.Cursor{Partition: of}
+	defer consumer.Close()
+	consumer.Seek(t, end, libclient.Latest)
+	return end.Offset
+}

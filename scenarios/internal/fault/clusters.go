@@ -1,0 +1,47 @@
+package fault
+
+import (
+	"math/rand/v2"
+	"slices"
+	"time"
+
+	"seedlog/scenarios/internal/harness"
+)
+
+// NewLinkedPlan is like NewContractPlan, for one of two clusters. It picks fewer faults, and adds some on the links
+// from r to the other cluster. It picks operator mistakes only if withMistakes is set.
+func NewLinkedPlan(r, other *harness.Run, rng *rand.Rand, withMistakes bool) *Plan {
+	p := &Plan{Run: r}
+	p.enable(rng, rng.IntN(3), kindsNamed(contractFaults...))
+	p.enable(rng, rng.IntN(2), slices.Concat(retryFaults(), kindsNamed("triggered", "leader-flips")))
+	p.enable(rng, rng.IntN(3), kindsNamed("store-errors", "store-outage", "store-errors-at-start"))
+	p.enable(rng, rng.IntN(3)/2, []kind{{name: "cluster-links", fault: clusterLinks{other}}})
+	if withMistakes {
+		p.enable(rng, rng.IntN(3)/2, mistakes())
+	}
+	return p
+}
+
+// clusterLinks cuts, clogs or resets some or all of the links to another cluster.
+type clusterLinks struct{ other *harness.Run }
+
+func (clusterLinks) Applies(*harness.Run) bool { return true }
+
+func (f clusterLinks) Inject(p *Plan, rng *rand.Rand) (fired, effective bool) {
+	net, d := p.Run.World.Net, harness.LogUniform(rng, 50*time.Millisecond, 6*time.Second)
+	refuse := func(from, to string) {
+		net.RefuseFor(from, to, d)
+		net.ResetAll(from, to)
+	}
+	disturb, all := []func(from, to string){net.Partition, net.Clog, refuse}[rng.IntN(3)], rng.IntN(3) == 0
+	for _, from := range p.Run.Servers {
+		for _, to := range f.other.Servers {
+			if all || rng.IntN(3) == 0 {
+				fired, effective = true, effective || from.Up() && to.Up()
+				disturb(from.Name, to.Name)
+				p.After(d, func() { net.Heal(from.Name, to.Name) })
+			}
+		}
+	}
+	return fired, effective
+}
