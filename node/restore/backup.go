@@ -54,6 +54,7 @@ func readBackup(t *task.T, spec *Spec, s objstore.Store, fence bool) (b *recordB
 				markStale(p, p.Cut.Offset)
 			}
 		}
+		b.Series = spec.Rand.Uint64()
 		return b.found.Replace(t, s)
 	})
 	return b, err
