@@ -16,6 +16,7 @@
 //	cluster      the metadata log, elections and replicas
 //	store        a partition's files, and their recovery, retention and compaction
 //	remote       the objects of tiered partitions
+//	backup       what consumers find after a restore from the backup of records
 //	logfile      no checks: the parser of record batches that the others use
 //
 // They do no I/O and import nothing of the broker, not even its parser, so that a bug there cannot hide a

@@ -58,6 +58,9 @@ const (
 	OneHolderPerRecord        = "I44"
 	ShareAcksHold             = "I45"
 	ShareRecordsDelivered     = "I46"
+	BackupComplete            = "I47"
+	RestoreConsistent         = "I48"
+	BackupSettles             = "I49"
 )
 
 // The invariants of mirroring.

@@ -12,6 +12,7 @@ import (
 	"seedlog/sim/sched"
 	"seedlog/sim/simdisk"
 	"seedlog/sim/simnet"
+	"seedlog/sim/simstore"
 )
 
 // Machine is a simulated host with a name, a disk and a clock. It runs at most one process (an [Incarnation])
@@ -19,6 +20,8 @@ import (
 type Machine struct {
 	Name string
 	Disk *simdisk.Disk
+	// Store is the object store that the next process uses. It is World.Store unless the caller replaces it.
+	Store *simstore.Store
 
 	world  *World
 	number int
@@ -49,7 +52,7 @@ type Incarnation struct {
 
 // AddMachine adds a machine with an empty disk.
 func (w *World) AddMachine(name string, dc simdisk.Config, cp sched.ClockParams) *Machine {
-	m := &Machine{Name: name, world: w, number: len(w.machines), clock: cp}
+	m := &Machine{Name: name, Store: w.Store, world: w, number: len(w.machines), clock: cp}
 	dc.Trace, dc.ID = w.Trace, uint64(m.number)
 	dc.Rand = func(stream string) *rand.Rand {
 		if stream == "disk/latency" || stream == "disk/order" {
@@ -93,7 +96,7 @@ func (m *Machine) Boot(cfg *config.Config) *Incarnation {
 	inc.group = task.NewGroup(rt, m.Name)
 	inc.Node = node.New(node.Host{
 		RT: rt, Disk: inc.mount, Net: inc.iface, Rand: rt.Rand, Entropy: rt.Entropy("ids"),
-		Events: sink{m, rt.Dead}, Format: true, Objects: w.Store.Attach(rt),
+		Events: sink{m, rt.Dead}, Format: true, Objects: m.Store.Attach(rt),
 	}, *cfg)
 	inc.group.Go("node", func(t *task.T) {
 		err := inc.Node.Run(t)

@@ -77,7 +77,7 @@ func catalog() []kind {
 		{name: "interrupted-copy", fault: when{severalNodes, (*Plan).interruptCopy}, often: true},
 		{name: "txn-coordinator-failover", fault: new(txnFailover)},
 		{name: "store-errors", fault: new(storeErrors), always: true},
-		{name: "store-outage", fault: when{tieredRun, (*Plan).storeOutage}, often: true},
+		{name: "store-outage", fault: when{usesStore, (*Plan).storeOutage}, often: true},
 		{name: "store-errors-at-start", fault: when{tieredRun, (*Plan).storeErrorsAtStart}, often: true},
 		{name: "stale-successor", fault: new(badSuccessor), often: true},
 		{name: "newer-build", fault: when{mixedBuilds, (*Plan).upgrade}, always: true},

@@ -4,17 +4,20 @@ import (
 	"math/rand/v2"
 	"time"
 
+	"seedlog/node/config"
 	"seedlog/scenarios/internal/harness"
 	"seedlog/sim/simstore"
 )
 
 func tieredRun(r *harness.Run) bool { return r.Tiers != nil }
 
+func usesStore(r *harness.Run) bool { return tieredRun(r) || r.Settings[config.BackupRecords] != "" }
+
 // storeErrors makes some of the requests to the object store fail. Each run uses only a few kinds of store
 // fault, so that each kind is active for much of the run.
 type storeErrors struct{ kinds []simstore.Fault }
 
-func (*storeErrors) Applies(r *harness.Run) bool { return tieredRun(r) }
+func (*storeErrors) Applies(r *harness.Run) bool { return usesStore(r) }
 
 func (x *storeErrors) Inject(p *Plan, rng *rand.Rand) (fired, effective bool) {
 	if x.kinds == nil {

@@ -77,6 +77,8 @@ func (p *Plan) watch() {
 	p.Run.World.Store.OnCall(func(machine string, op simstore.Op, key string) {
 		if _, kind, ours := remote.ParseKey(key); ours && !p.Run.Stopping {
 			p.triggers.saw(signal{signalKind: signalKind{source: fromStore, name: op.String() + " a remote " + kind}, machine: machine})
+		} else if strings.HasPrefix(key, "records/") && !p.Run.Stopping {
+			p.triggers.saw(signal{signalKind: signalKind{source: fromStore, name: op.String() + " an object in " + path.Dir(key)}, machine: machine})
 		}
 	})
 	for _, s := range p.Run.Servers {
@@ -137,7 +139,7 @@ func (p *Plan) chain(rng *rand.Rand) (fired, effective bool) {
 
 func (p *Plan) chainStep(rng *rand.Rand, steps int, previous signal) {
 	from := []source{fromNode, fromNode, fromNode, fromNetwork, fromDisk}[rng.IntN(5)]
-	if tieredRun(p.Run) && rng.IntN(3) == 0 {
+	if usesStore(p.Run) && rng.IntN(3) == 0 {
 		from = fromStore
 	}
 	anywhere := previous.machine == "" || rng.IntN(3) == 0

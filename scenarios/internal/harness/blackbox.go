@@ -62,6 +62,9 @@ func (r *Run) UseBlackBox() {
 	r.World.Sched.SetConfig(noise)
 }
 
+// Reset forgets the cluster's state. The caller has stopped all nodes and replaced their disks.
+func (b *BlackBox) Reset() { *b = BlackBox{r: b.r, Image: meta.Empty(), operations: b.operations} }
+
 // Settle heals all faults, and waits until the applications are done and the replicas of all sites are in sync.
 func (b *BlackBox) Settle(done func() bool) bool {
 	r := b.r

@@ -31,6 +31,7 @@ const (
 	SiteFaults
 	DiskErrors
 	Tiering
+	RecordBackup
 	Transactions
 	Groups
 	Streams // needs Groups

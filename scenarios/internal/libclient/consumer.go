@@ -65,6 +65,14 @@ func (c *Client) Seek(t *task.T, at *Cursor, end int64) bool {
 // moves the cursor to the end of the log.
 func (c *Client) Poll(t *task.T, at *Cursor) bool { return c.poll(t, at, func() bool { return false }) }
 
+// Receive is like Poll, but returns the records.
+func (c *Client) Receive(t *task.T, at *Cursor) []contract.Record {
+	if from := at.Offset; !c.Poll(t, at) || at.Offset == from {
+		return nil
+	}
+	return c.History.ops[len(c.History.ops)-1].Records // Poll has just recorded this operation
+}
+
 // poll implements Poll. After a successful fetch, it calls current() to learn whether the response came from
 // the current leader.
 func (c *Client) poll(t *task.T, at *Cursor, current func() bool) bool {
@@ -114,7 +122,7 @@ func (c *Client) validate(t *task.T, at *Cursor) reaction {
 
 // ReadAll reads a partition from one replica, up to the leader's high watermark. It begins with the
 // replica's own first offset.
-func (c *Client) ReadAll(t *task.T, p Partition, replica string) {
+func (c *Client) ReadAll(t *task.T, p Partition, replica string) []contract.Record {
 	op := contract.Op{Kind: contract.FinalRead, Call: c.History.Now(), Partition: p.String()}
 	at, end := &Cursor{Partition: p, ReadCommitted: true}, &Cursor{Partition: p}
 	for c.Seek(t, end, Latest); at.Offset < end.Offset && c.Alive() && !t.Stopping(); {
@@ -125,6 +133,7 @@ func (c *Client) ReadAll(t *task.T, p Partition, replica string) {
 		}
 	}
 	c.record(op)
+	return op.Records
 }
 
 // fetch sends one Fetch to the broker whose address is replica, or to the leader if replica is "".

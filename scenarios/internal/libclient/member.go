@@ -84,6 +84,11 @@ func (m *Member) Commit(t *task.T, at *Cursor) bool {
 	return m.endCommit(op, r == succeed)
 }
 
+// CommitOffset commits a position for a consumer that assigns its partitions itself.
+func (c *Client) CommitOffset(t *task.T, group string, at *Cursor) bool {
+	return (&Member{Client: c, Group: group, generation: -1}).Commit(t, at)
+}
+
 func (c *Client) endCommit(op *contract.Op, ok bool) bool {
 	if ok {
 		c.committedOn, c.committedAt = c.answered, op.Call
