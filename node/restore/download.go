@@ -13,6 +13,7 @@ import (
 	"seedlog/node/internal/remote/records"
 	"seedlog/node/internal/remote/remotelog"
 	"seedlog/node/internal/remote/salvage"
+	"seedlog/node/internal/remote/tiering"
 )
 
 // downloader reads and verifies extents with several requests at a time. It marks an extent as stale if it cannot be
@@ -69,7 +70,7 @@ func (d *downloader) fetch(t *task.T, x *rebuild.Download, buf []byte) ([][]byte
 	var err error
 	if key := packKey(d.contents, x.Pack); key != "" && !extent(0).Stale {
 		err = salvage.Read(t, d.store, key, func() error {
-			n, _, err := d.store.Get(t, key, x.Pos, buf, records.Deadline(t, x.Bytes*parallelism))
+			n, err := tiering.ReadRange(t, d.store, key, x.Pos, buf)
 			if err != nil {
 				return err
 			}
