@@ -9,6 +9,7 @@ import (
 	"seedlog/node/coord/hosted"
 	"seedlog/node/group"
 	"seedlog/node/internal/failure/stuck"
+	"seedlog/node/internal/mirroring/manager"
 	"seedlog/node/internal/rpc/logreport"
 	"seedlog/node/internal/rpc/txnrpc"
 	"seedlog/node/meta"
@@ -30,6 +31,7 @@ type brokerRole struct {
 	groups      *coord.Coordinator
 	txns        *txnrpc.Broker
 	shares      *shareGroups
+	mirrors     *manager.Manager
 	shards      *hosted.Listener // loads and unloads each coordinator partition's state as its leadership moves
 
 	tasks   *task.Group                 // coordinators, heartbeats and other background work
@@ -63,6 +65,7 @@ func newBrokerRole(s *services, h *handles) *brokerRole {
 	})
 	b.backup = newRecordBackup(b)
 	h.backup.Store(b.backup)
+	b.mirrors = b.newMirrorManager()
 	b.assigner = newAssigner(e, s.dirs.all, b.replicas, b.lifecycle, s.routers.partitions)
 	b.assigner.start(b.tasks)
 	b.shards = hosted.New(b.groups, b.replicas, e.cfg.NodeID).WithTransactions(b.txns.Coordinator).
@@ -109,7 +112,7 @@ func (b *brokerRole) subscribeReplicas() {
 // subscribeFeatures subscribes the metadata listeners that process a change after it has become visible to
 // request handlers.
 func (b *brokerRole) subscribeFeatures() {
-	b.subscribeOnceRegistered(b.shards, b.assigner, b.shares.fetches)
+	b.subscribeOnceRegistered(b.shards, b.assigner, b.shares.fetches, b.mirrors)
 }
 
 func (b *brokerRole) subscribeOnceRegistered(list ...quorum.Listener) {
@@ -150,6 +153,7 @@ func (b *brokerRole) start(t *task.T) error {
 	}
 	b.objects.start(b.tasks)
 	b.serve()
+	b.mirrors.Start(b.serving)
 	b.backup.start()
 	b.impairments.start(b.serving, b.lifecycle.heartbeatRequest)
 	return nil
@@ -159,7 +163,7 @@ func (b *brokerRole) start(t *task.T) error {
 func (b *brokerRole) serve() {
 	d := b.apiDeps("fetch sessions")
 	d.Control, d.BrokerEpoch, d.StreamsServed = b.routers.forwarding, b.lifecycle.epoch.Load, b.lifecycle.noteStreamsServed
-	d.Replicas, d.Groups, d.Txns = b.replicas, b.groups, b.txns
+	d.Replicas, d.Groups, d.Txns, d.Mirrors = b.replicas, b.groups, b.txns, b.mirrors
 	d.ShareState, d.ShareLag, d.ShareFetches = b.shares.state, b.shares.lag, b.shares.fetches
 	d.StoreProblem, d.Watchdog, d.CheckSecurity = b.objects.problem, b.impairments.watchdog, b.security.authn.Check
 	d.Backup = b.backup.serve
@@ -172,6 +176,7 @@ func (b *brokerRole) serve() {
 func (b *brokerRole) stop(t *task.T) {
 	b.txns.Close()
 	b.shares.close()
+	b.mirrors.Close()
 	b.backup.close()
 	stopGroup(t, b.serving, b.routers.forwarding)
 	stopGroup(t, b.tasks, b.routers.lifecycle, b.routers.partitions)
@@ -180,7 +185,7 @@ func (b *brokerRole) stop(t *task.T) {
 
 // probes returns the health probes that report work that keeps failing on this broker.
 func (b *brokerRole) probes() []stuck.Probe {
-	return []stuck.Probe{replica.Failures(b.replicas), b.groups.Failures, b.txns.Coordinator.Failures, b.shares.state.Coordinator.Failures}
+	return []stuck.Probe{replica.Failures(b.replicas), b.groups.Failures, b.mirrors.Failures, b.txns.Coordinator.Failures, b.shares.state.Coordinator.Failures}
 }
 
 // groupAction carries out an action that the group coordinator has requested. It returns the command that

@@ -102,7 +102,7 @@ func (r *registrar) register(t *task.T) bool {
 		e.SecurityProtocol = int16(r.env.cfg.Protocol(a.Name))
 		req.Listeners = append(req.Listeners, e)
 	}
-	for _, f := range r.env.cfg.Features {
+	for _, f := range r.env.cfg.Features.WithMirrors() {
 		rf := kmsg.NewControllerRegistrationRequestFeature()
 		rf.Name, rf.MinSupportedVersion, rf.MaxSupportedVersion = f.Name, f.Min, f.Max
 		req.Features = append(req.Features, rf)

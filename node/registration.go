@@ -81,7 +81,7 @@ func (b *brokerLifecycle) registrationRequest() *kmsg.BrokerRegistrationRequest 
 		e.SecurityProtocol = int16(b.env.cfg.Protocol(a.Name))
 		req.Listeners = append(req.Listeners, e)
 	}
-	for _, f := range b.env.cfg.Features.WithGroupTypes().WithMoves() {
+	for _, f := range b.env.cfg.Features.WithGroupTypes().WithMoves().WithMirrors() {
 		rf := kmsg.NewBrokerRegistrationRequestFeature()
 		rf.Name, rf.MinSupportedVersion, rf.MaxSupportedVersion = f.Name, f.Min, f.Max
 		req.Features = append(req.Features, rf)

@@ -6,6 +6,7 @@ import (
 
 	"seedlog/clock/task"
 	"seedlog/net"
+	"seedlog/node/internal/mirroring/source"
 	"seedlog/node/internal/security/authn"
 	"seedlog/node/meta"
 	"seedlog/node/peer"
@@ -22,7 +23,8 @@ type SecurityProvider = authn.Provider
 type security struct {
 	env               *env
 	authn             *authn.Manager
-	storedCredentials *meta.Image // see loadCredentials
+	storedCredentials *meta.Image       // see loadCredentials
+	sources           []*source.Cluster // see loadSources
 }
 
 // load reads the certificates and SASL settings.
@@ -30,7 +32,10 @@ func (s *security) load(t *task.T) (err error) {
 	s.authn, err = authn.New(t, authn.Env{
 		Provider: s.env.Security, Entropy: s.env.Entropy, Events: s.env.Events, Credentials: s.scramCredentials,
 	}, s.env.cfg)
-	return err
+	if err != nil {
+		return err
+	}
+	return s.loadSources(t)
 }
 
 // check validates the listeners' security settings, including the dynamic ones in the metadata on disk. If the

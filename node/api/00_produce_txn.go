@@ -31,6 +31,9 @@ func (op *produceOp) enlist(t *task.T) {
 		if err != nil || !h.IsTransactional() {
 			continue
 		}
+		if code == 0 {
+			code = errorCode(part.CheckWritable()) // a mirror must not join the transaction
+		}
 		p.State.txn = &txnrpc.Write{Partition: part, FirstSeq: h.BaseSequence, Code: code}
 		switch producer := (txn.Producer{ID: h.ProducerID, Epoch: h.ProducerEpoch}); {
 		case code != 0:

@@ -60,9 +60,12 @@ func (s *Service) addToTxn(t *task.T, c *caller, version int16, tx *kmsg.AddPart
 	add.Partitions = txn.Sorted(add.Partitions)
 	image := s.Image()
 	unknown := func(p txn.Partition) bool { return image.Topic(p.Topic).Partition(p.Index) == nil }
-	var denied map[string]int16
+	denied := map[string]int16{}
 	if version < addPartitionsFromBrokers {
 		denied = deniedInTxn(c, tx)
+	}
+	if !tx.VerifyOnly {
+		refuseMirrors(denied, image, tx)
 	}
 	result := txn.Failed(kerr.OperationNotAttempted.Code)
 	if len(denied) == 0 && !slices.ContainsFunc(add.Partitions, unknown) {

@@ -34,6 +34,9 @@ func (s *Service) describeCluster(t *task.T, r *conn.Request, req *kmsg.Describe
 	if command, ok := health.SetAsideCommand.Get(&req.UnknownTags, health.RequestMaxBytes); ok && s.SetAside != nil {
 		return s.setAside(t, r, req, command)
 	}
+	if resp := s.mirrors(t, r, req); resp != nil {
+		return resp
+	}
 	image := s.Image()
 	listener := r.Conn.Listener()
 	resp := kmsg.NewPtrDescribeClusterResponse()

@@ -15,6 +15,7 @@ import (
 	"seedlog/node/internal/failure/watchdog"
 	"seedlog/node/internal/limits/throttle"
 	"seedlog/node/internal/logs/setaside"
+	"seedlog/node/internal/mirroring/manager"
 	"seedlog/node/internal/rpc/txnrpc"
 	"seedlog/node/internal/share/sharefetch"
 	"seedlog/node/internal/share/sharelag"
@@ -74,6 +75,8 @@ type Deps struct {
 	Reports *stuck.Exchange
 	// SetAside lists and removes stray folders and backups. It may be nil.
 	SetAside *setaside.Keeper
+	// Mirrors serves the requests about mirrors. It may be nil.
+	Mirrors *manager.Manager
 	// Usage tracks the clients' quota usage, and is shared by the Services of a node. If it is nil, the Service
 	// creates its own.
 	Usage *throttle.Usage

@@ -38,6 +38,7 @@ var codes = []struct {
 	{partition.ErrUnknownLeaderEpoch, kerr.UnknownLeaderEpoch.Code},
 	{partition.ErrNotEnoughReplicas, kerr.NotEnoughReplicas.Code},
 	{replica.ErrNotLeader, kerr.NotLeaderForPartition.Code},
+	{replica.ErrMirror, kerr.PolicyViolation.Code},
 	{replica.ErrUnknownReplica, kerr.UnknownLeaderEpoch.Code},
 	{replica.ErrUnknownPartition, kerr.UnknownTopicOrPartition.Code},
 

@@ -24,6 +24,7 @@ var brokerDefs = slices.Concat(
 	streamsGroupDefs(),
 	shareGroupDefs(),
 	shareCoordinatorDefs(),
+	mirrorDefs(),
 	tieringDefs(),
 	objectStoreDefs(),
 	backupDefs(),
@@ -34,6 +35,9 @@ var brokerByName = index(brokerDefs)
 // BrokerDef returns the definition of a broker setting, or nil. The name may have the prefix
 // listener.name.LISTENER. or, for SASL, listener.name.LISTENER.MECHANISM.
 func BrokerDef(name string) *Def {
+	if strings.HasPrefix(name, sourcePrefix) {
+		return sourceDef(name)
+	}
 	rest, prefixed := strings.CutPrefix(name, "listener.name.")
 	if !prefixed {
 		return brokerByName[name]

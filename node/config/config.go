@@ -1,6 +1,7 @@
 package config
 
 import (
+	"cmp"
 	"fmt"
 	"path"
 	"slices"
@@ -125,7 +126,7 @@ func Parse(props map[string]string) (c *Config, unknown []string, err error) {
 		static[k] = BrokerDef(k).trim(props[k])
 	}
 	c = &Config{static: static}
-	if err := c.resolve(); err != nil {
+	if err := cmp.Or(c.resolve(), c.checkMirrorSources()); err != nil {
 		return nil, unknown, err
 	}
 	return c, unknown, nil

@@ -82,6 +82,9 @@ func (c *Config) DescribeBroker() []Entry {
 // the form listener.name.LISTENER.MECHANISM.NAME.
 func (d *Def) sensitive() bool {
 	name := d.Name
+	if strings.HasPrefix(name, sourcePrefix) {
+		return d.Type == Password
+	}
 	if rest, ok := strings.CutPrefix(name, "listener.name."); ok {
 		_, name, _ = strings.Cut(rest, ".")
 	}

@@ -26,7 +26,11 @@ settings are dynamic. DescribeConfigs lists a hidden setting only where it is se
 
 func TestSettingsPageIsCurrent(t *testing.T) {
 	const path = "../../docs/settings.md"
-	want := settingsIntroduction + settingsTable("Broker", brokerDefs) + settingsTable("Topic", topicDefs) + settingsTable("Group", groupSettingDefs)
+	var perSource []*Def
+	for _, d := range sourceDefs() {
+		perSource = append(perSource, BrokerDef(sourcePrefix+"NAME."+d.Name))
+	}
+	want := settingsIntroduction + settingsTable("Broker", slices.Concat(brokerDefs, perSource)) + settingsTable("Topic", topicDefs) + settingsTable("Group", groupSettingDefs)
 	if *update {
 		if err := os.WriteFile(path, []byte(want), 0o644); err != nil {
 			t.Fatal(err)

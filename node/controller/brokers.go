@@ -143,7 +143,7 @@ func (s *State) registerBroker(r *kmsg.BrokerRegistrationRequest, in Input) Deci
 	for _, f := range r.Features {
 		record.Features = append(record.Features, meta.FeatureRange{Name: f.Name, Min: f.MinSupportedVersion, Max: f.MaxSupportedVersion})
 	}
-	if s.lacksGroupHash(record.Features) || s.lacksTiering(record.Features) || s.lacksGroupTypes(record.Features) {
+	if s.lacksGroupHash(record.Features) || s.lacksTiering(record.Features) || s.lacksMirrors(record.Features) || s.lacksGroupTypes(record.Features) {
 		resp.ErrorCode = kerr.UnsupportedVersion.Code
 		return Decision{Response: resp}
 	}

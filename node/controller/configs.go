@@ -185,7 +185,7 @@ func (s *State) replacing(a *alteration, x *kmsg.AlterConfigsRequestResource) {
 		a.changes = append(a.changes, meta.ConfigEntry{Name: c.Name, Value: *c.Value})
 	}
 	for _, e := range s.image.Config(a.resource.Type, a.resource.Name) {
-		if !named[e.Name] {
+		if !named[e.Name] && !s.keptForMirrors(a.resource, e.Name) {
 			a.removals = append(a.removals, e.Name)
 		}
 	}
@@ -213,7 +213,7 @@ func (s *State) alter(records []meta.Record, a *alteration) []meta.Record {
 	for _, name := range a.removals {
 		delete(next, name)
 	}
-	if a.err = cmp.Or(s.checkConfig(*a, next), s.checkConnectionLimits(a.resource, next)); a.err != nil {
+	if a.err = cmp.Or(s.checkConfig(*a, next), s.checkConnectionLimits(a.resource, next), s.guardMirror(a, next)); a.err != nil {
 		return records
 	}
 	if a.err = s.keepTieringGeneration(a, next); a.err != nil {

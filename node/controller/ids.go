@@ -41,7 +41,7 @@ func (s *State) registerController(r *kmsg.ControllerRegistrationRequest) Decisi
 	for _, f := range r.Features {
 		record.Features = append(record.Features, meta.FeatureRange{Name: f.Name, Min: f.MinSupportedVersion, Max: f.MaxSupportedVersion})
 	}
-	if s.lacksGroupHash(record.Features) || s.lacksTiering(record.Features) {
+	if s.lacksGroupHash(record.Features) || s.lacksTiering(record.Features) || s.lacksMirrors(record.Features) {
 		resp.ErrorCode = kerr.UnsupportedVersion.Code
 		return Decision{Response: resp}
 	}

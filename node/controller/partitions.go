@@ -6,6 +6,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"seedlog/node/internal/mirroring/link"
 	"seedlog/node/internal/security/acl"
 	"seedlog/node/meta"
 )
@@ -27,6 +28,9 @@ func (s *State) createPartitions(r *kmsg.CreatePartitionsRequest, in Input) Deci
 		out := kmsg.NewCreatePartitionsResponseTopic()
 		out.Topic = req.Topic
 		more, err := s.addPartitions(req, count > 1, maxRecordsPerRequest-len(records), in)
+		if err == nil && link.StateOf(s.image, req.Topic).ReadOnly() {
+			err = failf(kerr.PolicyViolation, "The mirror %s takes its partition count from its source.", req.Topic)
+		}
 		if err == nil {
 			err = in.charge(len(more))
 		}

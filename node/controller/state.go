@@ -21,6 +21,7 @@ import (
 
 	"seedlog/clock"
 	"seedlog/node/config"
+	"seedlog/node/internal/mirroring/link"
 	"seedlog/node/internal/security/acl"
 	"seedlog/node/meta"
 )
@@ -110,6 +111,9 @@ func (s *State) Decide(req kmsg.Request, in Input) Decision {
 	case *kmsg.AllocateProducerIDsRequest:
 		return s.allocateProducerIDs(r)
 	case *kmsg.AlterPartitionRequest:
+		if changes, ok := link.Changes(r); ok {
+			return s.changeMirrors(r, changes, in)
+		}
 		return s.alterPartition(r)
 	case *kmsg.AssignReplicasToDirsRequest:
 		return s.assignReplicasToDirs(r)

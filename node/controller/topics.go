@@ -10,6 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"seedlog/node/config"
+	"seedlog/node/internal/mirroring/link"
 	"seedlog/node/internal/security/acl"
 	"seedlog/node/meta"
 )
@@ -199,6 +200,9 @@ func (s *State) creationConfigs(req *kmsg.CreateTopicsRequestTopic) (map[string]
 		}
 		if err := checkValueSize(*c.Value); err != nil {
 			return nil, err
+		}
+		if link.Guarded(c.Name) {
+			return nil, guardedMirrorSetting(c.Name)
 		}
 		overrides[c.Name] = *c.Value
 	}

@@ -49,6 +49,8 @@ type Offset struct {
 	CommitTimestampMs int64
 	ExpireTimestampMs int64 // -1: expires according to offsets.retention.minutes
 	TopicID           [16]byte
+	// Mirrored is set if the offset was copied from the source of a mirror.
+	Mirrored bool
 }
 
 // ParseKey decodes a record key. The first result is set for an offset commit. The second, a group id, is set
@@ -99,7 +101,8 @@ func ParseOffset(value []byte) (Offset, error) {
 	if err := v.ReadFrom(value); err != nil {
 		return Offset{}, fmt.Errorf("%w: offset commit: %w", ErrRecord, err)
 	}
-	o := Offset{v.Offset, v.LeaderEpoch, v.Metadata, v.CommitTimestamp, v.ExpireTimestamp, v.TopicID}
+	o := Offset{v.Offset, v.LeaderEpoch, v.Metadata, v.CommitTimestamp, v.ExpireTimestamp, v.TopicID, false}
+	v.UnknownTags.Each(func(tag uint32, _ []byte) { o.Mirrored = o.Mirrored || tag == mirroredTag })
 	if v.Version < 3 {
 		o.LeaderEpoch = -1
 	}
@@ -136,6 +139,9 @@ func offsetRecord(k OffsetKey, o Offset) Record {
 		v.Version = valueOffsetCommitExpiry
 	case o.TopicID != [16]byte{}:
 		v.Version = valueOffsetCommitTopicID
+	}
+	if o.Mirrored {
+		v.UnknownTags.Set(mirroredTag, nil)
 	}
 	return Record{offsetKey(k), v.AppendTo(nil)}
 }

@@ -98,6 +98,8 @@ func (s *Shard) Handle(c Command, now Now) Effects {
 		s.deleteGroup(c)
 	case DeleteOffsets:
 		s.deleteOffsets(c)
+	case CopyOffsets:
+		s.copyOffsets(c)
 	case Export:
 		s.export(ExportDecided{Ticket: c.Ticket})
 	case ExportDecided:

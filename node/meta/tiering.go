@@ -42,19 +42,7 @@ func enablesTiering(c Config) bool {
 }
 
 // NodeWithoutTiering returns a registered node that cannot read tiered logs, if there is one.
-func (i *Image) NodeWithoutTiering() (id int32, found bool) {
-	for b := range i.Brokers() {
-		if !Levels(b.Features).ServesTiering() {
-			return b.ID, true
-		}
-	}
-	for c := range i.Controllers() {
-		if !Levels(c.Features).ServesTiering() {
-			return c.ControllerID, true
-		}
-	}
-	return -1, false
-}
+func (i *Image) NodeWithoutTiering() (id int32, found bool) { return i.NodeWithout(TieringFeature) }
 
 // tieringObstacles returns an error for each tiered topic if a node that supports the given feature levels
 // cannot read tiered topics. There are two such cases:

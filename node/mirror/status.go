@@ -123,11 +123,20 @@ type Pattern struct {
 type Problem struct {
 	Broker int32  `json:"broker"`
 	Source string `json:"source"`
-	// Work is "topics", "settings" or "group offsets".
+	// Work is "topics", "settings", "group offsets" or "certificates".
 	Work string `json:"work"`
 	// Topic is empty if the problem concerns the whole source.
 	Topic  string `json:"topic,omitempty"`
 	Detail string `json:"detail"`
 	// Notice is set if the cause may be intended, so that the cluster still counts as healthy.
 	Notice bool `json:"notice,omitempty"`
+}
+
+// Stats is one broker's part of mirroring, for monitoring.
+type Stats struct {
+	// Topics has all read-only mirrors, each with only the partitions that the broker leads.
+	Topics   []Topic
+	Problems []Problem
+	// CopiedBytes counts the bytes that the broker has copied since its start, for each source in its settings.
+	CopiedBytes map[string]int64
 }

@@ -70,6 +70,10 @@ func (c *Client) authenticate(t *task.T, conn net.Conn, until clock.Instant) err
 		return nil
 	}
 	lifetimeMs, err := Login(mechanism, client, func(req kmsg.Request) (kmsg.Response, error) {
+		req, err := c.negotiate(t, conn, req, until)
+		if err != nil {
+			return nil, err
+		}
 		return c.exchange(t, conn, "", req, until)
 	})
 	if lifetimeMs > 0 {

@@ -49,6 +49,9 @@ type Env struct {
 	Credentials Credentials
 	// Buffers are applied to each connection.
 	Buffers net.Buffers
+	// External means that the other node belongs to another cluster, and may run any release of Kafka. The client
+	// then negotiates the version of every request; see [Ranged].
+	External bool
 }
 
 // Client sends requests to one node at a time. Concurrent calls take turns.

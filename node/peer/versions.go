@@ -59,6 +59,9 @@ func copyAt[R any, P interface {
 // negotiate returns req in a version that the other node serves. It sends ApiVersions at most
 // once per connection, and not for a request that every node serves.
 func (c *Client) negotiate(t *task.T, conn net.Conn, req kmsg.Request, until clock.Instant) (kmsg.Request, error) {
+	if c.env.External {
+		return c.highestCommon(t, conn, req, until)
+	}
 	if c.serves(req) {
 		return req, nil
 	}
@@ -66,15 +69,8 @@ func (c *Client) negotiate(t *task.T, conn net.Conn, req kmsg.Request, until clo
 	if !newer {
 		return req, nil
 	}
-	if c.versions == nil {
-		resp, err := c.exchange(t, conn, "", kmsg.NewPtrApiVersionsRequest(), until)
-		if err != nil {
-			return nil, err
-		}
-		c.versions = resp.(*kmsg.ApiVersionsResponse)
-		if err := kerr.ErrorForCode(c.versions.ErrorCode); err != nil {
-			return nil, fmt.Errorf("ApiVersions: %w", err)
-		}
+	if err := c.loadVersions(t, conn, until); err != nil {
+		return nil, err
 	}
 	switch {
 	case c.serves(req):
@@ -83,6 +79,22 @@ func (c *Client) negotiate(t *task.T, conn net.Conn, req kmsg.Request, until clo
 		return older, nil
 	}
 	return nil, fmt.Errorf("%s v%d: %w", kmsg.NameForKey(req.Key()), req.GetVersion(), ErrVersion)
+}
+
+// loadVersions sends ApiVersions, unless the connection has done so already.
+func (c *Client) loadVersions(t *task.T, conn net.Conn, until clock.Instant) error {
+	if c.versions != nil {
+		return nil
+	}
+	resp, err := c.exchange(t, conn, "", kmsg.NewPtrApiVersionsRequest(), until)
+	if err != nil {
+		return err
+	}
+	c.versions = resp.(*kmsg.ApiVersionsResponse)
+	if err := kerr.ErrorForCode(c.versions.ErrorCode); err != nil {
+		return fmt.Errorf("ApiVersions: %w", err)
+	}
+	return nil
 }
 
 // serves reports whether the other node's ApiVersions response lists req's version. It is false until that

@@ -12,6 +12,7 @@ import (
 	"seedlog/node/config"
 	"seedlog/node/internal/logs/dirmove"
 	"seedlog/node/internal/remote/tiering"
+	"seedlog/node/mirror"
 	"seedlog/node/partition"
 	"seedlog/storage"
 	"seedlog/storage/producer"
@@ -90,7 +91,8 @@ type Partition struct {
 	handingOver   *partition.Leader // the leadership that is to be handed over
 	handOverAfter clock.Instant
 
-	recovery remoteRecovery
+	recovery    remoteRecovery
+	mirrorState mirror.State // the topic's state when this broker's leader epoch began
 }
 
 func newPartition(env *brokerEnv, isr *isrKeeper, key Key, log *storage.Log, settings *config.Topic) *Partition {
@@ -194,6 +196,9 @@ func (p *Partition) AppendTxn(t *task.T, ownEpoch int32, batch []byte, origin st
 func (p *Partition) appendChecked(t *task.T, ownEpoch int32, batches []byte, origin storage.Origin, allISR bool, check *producer.TxnCheck) (storage.AppendInfo, int32, error) {
 	p.mu.Lock()
 	epoch, err := p.leaderEpoch(ownEpoch)
+	if err == nil {
+		err = p.checkWritable()
+	}
 	if err == nil && allISR {
 		err = p.leader.CheckMinInSync(p.minInSync())
 	}

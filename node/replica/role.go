@@ -3,6 +3,7 @@ package replica
 import (
 	"seedlog/clock/task"
 	"seedlog/node/event"
+	"seedlog/node/internal/mirroring/link"
 	"seedlog/node/meta"
 	"seedlog/node/partition"
 )
@@ -72,7 +73,9 @@ func (p *Partition) lead(t *task.T, reg partition.Registration) error {
 		return err
 	}
 	p.env.emit(event.LeaderBegan{Topic: p.topic, Partition: p.key.Partition, LeaderEpoch: reg.LeaderEpoch, Offset: start})
+	mirrorState := link.StateOf(p.env.image.Load(), p.topic)
 	p.mu.Lock()
+	p.mirrorState = mirrorState
 	p.leader = partition.NewLeader(p.env.self, reg, start, p.log.HighWatermark(), t.Now())
 	p.leader.RequireLogStart(p.log.LogStartOffset()) // An earlier leader may have acknowledged a DeleteRecords, which followers must apply before they join the ISR.
 	p.reg = reg

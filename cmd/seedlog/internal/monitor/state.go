@@ -54,6 +54,7 @@ func (c *stateCollector) Collect(out chan<- prometheus.Metric) {
 	s.setAside(&stats)
 	s.replicas(replicas, c.maxSeries)
 	s.tiering(stats.ObjectStore, replicas, c.maxSeries)
+	s.mirrors(c.node.Mirrors(), c.maxSeries)
 	s.shareDelivery(stats.Shares)
 	s.groups(c.offsets.recent(), replicas, c.maxSeries)
 	s.shareGroups(c.shareLags.recent(), c.maxSeries)

@@ -49,7 +49,7 @@ func ruleFor(kind string) rule {
 	// These events report completed work. They recur after restarts or changes of settings, without anything being
 	// stuck.
 	case "leader-elected", "leader-recovered", "log-cut", "log-truncated", "log-stray", "index-rebuilt", "foreign-file", "log-repaired",
-		"records-set-aside", "listener-warning", "setting-not-applied", "dead-letters-dropped", "share-state-lost",
+		"records-set-aside", "listener-warning", "setting-not-applied", "dead-letters-dropped", "share-state-lost", "mirror-transaction-aborted",
 		"group-record-skipped", "txn-record-skipped", "share-state-record-skipped":
 		return rule{counting: never}
 	// These events begin a state that the health report already shows while it lasts.
@@ -101,6 +101,10 @@ func ruleFor(kind string) rule {
 		return rule{counting: never, after: partition.StuckAfter, remedy: checkStore}
 	case "remote-read-failed", "object-store-unusable":
 		return rule{remedy: checkStore}
+	case "mirror-failed", "mirror-sync-failed":
+		return rule{counting: never, remedy: "Check the source and its ACLs: seedlog mirror status."}
+	case "mirror-promotion-delayed":
+		return rule{counting: never, remedy: "Give each partition of the topic a leader and min.insync.replicas replicas in sync."}
 	case "node-waiting":
 		return rule{counting: never, remedy: "Start a majority of the voters, and check that this node reaches them and that no other process has its node.id."}
 	case "controller-request-failed":

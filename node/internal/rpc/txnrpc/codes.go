@@ -28,7 +28,7 @@ func partitionCode(err error) int16 {
 		return kerr.NotEnoughReplicas.Code
 	case errors.Is(err, replica.ErrUnknownPartition):
 		return kerr.UnknownTopicOrPartition.Code
-	case errors.Is(err, replica.ErrNotLeader), errors.Is(err, storage.ErrEpoch), errors.Is(err, storage.ErrClosed):
+	case errors.Is(err, replica.ErrNotLeader), errors.Is(err, replica.ErrMirror), errors.Is(err, storage.ErrEpoch), errors.Is(err, storage.ErrClosed):
 		return kerr.NotLeaderForPartition.Code
 	}
 	return kerr.KafkaStorageError.Code

@@ -10,7 +10,9 @@ import (
 	"seedlog/clock/task"
 	"seedlog/node/event"
 	"seedlog/node/internal/failure/stuck"
+	"seedlog/node/internal/mirroring/link"
 	"seedlog/node/internal/retry"
+	"seedlog/node/mirror"
 	"seedlog/node/txn"
 )
 
@@ -72,6 +74,9 @@ func (b *Broker) route(partitions []txn.Partition) (deliveries []delivery) {
 		state := image.Topic(p.Topic).Partition(p.Index)
 		if state == nil {
 			continue
+		}
+		if s := link.StateOf(image, p.Topic); s.ReadOnly() && s != mirror.Promoting {
+			continue // a mirror joins no transaction, so the transaction wrote to a deleted topic of the same name
 		}
 		i := slices.IndexFunc(deliveries, func(d delivery) bool { return d.leader == state.Leader })
 		if i < 0 {

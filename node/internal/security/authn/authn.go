@@ -142,12 +142,16 @@ func (l *listener) TLS() net.TLS { return l.state.Load().server.TLS }
 
 // SASL implements peer.Credentials.
 func (l *listener) SASL(t *task.T) (string, sasl.Client, error) {
-	login := l.state.Load().login
-	if login.start == nil {
+	return l.state.Load().login.SASL(t)
+}
+
+// SASL starts an exchange, as peer.Credentials requires.
+func (l login) SASL(t *task.T) (string, sasl.Client, error) {
+	if l.start == nil {
 		return "", nil, nil
 	}
-	client, err := login.start(t)
-	return login.mechanism, client, err
+	client, err := l.start(t)
+	return l.mechanism, client, err
 }
 
 // Secures reports whether any listener uses TLS or SASL.

@@ -154,6 +154,10 @@ func (m *Manager) loadLogin(t *task.T, cfg *config.Config, listener, name string
 	if err != nil {
 		return login{}, err
 	}
+	return m.newLogin(t, name, settings, module)
+}
+
+func (m *Manager) newLogin(t *task.T, name string, settings config.Security, module sasl.LoginModule) (login, error) {
 	if module.UsesToken() {
 		return login{}, errors.New("a node cannot log in with a delegation token: remove the JAAS option tokenauth")
 	}

@@ -1,0 +1,46 @@
+package monitor
+
+import "seedlog/node/mirror"
+
+var (
+	mirrorLag        = describe("mirror_lag_offsets", "Offsets of the source that the led partitions of a mirror have not committed, as of the source's last response.", "source", "topic")
+	mirrorPartitions = describe("mirror_partitions", "Led partitions of a read-only mirror.", "source", "topic", "state", "condition")
+	mirrorFailing    = describe("mirror_failing_partitions", "Led partitions that are not being copied because of a failure.", "source")
+	mirrorProblems   = describe("mirror_sync_problems", "Failures to follow the source's topics, settings or group offsets.", "source")
+	mirrorBytes      = describe("mirror_copied_bytes_total", "Bytes copied from the source.", "source")
+)
+
+// mirrors reports the metrics of mirroring. Only the first maxSeries topics get series of their own.
+func (s scrape) mirrors(stats mirror.Stats, maxSeries int) {
+	failing, problems := map[string]float64{}, map[string]float64{}
+	for _, p := range stats.Problems {
+		problems[p.Source] += oneIf(!p.Notice)
+	}
+	for source, bytes := range stats.CopiedBytes {
+		failing[source] = 0
+		s.counter(mirrorBytes, float64(bytes), source)
+		s.gauge(mirrorProblems, problems[source], source)
+	}
+	for i, topic := range stats.Topics {
+		lag, counts := int64(-1), map[mirror.Condition]float64{}
+		for _, p := range topic.Partitions {
+			counts[p.Condition]++
+			failing[topic.Source] += oneIf(p.Condition.Failing() || topic.State == mirror.Failed)
+			if p.Lag() >= 0 {
+				lag = max(lag, 0) + p.Lag()
+			}
+		}
+		if i >= maxSeries {
+			continue
+		}
+		if lag >= 0 {
+			s.gauge(mirrorLag, float64(lag), topic.Source, topic.Name)
+		}
+		for condition, n := range counts {
+			s.gauge(mirrorPartitions, n, topic.Source, topic.Name, string(topic.State), string(condition))
+		}
+	}
+	for source, n := range failing {
+		s.gauge(mirrorFailing, n, source)
+	}
+}

@@ -1,0 +1,95 @@
+package controller
+
+import (
+	"cmp"
+	"encoding/json"
+	"maps"
+	"slices"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"seedlog/node/config"
+	"seedlog/node/internal/mirroring/link"
+	"seedlog/node/meta"
+	"seedlog/node/mirror"
+)
+
+func (c mirrorChange) create() ([]meta.Record, *apiError) {
+	if err := c.checkSupported(); err != nil {
+		return nil, err
+	}
+	switch {
+	case c.Topic == meta.OffsetsTopic || c.Topic == "__transaction_state" || c.Topic == meta.ShareStateTopic:
+		return nil, failf(kerr.InvalidRequest, "The internal topic %s cannot be mirrored.", c.Topic)
+	case c.Origin.Pattern != "" && !slices.ContainsFunc(link.Patterns(c.s.image), c.samePattern):
+		return nil, failf(kerr.InvalidRequest, "The pattern has been removed.")
+	}
+	topic, err := c.s.createTopic(c.s.image, c.taken, c.creationRequest(), false, c.in)
+	if err != nil {
+		return nil, err
+	}
+	c.taken.add(c.Topic)
+	settings := []meta.Record{
+		topicSettingRecord(c.Topic, link.SourceSetting, &c.Origin.Source),
+		topicSettingRecord(c.Topic, link.ClusterIDSetting, &c.Origin.ClusterID),
+		topicSettingRecord(c.Topic, link.CreatedSetting, new(decimal(c.in.UnixMs))),
+		topicSettingRecord(c.Topic, link.StateSetting, new(string(mirror.Mirroring))),
+	}
+	if c.SourceTopicID != (meta.UUID{}) {
+		settings = append(settings, topicSettingRecord(c.Topic, link.TopicIDSetting, new(meta.UUIDString(c.SourceTopicID))))
+	}
+	// The settings precede the partitions, so that no leader ever sees a writable topic.
+	return slices.Insert(topic.records, 1, settings...), checkValueSize(c.Origin.ClusterID)
+}
+
+// creationRequest combines the source's settings with the operator's, which take precedence and stay local.
+func (c mirrorChange) creationRequest() *kmsg.CreateTopicsRequestTopic {
+	settings, local := map[string]string{}, c.Origin.Configs[link.LocalSetting]
+	maps.Copy(settings, c.Settings)
+	maps.Copy(settings, c.Origin.Configs)
+	for _, name := range link.Followed() {
+		if _, own := c.Origin.Configs[name]; own {
+			local = config.EditList(local, name, false)
+			settings[link.LocalSetting] = local
+		}
+	}
+	req := &kmsg.CreateTopicsRequestTopic{Topic: c.Topic, NumPartitions: c.Partitions, ReplicationFactor: cmp.Or(c.Origin.ReplicationFactor, -1)}
+	for _, name := range slices.Sorted(maps.Keys(settings)) {
+		req.Configs = append(req.Configs, kmsg.CreateTopicsRequestTopicConfig{Name: name, Value: new(settings[name])})
+	}
+	return req
+}
+
+func (c mirrorChange) checkSupported() *apiError {
+	if id, found := c.s.image.NodeWithout(meta.MirrorFeature); found {
+		return failf(kerr.UnsupportedVersion, "Node %d does not support mirrors. Upgrade it, or unregister it.", id)
+	}
+	return nil
+}
+
+func (c mirrorChange) samePattern(p mirror.Pattern) bool {
+	return p.Source == c.Origin.Source && p.Pattern == c.Origin.Pattern
+}
+
+func (c mirrorChange) editPatterns() ([]meta.Record, *apiError) {
+	old := link.Patterns(c.s.image)
+	next := slices.DeleteFunc(slices.Clone(old), c.samePattern)
+	if c.Kind == link.AddPattern {
+		c.Partitions = 1
+		_, invalid := c.s.creationConfigs(c.creationRequest())
+		_, unplaced := c.s.assignments(c.creationRequest(), c.in)
+		if err := cmp.Or(c.checkSupported(), invalid, unplaced); err != nil {
+			return nil, err
+		}
+		next = append(next, c.Origin)
+	} else if len(next) == len(old) {
+		return nil, failf(kerr.ResourceNotFound, "Source %s has no pattern %q.", c.Origin.Source, c.Origin.Pattern)
+	}
+	record := &meta.ConfigRecord{ResourceType: meta.BrokerResource, Name: link.PatternsSetting}
+	text, _ := json.Marshal(next) // strings and integers always encode
+	if len(next) > 0 {
+		record.Value = new(string(text))
+	}
+	return []meta.Record{{Body: record}}, checkValueSize(string(text))
+}

@@ -1,0 +1,64 @@
+package controller
+
+import (
+	"slices"
+	"strings"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"seedlog/node/config"
+	"seedlog/node/internal/mirroring/link"
+	"seedlog/node/meta"
+	"seedlog/node/mirror"
+)
+
+// lacksMirrors reports whether the cluster has read-only mirrors although a node with these features does not
+// support them. That node would let clients write to them.
+func (s *State) lacksMirrors(features meta.Levels) bool {
+	return features.Newest(meta.MirrorFeature) == 0 && slices.ContainsFunc(link.All(s.image), func(l *link.Link) bool { return l.State.ReadOnly() })
+}
+
+func guardedMirrorSetting(name string) *apiError {
+	return failf(kerr.InvalidConfig, "%s is maintained by the controller. Use seedlog mirror to create or promote a mirror.", name)
+}
+
+// keptForMirrors reports whether AlterConfigs keeps a setting that the request does not list.
+func (s *State) keptForMirrors(r meta.ConfigResource, name string) bool {
+	if r.Type != meta.TopicResource {
+		return name == link.PatternsSetting
+	}
+	l := link.Of(s.image, r.Name)
+	return l != nil && l.State.ReadOnly() && (link.Guarded(name) || l.Follows(name))
+}
+
+// guardMirror refuses a client's alteration of a mirror's state, or of a setting that the source would overwrite.
+// The map holds the overrides after the alteration. Removing the state of a promoted mirror is allowed, and
+// removes the mirror's other settings too.
+func (s *State) guardMirror(a *alteration, next map[string]string) *apiError {
+	if a.resource.Type != meta.TopicResource {
+		return nil
+	}
+	current, state := s.image.Config(meta.TopicResource, a.resource.Name), link.StateOf(s.image, a.resource.Name)
+	names := slices.Clone(a.removals)
+	for _, c := range a.changes {
+		names = append(names, c.Name)
+	}
+	for _, name := range names {
+		old, was := current.Get(name)
+		switch value, is := next[name]; {
+		case was == is && old == value:
+		case link.Guarded(name) && (is || state.ReadOnly()):
+			return guardedMirrorSetting(name)
+		case state.ReadOnly() && slices.Contains(link.Followed(), name) && !slices.Contains(config.SplitList(next[link.LocalSetting]), name):
+			return failf(kerr.InvalidConfig, "The mirror %s takes %s from its source. Change it there, or add it to %s.", a.resource.Name, name, link.LocalSetting)
+		}
+	}
+	if state == mirror.Promoted && next[link.StateSetting] == "" {
+		for _, e := range current {
+			if strings.HasPrefix(e.Name, link.Prefix) && !slices.Contains(names, e.Name) {
+				a.removals = append(a.removals, e.Name)
+			}
+		}
+	}
+	return nil
+}

@@ -1,0 +1,168 @@
+package controller
+
+import (
+	"maps"
+	"slices"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"seedlog/node/internal/mirroring/link"
+	"seedlog/node/internal/security/acl"
+	"seedlog/node/meta"
+	"seedlog/node/mirror"
+)
+
+// mirrorChange decides one change of a mirror or pattern that a broker has sent.
+type mirrorChange struct {
+	link.Change
+	s     *State
+	in    Input
+	taken *collisionIndex
+}
+
+// changeMirrors decides the changes in order. Each sees the result of the earlier ones.
+func (s *State) changeMirrors(r *kmsg.AlterPartitionRequest, changes []link.Change, in Input) Decision {
+	resp := r.ResponseKind().(*kmsg.AlterPartitionResponse)
+	if err := s.checkEpoch(r.BrokerID, r.BrokerEpoch); err != nil {
+		resp.ErrorCode = err.code
+		return Decision{Response: resp}
+	}
+	in.Caller, in.Charge = acl.Subject{}, nil // the broker has authorized the operator
+	var records []meta.Record
+	results, taken := make([]*mirror.Error, len(changes)), &collisionIndex{}
+	for i, c := range changes {
+		if len(records) >= maxRecordsPerRequest {
+			results[i] = link.Errorf(kerr.RequestTimedOut, "The request changes too many partitions. Try again.")
+			continue
+		}
+		taken.img = s.image
+		more, err := mirrorChange{c, s, in, taken}.decide()
+		if err != nil {
+			results[i] = &mirror.Error{Code: err.code, Message: *err.message()}
+			continue
+		}
+		records, s = append(records, more...), s.after(more)
+	}
+	link.Outcome{Errors: results, Offset: in.NextOffset + int64(len(records)) - 1}.Attach(resp)
+	return Decision{Records: records, Response: resp}
+}
+
+func (c mirrorChange) decide() ([]meta.Record, *apiError) {
+	switch c.Kind {
+	case link.Create:
+		return c.create()
+	case link.AddPattern, link.RemovePattern:
+		return c.editPatterns()
+	}
+	l := link.Of(c.s.image, c.Topic)
+	if l == nil || l.ID != c.ID {
+		return nil, failf(kerr.UnknownTopicOrPartition, "Topic %s is not a mirror.", c.Topic)
+	}
+	if err := c.checkCurrent(l); err != nil {
+		return nil, err
+	}
+	copying := l.State == mirror.Mirroring
+	beforePromotion := l.State != mirror.Promoting && l.State != mirror.Promoted
+	switch {
+	case c.Kind == link.Follow && copying:
+		return c.follow(l)
+	case c.Kind == link.SkipTo && copying:
+		return c.skip(l), nil
+	case c.Kind == link.Fail && copying:
+		return append(setMirrorState(l, mirror.Failed), setMirrorSetting(l, link.FailureSetting, c.Text)...), checkValueSize(c.Text)
+	case c.Kind == link.Pause && copying:
+		return setMirrorState(l, mirror.Paused), nil
+	case c.Kind == link.Resume && beforePromotion:
+		return append(setMirrorState(l, mirror.Mirroring), setMirrorSetting(l, link.FailureSetting, "")...), nil
+	case c.Kind == link.Promote && copying, c.Kind == link.ForcePromote && beforePromotion:
+		return c.fence(l, mirror.Promoting), nil
+	case c.Kind == link.RecordAborts && l.State == mirror.Promoting && l.Get(link.AbortedSetting) == "":
+		return setMirrorSetting(l, link.AbortedSetting, c.Text), checkValueSize(c.Text)
+	case c.Kind == link.Finish && l.State == mirror.Promoting:
+		return c.fence(l, mirror.Promoted), nil
+	case c.Kind == link.Pause && beforePromotion, c.Kind == link.ForcePromote:
+		return nil, nil
+	}
+	return nil, failf(kerr.InvalidRequest, "Cannot %s the mirror %s, because it is %s.", c.Kind, c.Topic, l.State)
+}
+
+// checkCurrent refuses a change that relies on the log of a former leader.
+func (c mirrorChange) checkCurrent(l *link.Link) *apiError {
+	current := true
+	switch c.Kind {
+	case link.SkipTo, link.Fail:
+		p := l.Partition(c.Partition)
+		current = p != nil && p.LeaderEpoch == c.LeaderEpoch
+	case link.Promote, link.RecordAborts, link.Finish:
+		current = c.Leadership == link.Leadership(l.Topic)
+	}
+	if !current {
+		return failf(kerr.FencedLeaderEpoch, "A partition of %s has a new leader epoch.", c.Topic)
+	}
+	return nil
+}
+
+// fence changes the state and begins a new leader epoch in every partition. Leaders read the state when their
+// epoch begins, so no epoch has both copied batches and clients' batches.
+func (c mirrorChange) fence(l *link.Link, state mirror.State) []meta.Record {
+	records := setMirrorState(l, state)
+	for id := range l.Partitions {
+		records = c.appendNewEpoch(records, l, int32(id))
+	}
+	return records
+}
+
+func (c mirrorChange) appendNewEpoch(records []meta.Record, l *link.Link, partition int32) []meta.Record {
+	change := c.s.newChange(l.Topic, partition)
+	change.newEpoch = true
+	return c.s.appendChange(records, change)
+}
+
+// skip records the source's log start as a deletion. The leader of the new epoch applies that deletion, and so
+// begins its log there.
+func (c mirrorChange) skip(l *link.Link) []meta.Record {
+	removals := l.Partition(c.Partition).Removals
+	removals.DeletedBelow, removals.DeletedEpoch = max(c.Offset, removals.DeletedBelow), c.LeaderEpoch
+	deletion := meta.RemovalsChange{PartitionID: c.Partition, TopicID: l.ID, Removals: removals}
+	return c.appendNewEpoch([]meta.Record{{Body: &meta.NoOpRecord{Change: deletion}}}, l, c.Partition)
+}
+
+func (c mirrorChange) follow(l *link.Link) (records []meta.Record, err *apiError) {
+	if int(c.Partitions) > len(l.Partitions) {
+		grow := kmsg.CreatePartitionsRequestTopic{Topic: l.Name, Count: min(c.Partitions, int32(len(l.Partitions))+maxRecordsPerRequest)}
+		if records, err = c.s.addPartitions(grow, false, maxRecordsPerRequest, c.in); err != nil {
+			return nil, err
+		}
+	}
+	if l.Get(link.TopicIDSetting) == "" && c.SourceTopicID != (meta.UUID{}) {
+		records = append(records, setMirrorSetting(l, link.TopicIDSetting, meta.UUIDString(c.SourceTopicID))...)
+	}
+	next := l.Settings.Map()
+	for _, name := range slices.Sorted(maps.Keys(c.Settings)) {
+		if l.Follows(name) {
+			next[name] = c.Settings[name]
+			records = append(records, topicSettingRecord(l.Name, name, new(c.Settings[name])))
+		}
+	}
+	return records, c.s.checkTopicConfig(next)
+}
+
+func setMirrorState(l *link.Link, state mirror.State) []meta.Record {
+	return setMirrorSetting(l, link.StateSetting, string(state))
+}
+
+// setMirrorSetting returns the record that changes a setting, if one is needed. An empty value removes the setting.
+func setMirrorSetting(l *link.Link, name, value string) []meta.Record {
+	switch value {
+	case l.Get(name):
+		return nil
+	case "":
+		return []meta.Record{topicSettingRecord(l.Name, name, nil)}
+	}
+	return []meta.Record{topicSettingRecord(l.Name, name, &value)}
+}
+
+func topicSettingRecord(topic, name string, value *string) meta.Record {
+	return meta.Record{Body: &meta.ConfigRecord{ResourceType: meta.TopicResource, ResourceName: topic, Name: name, Value: value}}
+}

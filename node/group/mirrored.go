@@ -1,0 +1,86 @@
+package group
+
+import (
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"seedlog/node/internal/mirroring/link"
+	"seedlog/node/mirror"
+)
+
+// mirroredTag is an empty tagged field of OffsetCommitValue. It stores Offset.Mirrored.
+const mirroredTag = 10070
+
+// CopyOffsets stores the offsets that a group has committed in the source of mirrors. It does nothing while the
+// group has members in this cluster. The reply is an int16 error code.
+type CopyOffsets struct {
+	Ticket  Ticket
+	Group   string
+	Offsets []SourceOffset
+}
+
+func (CopyOffsets) isCommand() {}
+
+// SourceOffset is a committed offset in the source of a mirror.
+type SourceOffset struct {
+	// TopicID is the ID of the mirror, not of the source's topic.
+	TopicID   [16]byte
+	Partition int32
+	Offset    int64
+	Metadata  string
+	// HighWatermark is the mirror's. A consumer could not resume above it.
+	HighWatermark int64
+}
+
+func (s *Shard) copyOffsets(c CopyOffsets) {
+	g := s.groups[c.Group]
+	if g != nil && (!g.empty() || !g.commitsOffsets()) {
+		s.reply(c.Ticket, int16(codeNone))
+		return
+	}
+	var records []Record
+	var growth int64
+	for _, from := range c.Offsets {
+		topic := s.image().TopicByID(from.TopicID)
+		if topic == nil || link.StateOf(s.image(), topic.Name) != mirror.Mirroring {
+			continue
+		}
+		// The copy has no leader epoch. The source's epochs mean nothing here, and would make a Java consumer rewind
+		// or wait forever.
+		next := Offset{
+			Offset: min(from.Offset, from.HighWatermark), LeaderEpoch: -1, Metadata: from.Metadata,
+			CommitTimestampMs: s.now.UnixMs, ExpireTimestampMs: -1, TopicID: topic.ID, Mirrored: true,
+		}
+		if tp := (topicPartition{topic.Name, from.Partition}); g != nil {
+			if old, ok := g.offsets[tp]; ok && old.belongsTo(topic.ID) && !s.copyReplaces(old.Offset, next, from.Offset) {
+				continue
+			}
+			growth -= g.offsetSize(tp)
+		}
+		growth += offsetSize(topic.Name, next.Metadata)
+		records = append(records, offsetRecord(OffsetKey{c.Group, topic.Name, from.Partition}, next))
+	}
+	switch {
+	case len(records) == 0:
+		s.reply(c.Ticket, int16(codeNone))
+	case !s.hasRoom(c.Group, growth, g == nil):
+		s.reply(c.Ticket, kerr.InvalidCommitOffsetSize.Code)
+	default:
+		s.propose(stage{records: records})
+		s.staged.reply(s, c.Ticket, int16(codeNone), func(code int16) any { return code })
+	}
+}
+
+// copyReplaces reports whether a copy replaces the stored offset. The last argument is the source's offset,
+// before the cap at the high watermark.
+func (s *Shard) copyReplaces(old, next Offset, source int64) bool {
+	switch {
+	case next.Offset > old.Offset:
+		return true
+	case !old.Mirrored: // the group has moved to this cluster, and must not lose its progress while it restarts
+		return false
+	case next.Offset < old.Offset: // a new leader's high watermark can lag, which is no reason to rewind
+		return source < old.Offset
+	}
+	// An unchanged copy is renewed, so that it does not expire just when the source is lost.
+	return next.Metadata != old.Metadata || next.CommitTimestampMs-old.CommitTimestampMs > s.cfg.OffsetsRetentionMs/8
+}

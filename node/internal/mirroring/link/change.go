@@ -1,0 +1,109 @@
+package link
+
+import (
+	"fmt"
+	"slices"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"seedlog/node/health"
+	"seedlog/node/meta"
+	"seedlog/node/mirror"
+)
+
+// Changes and their results travel in an AlterPartition request without topics, which only a broker with a
+// current broker epoch can send.
+const (
+	changesField health.Field[[]Change] = 10071
+	outcomeField health.Field[Outcome]  = 10071
+)
+
+// MaxChanges is the maximum number of changes in one request.
+const MaxChanges = 100
+
+// Kind says what a Change does.
+type Kind string
+
+// The kinds of change, with the fields of Change that they use besides Topic and ID.
+const (
+	Create        Kind = "create"         // Origin, SourceTopicID, Partitions, Settings
+	AddPattern    Kind = "add-pattern"    // Origin
+	RemovePattern Kind = "remove-pattern" // Origin
+	Follow        Kind = "follow"         // SourceTopicID, Partitions, Settings
+	SkipTo        Kind = "skip-to"        // Partition, LeaderEpoch, Offset: the log begins again at Offset
+	Pause         Kind = "pause"
+	Resume        Kind = "resume"
+	Fail          Kind = "fail"    // Partition, LeaderEpoch, Text
+	Promote       Kind = "promote" // Leadership
+	ForcePromote  Kind = "force-promote"
+	RecordAborts  Kind = "record-aborts" // Leadership, Text
+	Finish        Kind = "finish"        // Leadership
+)
+
+// Change is one change of a mirror or pattern.
+type Change struct {
+	Kind  Kind
+	Topic string    `json:",omitempty"`
+	ID    meta.UUID `json:",omitzero"`
+	// Origin has the source and the operator's choices. Its Pattern is empty if the operator named the topic.
+	Origin        mirror.Pattern `json:",omitzero"`
+	SourceTopicID meta.UUID      `json:",omitzero"`
+	// Partitions and Settings are the source's.
+	Partitions int32             `json:",omitempty"`
+	Settings   map[string]string `json:",omitempty"`
+
+	Partition, LeaderEpoch int32  `json:",omitempty"`
+	Offset                 int64  `json:",omitempty"`
+	Text                   string `json:",omitempty"`
+	// Leadership is the result of [Leadership] when the sender checked the partitions. The controller refuses the
+	// change after an election, because the new leader's log may differ.
+	Leadership int64 `json:",omitempty"`
+}
+
+// Change returns a change of this mirror.
+func (l *Link) Change(kind Kind) Change {
+	return Change{Kind: kind, Topic: l.Name, ID: l.ID, Leadership: Leadership(l.Topic)}
+}
+
+// Request returns the request that applies the changes, each independently of the others.
+func Request(broker int32, brokerEpoch int64, changes []Change) *kmsg.AlterPartitionRequest {
+	req := kmsg.NewPtrAlterPartitionRequest()
+	req.Version, req.BrokerID, req.BrokerEpoch = 3, broker, brokerEpoch
+	changesField.Set(&req.UnknownTags, changes)
+	return req
+}
+
+// Changes decodes a request. ok is false if it carries no valid list of changes.
+func Changes(req *kmsg.AlterPartitionRequest) (changes []Change, ok bool) {
+	changes, ok = changesField.Get(&req.UnknownTags, MaxChanges*health.RequestMaxBytes)
+	return changes, ok && len(changes) <= MaxChanges
+}
+
+// Outcome is the controller's response to a list of changes.
+type Outcome struct {
+	// Errors has an element for each change, which is nil if the change was applied.
+	Errors []*mirror.Error
+	// Offset is an offset of the metadata log at which all applied changes are visible.
+	Offset int64
+}
+
+// Attach adds the outcome to a response.
+func (o Outcome) Attach(resp *kmsg.AlterPartitionResponse) { outcomeField.Set(&resp.UnknownTags, o) }
+
+// ReadOutcome decodes the response to a request with n changes.
+func ReadOutcome(resp *kmsg.AlterPartitionResponse, n int) Outcome {
+	if o, _ := outcomeField.Get(&resp.UnknownTags, health.ResponseMaxBytes); len(o.Errors) == n {
+		return o
+	}
+	err := Errorf(kerr.UnsupportedVersion, "the active controller does not support mirroring: upgrade it")
+	if resp.ErrorCode != 0 {
+		err = Errorf(kerr.RequestTimedOut, "the controller responds with %v", kerr.ErrorForCode(resp.ErrorCode))
+	}
+	return Outcome{Errors: slices.Repeat([]*mirror.Error{err}, n)}
+}
+
+// Errorf returns an error for a response.
+func Errorf(code *kerr.Error, format string, args ...any) *mirror.Error {
+	return &mirror.Error{Code: code.Code, Message: fmt.Sprintf(format, args...)}
+}

@@ -1,0 +1,54 @@
+package manager
+
+import (
+	"seedlog/node/event"
+	"seedlog/node/mirror"
+)
+
+// stateChanged reports a mirror's new state.
+type stateChanged struct {
+	topic string
+	state mirror.State
+}
+
+func (stateChanged) Name() string { return "mirror-state-changed" }
+func (e stateChanged) Fields(f *event.Fields) {
+	f.Str("topic", e.topic)
+	f.Str("state", string(e.state))
+}
+
+// syncFailed describes a mirror.Problem for the health report.
+type syncFailed mirror.Problem
+
+func (syncFailed) Name() string       { return "mirror-sync-failed" }
+func (syncFailed) Level() event.Level { return event.Warn }
+func (e syncFailed) Fields(f *event.Fields) {
+	f.Str("what", e.Work+" of source "+e.Source)
+	f.Str("topic", e.Topic)
+	f.Str("error", e.Detail)
+}
+
+// promotionDelayed describes, for the health report, what a mirror in the state Promoting waits for.
+type promotionDelayed struct{ topic, waiting string }
+
+func (promotionDelayed) Name() string       { return "mirror-promotion-delayed" }
+func (promotionDelayed) Level() event.Level { return event.Warn }
+func (e promotionDelayed) Fields(f *event.Fields) {
+	f.Str("topic", e.topic)
+	f.Str("error", e.waiting)
+}
+
+// transactionAborted reports that a promotion has aborted a copied transaction.
+type transactionAborted struct {
+	topic string
+	mirror.Transaction
+}
+
+func (transactionAborted) Name() string       { return "mirror-transaction-aborted" }
+func (transactionAborted) Level() event.Level { return event.Warn }
+func (e transactionAborted) Fields(f *event.Fields) {
+	f.Str("topic", e.topic)
+	f.Int("partition", int64(e.Partition))
+	f.Int("producer", e.ProducerID)
+	f.Int("offset", e.FirstOffset)
+}

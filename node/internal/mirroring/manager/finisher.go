@@ -1,0 +1,111 @@
+package manager
+
+import (
+	"cmp"
+	"slices"
+	"time"
+
+	"seedlog/clock"
+	"seedlog/clock/task"
+	"seedlog/node/event"
+	"seedlog/node/internal/mirroring/link"
+	"seedlog/node/internal/mirroring/plan"
+	"seedlog/node/internal/retry"
+	"seedlog/node/mirror"
+)
+
+// proposeMax is how long background work waits for the controller.
+const proposeMax = 10 * time.Second
+
+// finisher takes mirrors from Promoting to Promoted. It needs neither the source nor the operator's client, and
+// any broker can continue where another has stopped.
+type finisher struct {
+	*broker
+	wake   task.Signal
+	delays task.Published[[]event.Event]
+}
+
+func newFinisher(b *broker) *finisher {
+	f := &finisher{broker: b}
+	f.wake.Init(b.RT, "manager.finisher")
+	f.delays.Init(b.RT, new([]event.Event))
+	return f
+}
+
+func (f *finisher) run(t *task.T) {
+	pauses := retry.Backoff{Min: 20 * time.Millisecond, Max: time.Second}
+	for pause := pauses.Min; !t.Stopping(); pause = pauses.Next(pause) {
+		seen, links, unfinished := f.wake.Generation(), *f.links.Load(), false
+		for _, l := range links {
+			// The leaders of a promoted topic check too, because a crash or an unclean election can lose markers.
+			if l.State == mirror.Promoted || l.State == mirror.Promoting && l.Get(link.AbortedSetting) != "" {
+				unfinished = !f.abortAll(t, l) || unfinished
+			}
+		}
+		promoting := filter(links, func(l *link.Link) bool { return l.State == mirror.Promoting })
+		f.delays.Store(new(f.advance(t, promoting)))
+		until := clock.Never
+		if unfinished || len(promoting) > 0 {
+			until = t.Now().Add(pause)
+		}
+		if f.wake.Wait(t, seen, until) == task.Woken {
+			pause = 0
+		}
+	}
+}
+
+// abortAll aborts the copied transactions that are open in this broker's partitions, and reports whether it could.
+func (f *finisher) abortAll(t *task.T, l *link.Link) bool {
+	done := true
+	for i, state := range l.Partitions {
+		if state.Leader == f.Self && f.abort(t, l, i) != nil {
+			done = false
+		}
+	}
+	return done
+}
+
+func (f *finisher) abort(t *task.T, l *link.Link, index int) error {
+	p, err := f.leading(l, index)
+	if err != nil {
+		return err
+	}
+	open := openTransactions(l, p)
+	if len(open) == 0 {
+		return nil
+	}
+	for _, e := range p.Log().Producers() {
+		if i := slices.IndexFunc(open, func(x mirror.Transaction) bool { return x.FirstOffset == e.TxnFirstOffset }); i >= 0 {
+			if err := p.Abort(t, &e); err != nil {
+				return err
+			}
+			f.Events.Emit(transactionAborted{l.Name, open[i]})
+		}
+	}
+	return p.Sync(t)
+}
+
+// advance proposes the next step of each promotion, and returns what the promotions wait for. All brokers must
+// have seen the state Promoting, so that none copies group offsets once clients can write.
+func (f *finisher) advance(t *task.T, links []*link.Link) (delays []event.Event) {
+	if len(links) == 0 || !f.isFirst() {
+		return nil
+	}
+	until := t.Now().Add(proposeMax)
+	all := f.gather(t, links, false, until)
+	var steps []link.Change
+	for _, l := range links {
+		step, waiting := plan.NextPromotionStep(l, all.partitions(l))
+		if waiting = cmp.Or(all.failure(), waiting); waiting != "" {
+			delays = append(delays, promotionDelayed{l.Name, waiting})
+		} else {
+			steps = append(steps, step)
+		}
+	}
+	for i, err := range f.propose(t, steps, until) {
+		if err != nil {
+			delays = append(delays, promotionDelayed{steps[i].Topic, err.Message})
+		}
+	}
+	return delays
+}

@@ -1,0 +1,133 @@
+// Package manager runs a broker's part of mirroring, and serves the requests of package mirror.
+//
+//	every leader        copies records (package pull), and aborts open transactions at a promotion (finisher)
+//	every coordinator   copies the offsets of its groups (offsetCopier)
+//	the first broker    follows patterns, partition counts and settings (topicFollower), and completes promotions
+//	the asked broker    checks that a planned promotion loses nothing (promoter)
+//
+// The first broker is the active one with the lowest ID. Two brokers may take that role at once, because the
+// controller checks each change. Each source has its own tasks and connections, so it delays no other.
+package manager
+
+import (
+	"slices"
+
+	"seedlog/clock"
+	"seedlog/clock/task"
+	"seedlog/node/config"
+	"seedlog/node/coord"
+	"seedlog/node/event"
+	"seedlog/node/internal/mirroring/link"
+	"seedlog/node/internal/mirroring/pull"
+	"seedlog/node/internal/mirroring/source"
+	"seedlog/node/meta"
+	"seedlog/node/peer"
+	"seedlog/node/replica"
+)
+
+// Env holds the parts of the broker that mirroring uses.
+type Env struct {
+	RT          task.Runtime
+	Self        int32
+	ClusterID   string
+	Events      event.Sink
+	Config      func() *config.Config
+	Image       func() *meta.Image
+	BrokerEpoch func() int64
+	// AwaitMetadata waits until the broker has applied the metadata log up to an offset.
+	AwaitMetadata func(t *task.T, offset int64, until clock.Instant) task.Reason
+	// Dial returns a client for another broker of this cluster.
+	Dial               func(name string) *peer.Client
+	Controller         replica.Controller
+	Replicas           *replica.Manager
+	Groups             *coord.Coordinator
+	CreateOffsetsTopic func(*task.T)
+	Sources            []*source.Cluster
+}
+
+// Manager connects the parts that the package comment lists.
+type Manager struct {
+	*broker
+	sources  []*sourceTasks
+	finisher *finisher
+}
+
+// sourceTasks are the parts that exist once for each source.
+type sourceTasks struct {
+	*source.Cluster
+	puller   *pull.Puller
+	topics   *topicFollower
+	offsets  *offsetCopier
+	promoter *promoter
+}
+
+// New returns a Manager that does nothing until Start.
+func New(env Env) *Manager {
+	m := new(Manager)
+	m.broker = newBroker(env, m.Report)
+	m.finisher = newFinisher(m.broker)
+	throttle := pull.NewThrottle(env.RT, env.Config)
+	for _, c := range env.Sources {
+		s := &sourceTasks{Cluster: c, topics: newTopicFollower(m.broker, c), offsets: newOffsetCopier(m.broker, c)}
+		s.promoter = newPromoter(s.topics)
+		s.puller = pull.New(pull.Env{RT: env.RT, Self: env.Self, Events: env.Events, Source: c, Replicas: env.Replicas, Throttle: throttle, Propose: m.propose})
+		m.sources = append(m.sources, s)
+	}
+	return m
+}
+
+// Start starts the tasks in g. To end them, stop g and call Close.
+func (m *Manager) Start(g *task.Group) {
+	g.Go("mirror promotions", m.finisher.run)
+	for _, s := range m.sources {
+		g.Go("mirror records "+s.Name, s.puller.Run)
+		g.Go("mirror topics "+s.Name, s.topics.run)
+		g.Go("mirror offsets "+s.Name, s.offsets.run)
+	}
+}
+
+// Close fails all requests to sources and to other brokers.
+func (m *Manager) Close() {
+	m.quick.Close()
+	m.slow.Close()
+	for _, s := range m.sources {
+		s.Close()
+	}
+}
+
+// source returns the source of that name, or nil if this broker's settings do not define it.
+func (m *Manager) source(name string) *sourceTasks {
+	for _, s := range m.sources {
+		if s.Name == name {
+			return s
+		}
+	}
+	return nil
+}
+
+// MetadataChanged implements quorum.Listener. It must get each change after the replica manager.
+func (m *Manager) MetadataChanged(t *task.T, d *meta.Delta) {
+	touched := slices.ContainsFunc(d.Topics, func(x meta.TopicDelta) bool {
+		return link.StateOf(d.From, x.Name) != "" || link.StateOf(d.To, x.Name) != ""
+	})
+	for _, r := range d.Configs {
+		if r.Type == meta.BrokerResource { // the patterns may have changed
+			for _, s := range m.sources {
+				s.topics.wake.Raise()
+			}
+		} else if from, to := link.StateOf(d.From, r.Name), link.StateOf(d.To, r.Name); r.Type == meta.TopicResource && from+to != "" {
+			if touched = true; from != to && to != "" && d.From.Offset >= 0 {
+				m.Events.Emit(stateChanged{r.Name, to})
+			}
+		}
+	}
+	if !touched {
+		return
+	}
+	links := link.All(d.To)
+	m.links.Store(&links)
+	m.finisher.wake.Raise()
+	for _, s := range m.sources {
+		s.puller.SetMirrors(links, t.Now())
+	}
+}

@@ -1,0 +1,204 @@
+package manager
+
+import (
+	"cmp"
+	"crypto/sha256"
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"seedlog/clock"
+	"seedlog/clock/task"
+	"seedlog/node/group"
+	"seedlog/node/internal/mirroring/link"
+	"seedlog/node/internal/mirroring/plan"
+	"seedlog/node/internal/mirroring/source"
+	"seedlog/node/meta"
+	"seedlog/node/mirror"
+)
+
+const (
+	// commitBytesMax limits the estimated size of the records in one batch of __consumer_offsets.
+	commitBytesMax = 64 << 10
+	// commitsAtOnce is how many groups wait together for their copies to be replicated.
+	commitsAtOnce = 32
+)
+
+// offsetCopier copies the source's offsets of the groups that this broker coordinates. The coordinator does this
+// itself, in one pass at a time, so that no delayed request can replace a newer offset.
+type offsetCopier struct {
+	*broker
+	source   *source.Cluster
+	selected func(group string) bool
+	busy     task.Int64 // 1 during a pass; unlike a Gate, this can be awaited with a deadline
+	freed    task.Signal
+	problems task.Published[[]mirror.Problem]
+}
+
+func newOffsetCopier(b *broker, c *source.Cluster) *offsetCopier {
+	o := &offsetCopier{broker: b, source: c}
+	o.selected, _ = link.Matcher(c.Groups) // config.Parse has checked the expression
+	o.freed.Init(b.RT, "manager.offsetCopier")
+	o.problems.Init(b.RT, new([]mirror.Problem))
+	return o
+}
+
+func (o *offsetCopier) run(t *task.T) {
+	for t.Sleep(t.Now().Add(o.source.OffsetsInterval)) {
+		var problems []mirror.Problem
+		if _, err := o.copy(t, mirroring(*o.links.Load(), o.source.Name), false, t.Now().Add(timeoutMax)); err != nil {
+			problems = []mirror.Problem{{Broker: o.Self, Source: o.source.Name, Work: "group offsets", Detail: err.Error()}}
+		}
+		o.problems.Store(&problems)
+	}
+}
+
+// offsetPass is one copy of all offsets. A periodic pass skips partitions that are not being copied, and a final
+// one fails instead.
+type offsetPass struct {
+	*offsetCopier
+	mirrors      []*link.Link
+	final        bool
+	until        clock.Instant
+	coordinators *meta.Topic // __consumer_offsets, or nil
+	digests      map[string]uint64
+}
+
+func (o *offsetCopier) copy(t *task.T, links []*link.Link, final bool, until clock.Instant) (*offsetPass, error) {
+	for seen := o.freed.Generation(); !o.busy.CompareAndSwap(0, 1); seen = o.freed.Generation() {
+		if o.freed.Wait(t, seen, until) != task.Woken {
+			return nil, errors.New("an earlier copy is still running")
+		}
+	}
+	defer o.freed.Raise()
+	defer o.busy.Store(0)
+	p := &offsetPass{o, links, final, until, o.Image().Topic(meta.OffsetsTopic), map[string]uint64{}}
+	if len(links) == 0 || o.source.Groups == "" {
+		return p, nil
+	}
+	return p, p.copyAll(t)
+}
+
+func (p *offsetPass) copyAll(t *task.T) error {
+	brokers, f := p.source.Metadata(t, []string{}, p.until)
+	if f != nil {
+		return f
+	}
+	q := source.GroupQuery{Wanted: p.coordinates}
+	if p.final {
+		q.Stable = p.mirrors
+	}
+	commits, incomplete := p.source.GroupOffsets(t, brokers, q, p.until)
+	used := p.mirrorsIn(commits)
+	if len(used) > 0 && p.coordinators == nil {
+		p.CreateOffsetsTopic(t)
+		return errors.New(meta.OffsetsTopic + " does not exist yet")
+	}
+	if len(used) > 0 {
+		targets, f := p.targets(t, brokers, used)
+		if f != nil {
+			return f
+		}
+		if err := p.storeAll(t, commits, targets); err != nil {
+			return err
+		}
+	}
+	if incomplete != nil {
+		return incomplete
+	}
+	return nil
+}
+
+func (p *offsetPass) coordinates(group string) bool {
+	state := p.coordinators.Partition(p.Groups.PartitionFor(group))
+	return (state == nil || state.Leader == p.Self || p.final && state.Leader == meta.NoLeader) && p.selected(group)
+}
+
+// mirrorsIn returns the mirrors for which some group has an offset.
+func (p *offsetPass) mirrorsIn(commits map[string][]source.Commit) []*link.Link {
+	used := map[string]bool{}
+	for _, list := range commits { //order: fills a map
+		for _, c := range list {
+			used[c.Topic] = true
+		}
+	}
+	return filter(p.mirrors, func(l *link.Link) bool { return used[l.Name] })
+}
+
+// target is a mirror that takes copied offsets.
+type target struct {
+	id         meta.UUID
+	partitions []mirror.Partition
+}
+
+// targets returns the mirrors by name. Offsets name their topic without its ID, so the source's IDs are checked
+// after the offsets were read. "before" is the source's metadata from before that read.
+func (p *offsetPass) targets(t *task.T, before *plan.View, links []*link.Link) (map[string]target, *plan.Failure) {
+	v, f := p.source.Metadata(t, link.Names(links), p.until)
+	if f != nil {
+		return nil, f
+	}
+	targets, all := map[string]target{}, p.gather(t, links, false, p.until)
+	for _, l := range links {
+		partitions := all.partitions(l)
+		switch f := cmp.Or(before.SameCluster(v.ClusterID), v.Identifies(l)); {
+		case f != nil && p.final:
+			return nil, f
+		case p.final && !allCopying(partitions):
+			return nil, plan.Failf(mirror.Offline, "a partition of %s is not being copied", l.Name)
+		case f == nil:
+			targets[l.Name] = target{l.ID, partitions}
+		}
+	}
+	return targets, nil
+}
+
+func allCopying(partitions []mirror.Partition) bool {
+	return !slices.ContainsFunc(partitions, func(p mirror.Partition) bool { return p.Condition != mirror.Copying })
+}
+
+func (p *offsetPass) storeAll(t *task.T, commits map[string][]source.Commit, targets map[string]target) (err error) {
+	var commands []group.CopyOffsets
+	for _, id := range slices.Sorted(maps.Keys(commits)) {
+		size := commitBytesMax
+		for _, c := range commits[id] {
+			to := targets[c.Topic]
+			if c.Partition < 0 || int(c.Partition) >= len(to.partitions) || to.partitions[c.Partition].Condition != mirror.Copying {
+				continue
+			}
+			if size >= commitBytesMax {
+				commands, size = append(commands, group.CopyOffsets{Group: id}), 0
+			}
+			size += 64 + len(id) + len(c.Topic) + len(c.Metadata)
+			last := &commands[len(commands)-1]
+			last.Offsets = append(last.Offsets, group.SourceOffset{
+				TopicID: to.id, Partition: c.Partition, Offset: c.Offset, Metadata: c.Metadata, HighWatermark: to.partitions[c.Partition].HighWatermark,
+			})
+			if p.final {
+				sum := sha256.Sum256(fmt.Appendf(nil, "%d %d %s", c.Partition, c.Offset, id))
+				p.digests[c.Topic] += binary.BigEndian.Uint64(sum[:])
+			}
+		}
+	}
+	for chunk := range slices.Chunk(commands, commitsAtOnce) {
+		err = cmp.Or(err, cmp.Or(source.InParallel(t, chunk, p.store)...))
+	}
+	return err
+}
+
+func (p *offsetPass) store(t *task.T, c group.CopyOffsets) error {
+	reply, code := p.Groups.Do(t, c.Group, func(k group.Ticket) group.Command {
+		return group.CopyOffsets{Ticket: k, Group: c.Group, Offsets: c.Offsets}
+	})
+	if code == 0 {
+		code = reply.(int16)
+	}
+	if code != 0 {
+		return fmt.Errorf("group %.100q: this cluster's coordinator responds with %s", c.Group, kerr.TypedErrorForCode(code).Message)
+	}
+	return nil
+}

@@ -1,0 +1,173 @@
+package manager
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+
+	"seedlog/clock"
+	"seedlog/clock/task"
+	"seedlog/node/internal/mirroring/link"
+	"seedlog/node/internal/mirroring/plan"
+	"seedlog/node/internal/mirroring/source"
+	"seedlog/node/meta"
+	"seedlog/node/mirror"
+)
+
+// promoter begins the planned promotions of one source. Nothing can fence the source's clients, so it requires
+// that they have stopped: the source's end offsets and group offsets must stay unchanged for promotion.quiet.ms.
+type promoter struct {
+	topics *topicFollower
+	mu     task.Mutex
+	quiet  map[meta.UUID]*plan.Quiet
+}
+
+func newPromoter(topics *topicFollower) *promoter {
+	p := &promoter{topics: topics, quiet: map[meta.UUID]*plan.Quiet{}}
+	p.mu.Init(topics.RT, "manager.promoter")
+	return p
+}
+
+// attempt checks some mirrors once. Each step removes the mirrors that must wait.
+type attempt struct {
+	*topicFollower
+	mirrors []*link.Link
+	until   clock.Instant
+	waiting map[string]string
+
+	view    *plan.View
+	ends    map[string][]int64
+	reports reports
+}
+
+// try moves the mirrors that would lose nothing to the state Promoting. It returns what each other one waits for.
+func (p *promoter) try(t *task.T, links []*link.Link, until clock.Instant) map[string]string {
+	a, began := &attempt{topicFollower: p.topics, mirrors: links, until: until, waiting: map[string]string{}}, t.Now()
+	// The source is read again at the end, because the last copy of group offsets can take a while.
+	for _, step := range []func(*task.T){a.identify, a.confirmLeaders, a.followSettings, a.readMirrors, a.compareEnds, a.copyOffsets, a.compareEnds, a.confirmLeaders} {
+		if len(a.mirrors) > 0 {
+			step(t)
+		}
+	}
+	a.hold(func(l *link.Link) string { return p.checkQuiet(a, l, began, t.Now()) })
+	var changes []link.Change
+	for _, l := range a.mirrors {
+		changes = append(changes, l.Change(link.Promote))
+	}
+	for i, err := range a.propose(t, changes, until) {
+		if err != nil {
+			a.waiting[changes[i].Topic] = err.Message
+		}
+	}
+	p.forgetFinished(a.Image())
+	return a.waiting
+}
+
+func (p *promoter) checkQuiet(a *attempt, l *link.Link, from, to clock.Instant) string {
+	var digest uint64
+	for _, r := range a.reports {
+		digest += r.Digests[l.Name]
+	}
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.quiet[l.ID] = cmp.Or(p.quiet[l.ID], new(plan.Quiet))
+	if p.quiet[l.ID].Observe(a.ends[l.Name], digest, from, to) < a.source.PromotionQuiet {
+		return fmt.Sprintf("the source's end offsets and group offsets must stay unchanged for %v", a.source.PromotionQuiet)
+	}
+	return ""
+}
+
+func (p *promoter) forgetFinished(image *meta.Image) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	for id := range p.quiet { //order: each is judged by itself
+		if topic := image.TopicByID(id); topic == nil || link.StateOf(image, topic.Name) != mirror.Mirroring {
+			delete(p.quiet, id)
+		}
+	}
+}
+
+// hold removes each mirror for which the function returns a reason to wait.
+func (a *attempt) hold(reason func(*link.Link) string) {
+	a.mirrors = filter(a.mirrors, func(l *link.Link) bool {
+		a.waiting[l.Name] = reason(l)
+		return a.waiting[l.Name] == ""
+	})
+}
+
+func detail(f *plan.Failure) string {
+	if f == nil {
+		return ""
+	}
+	return string(f.Condition) + ": " + f.Detail
+}
+
+// sourceTopics includes the source's __consumer_offsets, because ListGroups silently omits the groups of a
+// partition without a leader.
+func (a *attempt) sourceTopics() []string { return append(link.Names(a.mirrors), meta.OffsetsTopic) }
+
+func (a *attempt) identify(t *task.T) {
+	var f *plan.Failure
+	a.view, f = a.source.Metadata(t, a.sourceTopics(), a.until)
+	a.hold(func(l *link.Link) string {
+		if f != nil {
+			return detail(f)
+		}
+		return detail(a.view.Identifies(l))
+	})
+}
+
+func (a *attempt) confirmLeaders(t *task.T) {
+	survey := a.source.Survey(t, a.view, a.sourceTopics(), a.until)
+	var coordinators *plan.Failure
+	if a.source.Groups != "" && a.view.Exists(meta.OffsetsTopic) == nil {
+		coordinators = survey.Confirms(a.view, meta.OffsetsTopic)
+	}
+	a.hold(func(l *link.Link) string { return detail(cmp.Or(survey.Confirms(a.view, l.Name), coordinators)) })
+}
+
+func (a *attempt) followSettings(t *task.T) {
+	problems := a.follow(t, a.view, a.mirrors, a.until)
+	a.hold(func(l *link.Link) string {
+		if p, ok := problems[l.Name]; ok && !p.Notice {
+			return "copying the settings: " + p.Detail
+		}
+		return ""
+	})
+}
+
+func (a *attempt) readMirrors(t *task.T) { a.reports = a.gather(t, a.mirrors, false, a.until) }
+
+// compareEnds reads the source's end offsets, and compares them with the last reports. It asks for the high
+// watermark too, because only that request is sure to be refused by a broker that does not lead.
+func (a *attempt) compareEnds(t *task.T) {
+	var routes []plan.Route
+	for _, l := range a.mirrors {
+		for i := range a.view.Topics[l.Name].Partitions {
+			route, _ := a.view.Route(l.Name, int32(i)) // confirmLeaders has checked the route
+			routes = append(routes, route)
+		}
+	}
+	ends, marks := a.source.Offsets(t, routes, source.LogEnd, a.until), a.source.Offsets(t, routes, source.HighWatermark, a.until)
+	failures := map[string]*plan.Failure{}
+	a.ends = map[string][]int64{}
+	for i, r := range routes {
+		a.ends[r.Topic] = append(a.ends[r.Topic], max(ends[i].Value, marks[i].Value))
+		failures[r.Topic] = cmp.Or(failures[r.Topic], marks[i].Failure, ends[i].Failure)
+	}
+	a.hold(func(l *link.Link) string {
+		return cmp.Or(detail(failures[l.Name]), plan.Behind(a.reports.partitions(l), a.ends[l.Name]))
+	})
+}
+
+// copyOffsets has every broker sync its logs and copy the offsets of its groups. If the brokers disagree about who
+// coordinates which group, some group may have been left out.
+func (a *attempt) copyOffsets(t *task.T) {
+	coordinators := link.Leadership(a.Image().Topic(meta.OffsetsTopic))
+	a.reports = a.gather(t, a.mirrors, true, a.until)
+	reason := a.reports.failure()
+	if slices.ContainsFunc(a.reports, func(r Report) bool { return r.Coordinators != coordinators }) {
+		reason = cmp.Or(reason, "a group coordinator of this cluster has moved")
+	}
+	a.hold(func(*link.Link) string { return reason })
+}

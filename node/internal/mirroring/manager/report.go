@@ -1,0 +1,179 @@
+package manager
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"seedlog/clock"
+	"seedlog/clock/task"
+	"seedlog/node/event"
+	"seedlog/node/health"
+	"seedlog/node/internal/mirroring/link"
+	"seedlog/node/internal/mirroring/plan"
+	"seedlog/node/internal/mirroring/pull"
+	"seedlog/node/meta"
+	"seedlog/node/mirror"
+	"seedlog/node/replica"
+)
+
+// The tagged fields of DescribeCluster by which brokers ask each other about mirrors.
+const (
+	QueryField  health.Field[Query]  = 10072
+	ReportField health.Field[Report] = 10072
+)
+
+// Query asks a broker about the mirror partitions that it leads.
+type Query struct {
+	// Topics is empty for all mirrors.
+	Topics []string
+	// Offset is the metadata offset that the broker must have applied before it responds.
+	Offset int64
+	// Final prepares a planned promotion. The broker first syncs its logs and copies the offsets of its groups.
+	Final     bool
+	TimeoutMs int32
+}
+
+// Report is the response to a Query.
+type Report struct {
+	Broker     int32
+	Error      string
+	Partitions map[string][]mirror.Partition // by topic ID
+	Problems   []mirror.Problem
+	// With Query.Final, Digests sums up the source's group offsets by topic name. Coordinators is the
+	// link.Leadership of __consumer_offsets by which the broker has selected its groups.
+	Digests      map[string]uint64
+	Coordinators int64
+}
+
+// Report serves a Query.
+func (m *Manager) Report(t *task.T, q Query) Report {
+	r, until := Report{Broker: m.Self, Partitions: map[string][]mirror.Partition{}, Problems: m.problems()}, deadline(t, max(q.TimeoutMs, 1))
+	if m.AwaitMetadata(t, q.Offset, until) != task.Woken {
+		r.Error = "its metadata lags"
+		return r
+	}
+	links := m.named(q.Topics)
+	if q.Final {
+		if err := m.prepareFinal(t, links, len(q.Topics), &r, until); err != nil {
+			r.Error = err.Error()
+		}
+	}
+	for _, l := range links {
+		if led := m.describeLed(l); led != nil {
+			r.Partitions[meta.UUIDString(l.ID)] = led
+		}
+	}
+	return r
+}
+
+// prepareFinal does the work of Query.Final for mirrors of one source. "asked" is the number of topics in the query.
+func (m *Manager) prepareFinal(t *task.T, links []*link.Link, asked int, r *Report, until clock.Instant) error {
+	if len(links) == 0 || len(mirroring(links, links[0].Source)) != asked {
+		return errors.New("the state of a mirror has changed")
+	}
+	s := m.source(links[0].Source)
+	if s == nil {
+		return m.unconfigured(links[0].Source)
+	}
+	for _, l := range links {
+		for i := range l.Partitions {
+			if p, err := m.leading(l, i); err == nil {
+				_ = p.Sync(t) // a failure takes the log offline, which the report shows
+			}
+		}
+	}
+	pass, err := s.offsets.copy(t, links, true, until)
+	if err != nil {
+		return fmt.Errorf("copying group offsets: %w", err)
+	}
+	r.Digests, r.Coordinators = pass.digests, link.Leadership(pass.coordinators)
+	return nil
+}
+
+func (m *Manager) unconfigured(source string) *mirror.Error {
+	return link.Errorf(kerr.InvalidConfig, "broker %d has no setting mirror.source.%.64s.bootstrap.servers", m.Self, source)
+}
+
+// describeLed describes the partitions of a mirror that this broker leads. It does not wait.
+func (m *Manager) describeLed(l *link.Link) (led []mirror.Partition) {
+	s, now := m.source(l.Source), m.RT.Now()
+	for i, state := range l.Partitions {
+		if state.Leader != m.Self {
+			continue
+		}
+		p, err := m.leading(l, i)
+		if err != nil {
+			led = append(led, offline(l, i, err.Error()))
+			continue
+		}
+		out := offline(l, i, "")
+		out.Open = openTransactions(l, p) // read first, so that LogEnd includes the marker of every other transaction
+		o := p.Log().Offsets()
+		out.LogStart, out.HighWatermark, out.LogEnd = o.LogStart, o.HighWatermark, o.LogEnd
+		switch {
+		case l.State != mirror.Mirroring:
+			out.Condition = mirror.Stopped
+		case s == nil:
+			out.Condition, out.Detail = mirror.Unconfigured, m.unconfigured(l.Source).Message
+		default:
+			s.puller.Describe(l.ID, &out, now)
+		}
+		led = append(led, out)
+	}
+	return led
+}
+
+// openTransactions returns the open transactions that were copied from the source.
+func openTransactions(l *link.Link, p replica.Mirrored) (open []mirror.Transaction) {
+	for _, x := range p.Log().OngoingTxns() {
+		if l.State.ReadOnly() || x.ProducerID >= mirror.ProducerIDShift {
+			open = append(open, mirror.Transaction{Partition: p.Key().Partition, ProducerID: mirror.SourceProducerID(x.ProducerID), FirstOffset: x.FirstOffset})
+		}
+	}
+	return open
+}
+
+func (m *Manager) problems() (all []mirror.Problem) {
+	for _, s := range m.sources {
+		all = slices.Concat(all, *s.topics.problems.Load(), *s.offsets.problems.Load())
+	}
+	return all
+}
+
+// Stats returns this broker's part of the read-only mirrors. It does not wait.
+func (m *Manager) Stats() mirror.Stats {
+	stats := mirror.Stats{Problems: m.problems(), CopiedBytes: map[string]int64{}}
+	for _, s := range m.sources {
+		stats.CopiedBytes[s.Name] = s.puller.Bytes()
+	}
+	for _, l := range *m.links.Load() {
+		if l.State.ReadOnly() {
+			stats.Topics = append(stats.Topics, mirror.Topic{Name: l.Name, Source: l.Source, State: l.State, Failure: l.Get(link.FailureSetting), Partitions: m.describeLed(l)})
+		}
+	}
+	return stats
+}
+
+// Failures implements stuck.Probe.
+func (m *Manager) Failures(yield func(event.Event) bool) {
+	stats, failures := m.Stats(), slices.Clone(*m.finisher.delays.Load())
+	for _, topic := range stats.Topics {
+		for _, p := range topic.Partitions {
+			if topic.State == mirror.Failed && p.Index == 0 { // one broker reports for the whole topic
+				p.Condition, p.Detail = mirror.Diverged, topic.Failure
+			}
+			if p.Condition.Failing() {
+				failures = append(failures, pull.Failed{Topic: topic.Name, Partition: p.Index, Failure: plan.Failure{Condition: p.Condition, Detail: p.Detail}})
+			}
+		}
+	}
+	for _, p := range stats.Problems {
+		if !p.Notice {
+			failures = append(failures, syncFailed(p))
+		}
+	}
+	slices.Values(failures)(yield)
+}

@@ -1,0 +1,59 @@
+// Package plan makes the decisions of mirroring: whether a source is still the one that was copied, how its
+// batches become the mirror's, and whether a promotion would lose anything. It does no I/O.
+package plan
+
+import (
+	"fmt"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"seedlog/node/mirror"
+)
+
+// Failure is the reason why a partition is not being copied.
+type Failure struct {
+	Condition mirror.Condition
+	Detail    string
+}
+
+// Failf returns a Failure with a formatted detail.
+func Failf(c mirror.Condition, format string, args ...any) *Failure {
+	return &Failure{c, fmt.Sprintf(format, args...)}
+}
+
+func (f *Failure) Error() string { return f.Detail }
+
+// Refusal returns the Failure for the source's error code for a topic or partition, or nil for code 0.
+func Refusal(code int16) *Failure {
+	condition := mirror.Unreachable
+	switch code {
+	case 0:
+		return nil
+	case kerr.TopicAuthorizationFailed.Code, kerr.GroupAuthorizationFailed.Code, kerr.ClusterAuthorizationFailed.Code:
+		condition = mirror.Denied
+	case kerr.UnknownTopicOrPartition.Code, kerr.UnknownTopicID.Code, kerr.InconsistentTopicID.Code, kerr.InvalidTopicException.Code:
+		condition = mirror.Missing
+	case kerr.CorruptMessage.Code, kerr.UnsupportedCompressionType.Code, kerr.UnsupportedVersion.Code:
+		condition = mirror.Unreadable
+	}
+	return Failf(condition, "the source responds with %s", kerr.TypedErrorForCode(code).Message)
+}
+
+// Remedy says what an operator can do about a lasting condition.
+func Remedy(c mirror.Condition) string {
+	switch c {
+	case mirror.Unconfigured:
+		return "Define the source in the properties file of every broker, and restart them."
+	case mirror.Unreachable:
+		return "Check the source and the network to its advertised listeners. If the source is lost, run: seedlog mirror promote --force."
+	case mirror.Denied:
+		return "Check the source's TLS and SASL settings, and grant its principal Read and Describe on the topic."
+	case mirror.Overtaken:
+		return "To delete the mirror's records too and continue at the source's log start, set mirror.overtaken.allow=true on it."
+	case mirror.Outdated:
+		return "Delete the mirror and create it again. To accept that deleted keys may survive, set mirror.outdated.allow=true on it."
+	case mirror.Offline, mirror.Stalled, mirror.Unreadable:
+		return "Check the partition in both clusters."
+	}
+	return "The mirror may hold the only copy of some records. Keep them with seedlog mirror promote --force, or delete the mirror and create it again."
+}

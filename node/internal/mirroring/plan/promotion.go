@@ -1,0 +1,97 @@
+package plan
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	"seedlog/clock"
+	"seedlog/node/internal/mirroring/link"
+	"seedlog/node/mirror"
+)
+
+// Behind returns what a planned promotion would lose now, or "" if it would lose no record. sourceEnds are the
+// log end offsets of the source's partitions.
+func Behind(partitions []mirror.Partition, sourceEnds []int64) string {
+	if len(partitions) != len(sourceEnds) {
+		return fmt.Sprintf("the source has %d partitions, and the mirror has %d", len(sourceEnds), len(partitions))
+	}
+	for i, p := range partitions {
+		switch end := sourceEnds[i]; {
+		case p.Condition != mirror.Copying:
+			return describeCondition(p)
+		case p.HighWatermark != end || p.LogEnd != end:
+			return fmt.Sprintf("partition %d is committed up to offset %d, and the source's log ends at %d", i, p.HighWatermark, end)
+		case len(p.Open) > 0:
+			return fmt.Sprintf("producer %d has an open transaction in partition %d", p.Open[0].ProducerID, i)
+		}
+	}
+	return ""
+}
+
+func describeCondition(p mirror.Partition) string {
+	return strings.TrimSuffix(fmt.Sprintf("partition %d is %s: %s", p.Index, p.Condition, p.Detail), ": ")
+}
+
+// NextPromotionStep returns the change that advances a mirror in the state Promoting, or what to wait for. Open
+// transactions are recorded before the leaders abort them, so that the list survives any failure.
+func NextPromotionStep(l *link.Link, partitions []mirror.Partition) (step link.Change, waiting string) {
+	var open []mirror.Transaction
+	for _, p := range partitions {
+		switch {
+		case p.Condition != mirror.Stopped:
+			return step, describeCondition(p)
+		case p.HighWatermark < p.LogEnd:
+			return step, fmt.Sprintf("partition %d is not yet replicated to min.insync.replicas replicas", p.Index)
+		}
+		open = append(open, p.Open...)
+	}
+	switch {
+	case len(open) == 0:
+		return l.Change(link.Finish), ""
+	case l.Get(link.AbortedSetting) != "":
+		return step, fmt.Sprintf("partition %d is aborting its open transactions", open[0].Partition)
+	}
+	step = l.Change(link.RecordAborts)
+	step.Text = link.EncodeAborted(open)
+	return step, ""
+}
+
+// Quiet measures for how long a topic of the source has been unused.
+type Quiet struct {
+	ends    []int64
+	offsets uint64
+	since   clock.Instant
+}
+
+// Observe takes the source's end offsets and a digest of its group offsets, which were read between the two given
+// times. It returns for how long they have certainly been unchanged, or a negative duration if they have changed.
+func (q *Quiet) Observe(ends []int64, offsets uint64, from, to clock.Instant) time.Duration {
+	if !slices.Equal(q.ends, ends) || q.offsets != offsets {
+		*q = Quiet{ends, offsets, to}
+		return -1
+	}
+	return from.Sub(q.since)
+}
+
+// ChangedSettings returns those of the source's settings that the mirror must still adopt.
+func ChangedSettings(l *link.Link, source map[string]string) map[string]string {
+	changed := map[string]string{}
+	for _, name := range link.Followed() {
+		own, set := l.Settings.Get(name)
+		if value, ok := source[name]; ok && (!set || own != value) && l.Follows(name) {
+			changed[name] = value
+		}
+	}
+	return changed
+}
+
+// InitialSettings returns the settings of a new mirror. Where the source does not reveal its cleanup settings,
+// the mirror keeps everything, because this cluster's defaults could delete records that the source keeps.
+func InitialSettings(source map[string]string) map[string]string {
+	settings := map[string]string{"cleanup.policy": "delete", "retention.ms": "-1", "retention.bytes": "-1"}
+	maps.Copy(settings, source)
+	return settings
+}

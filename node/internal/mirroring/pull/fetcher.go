@@ -1,0 +1,231 @@
+package pull
+
+import (
+	"slices"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"seedlog/clock/task"
+	"seedlog/node/internal/mirroring/plan"
+	"seedlog/node/internal/mirroring/source"
+	"seedlog/node/peer"
+)
+
+// lingerFor is how long a fetcher without partitions keeps its connection and its session. Partitions that keep
+// failing would otherwise fill the source's session cache.
+const lingerFor = time.Minute
+
+// fetcherKey selects a fetcher. A request names either all its topics by ID, or none.
+type fetcherKey struct {
+	addr string
+	byID bool
+	slot int32
+}
+
+// fetcher is a task that copies partitions from one broker of the source, over one connection.
+type fetcher struct {
+	puller *Puller
+	key    fetcherKey
+	wake   task.Signal
+	inbox  struct {
+		added   []*partition
+		recalls bool // some partition has sharedState.recalled set
+	}
+
+	session  session
+	requests int64
+	// currentMs is the time of the last request that was fully served. The source omits unchanged partitions from a
+	// response, so the partitions that are caught up lacked nothing at that time.
+	currentMs int64
+	leaving   map[*partition]*plan.Failure // the members to return to the Puller
+}
+
+func newFetcher(u *Puller, key fetcherKey) *fetcher {
+	f := &fetcher{puller: u, key: key, leaving: map[*partition]*plan.Failure{}}
+	f.wake.Init(u.env.RT, "pull.fetcher")
+	return f
+}
+
+func (f *fetcher) run(t *task.T) {
+	client := f.puller.env.Source.Dial(f.key.addr)
+	defer f.puller.env.Source.HangUp(client)
+	for !t.Stopping() {
+		seen := f.wake.Generation()
+		f.readInbox()
+		if f.release(t); len(f.session.members) > 0 {
+			f.fetch(t, client)
+		} else if f.wake.Wait(t, seen, t.Now().Add(lingerFor)) == task.TimedOut && f.retire() {
+			return
+		}
+	}
+}
+
+func (f *fetcher) retire() bool {
+	f.puller.mu.Lock()
+	defer f.puller.mu.Unlock()
+	if len(f.inbox.added) == 0 {
+		delete(f.puller.fetchers, f.key)
+	}
+	return len(f.inbox.added) == 0
+}
+
+func (f *fetcher) readInbox() {
+	f.puller.mu.Lock()
+	defer f.puller.mu.Unlock()
+	if len(f.inbox.added) > 0 {
+		f.session.members, f.inbox.added = append(f.session.members, f.inbox.added...), nil
+		f.session.restart()
+	}
+	if !f.inbox.recalls {
+		return
+	}
+	f.inbox.recalls = false
+	for _, p := range f.session.members {
+		if p.shared.recalled {
+			f.leaving[p] = nil
+		}
+	}
+}
+
+// release returns the partitions in f.leaving to the Puller.
+func (f *fetcher) release(t *task.T) {
+	if len(f.leaving) == 0 || t.Stopping() {
+		return
+	}
+	f.session.members = slices.DeleteFunc(f.session.members, func(p *partition) bool {
+		failure, leaves := f.leaving[p]
+		if leaves {
+			f.endIdleness(p)
+			f.puller.backOff(p, failure, t.Now())
+		}
+		return leaves
+	})
+	clear(f.leaving)
+	f.session.restart()
+	f.puller.wake.Raise()
+}
+
+func (f *fetcher) releaseAll(t *task.T, failure *plan.Failure) {
+	for _, p := range f.session.members {
+		f.leaving[p] = failure
+	}
+	f.release(t)
+}
+
+// endIdleness credits a partition for the time in which it was caught up, and reports whether it was.
+func (f *fetcher) endIdleness(p *partition) (was bool) {
+	if was, p.caughtUp = p.caughtUp, false; was {
+		p.freshness.Assume(f.currentMs)
+	}
+	return was
+}
+
+// exchange is a Fetch response with the circumstances of its request.
+type exchange struct {
+	*kmsg.FetchResponse
+	sentMs int64
+	// empty is set if no partition has records. The source always sends the first batch that it finds.
+	empty bool
+}
+
+func (f *fetcher) fetch(t *task.T, client *peer.Client) {
+	env := &f.puller.env
+	req := f.session.request(&env.Source.MirrorSource, f.key.byID, env.Throttle.fetchBytes(env.Source.FetchMaxBytes))
+	x := exchange{sentMs: t.UnixMilli()}
+	resp, err := client.Do(t, f.key.addr, peer.Ranged{Request: req, Min: fetchMin}, t.Now().Add(env.Source.FetchMaxWait+env.Source.RequestTimeout))
+	if err != nil {
+		f.releaseAll(t, source.Classify(err))
+		return
+	}
+	if x.FetchResponse = resp.(*kmsg.FetchResponse); x.ErrorCode != 0 {
+		if f.session.restart(); req.SessionEpoch == 0 { // an error in a later epoch usually means that the session was evicted
+			f.session.id = 0
+			f.releaseAll(t, plan.Refusal(x.ErrorCode))
+		}
+		return
+	}
+	received := t.Now()
+	f.session.advance(x.SessionID)
+	bytes := f.applyAll(t, &x)
+	f.release(t)
+	if x.ThrottleMillis <= 0 {
+		f.currentMs = x.sentMs
+	}
+	f.puller.bytes.Add(bytes)
+	env.Throttle.wait(t, bytes)
+	t.Sleep(received.Add(min(time.Duration(x.ThrottleMillis)*time.Millisecond, env.Source.RequestTimeout)))
+	if bytes > 0 && x.Version < fetchByID && t.Now().Sub(received) > env.Source.MetadataMaxAge {
+		f.releaseAll(t, nil) // a topic could have been deleted, created and filled again in that time
+	}
+}
+
+// applyAll handles each partition of a response, and returns the number of bytes appended.
+func (f *fetcher) applyAll(t *task.T, x *exchange) (bytes int64) {
+	f.requests++
+	hasRecords := func(r kmsg.FetchResponseTopicPartition) bool { return len(r.RecordBatches) > 0 }
+	x.empty = !slices.ContainsFunc(x.Topics, func(topic kmsg.FetchResponseTopic) bool { return slices.ContainsFunc(topic.Partitions, hasRecords) })
+	for _, topic := range x.Topics {
+		for i := range topic.Partitions {
+			r := &topic.Partitions[i]
+			p := f.session.index[sourceKey{topic.Topic, topic.TopicID, r.Partition}]
+			if _, leaves := f.leaving[p]; p == nil || leaves {
+				continue
+			}
+			n, failure := f.apply(t, x, p, r)
+			if failure != nil || p.outOfRange || p.outrunsFollowers() {
+				f.leaving[p] = failure
+			}
+			if bytes += int64(n); n > 0 {
+				p.servedIn, f.session.moved = f.requests, append(f.session.moved, p)
+			}
+		}
+	}
+	return bytes
+}
+
+func (f *fetcher) apply(t *task.T, x *exchange, p *partition, r *kmsg.FetchResponseTopicPartition) (bytes int, failure *plan.Failure) {
+	s, idle := f.puller.state(p), f.endIdleness(p)
+	switch {
+	case s.recalled:
+		return 0, nil
+	case r.ErrorCode != 0 && r.ErrorCode != kerr.OffsetOutOfRange.Code:
+		return 0, plan.Refusal(r.ErrorCode)
+	case r.ErrorCode == 0 && r.DivergingEpoch.EndOffset >= 0:
+		return 0, p.diverge("the source has replaced the records from offset %d on, or earlier", r.DivergingEpoch.EndOffset)
+	case r.ErrorCode != 0, r.HighWatermark < p.end:
+		p.outOfRange = true
+		return 0, nil
+	case p.compareBytes > 0:
+		if failure = p.compare(t, r.RecordBatches, x.empty); p.compareBytes == 0 {
+			f.session.restart()
+		}
+		return 0, failure
+	case !s.copying:
+		failure = p.confirm(x.Version >= fetchComparesEpochs)
+	}
+	if failure == nil {
+		bytes, failure = p.copy(t, s.link, r, x.sentMs)
+	}
+	f.publish(t, p, r, failure == nil, bytes > 0 || idle || p.caughtUp)
+	return bytes, failure
+}
+
+// publish stores the result of a fetch at the log end in p.shared.
+func (f *fetcher) publish(t *task.T, p *partition, r *kmsg.FetchResponseTopicPartition, copied, progressed bool) {
+	now := t.Now()
+	f.puller.mu.Lock()
+	s := &p.shared
+	began := copied && !s.copying && (s.failure != nil || p.unconfirmed && !s.unconfirmed)
+	if s.sourceEnd = r.HighWatermark; copied {
+		s.copying, s.failure, s.sourceStart, s.unconfirmed = !s.recalled, nil, r.LogStartOffset, p.unconfirmed
+	}
+	if copied && progressed {
+		s.progressAt, s.pause = now, 0
+	}
+	f.puller.mu.Unlock()
+	if began {
+		f.puller.env.Events.Emit(copying{p.topic, p.key.Partition, p.end, !p.unconfirmed})
+	}
+}

@@ -1,0 +1,213 @@
+package pull
+
+import (
+	"cmp"
+	"errors"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"seedlog/clock"
+	"seedlog/clock/task"
+	"seedlog/node/internal/mirroring/link"
+	"seedlog/node/internal/mirroring/plan"
+	"seedlog/node/mirror"
+	"seedlog/node/replica"
+	"seedlog/storage"
+	"seedlog/storage/record"
+)
+
+const (
+	// windowBytes limits the records that a leader has copied and its followers lack, to twice this size. A fast
+	// source could otherwise push the followers out of the ISR.
+	windowBytes = 32 << 20
+	// comparisonSlack is added to the size of the fetch that gets the source's version of the last batch.
+	comparisonSlack = 4 << 10
+)
+
+// partition is a mirror's partition in one leader epoch of this broker.
+type partition struct {
+	topic  string
+	key    replica.Key
+	epoch  int32
+	shared sharedState
+
+	// Only the Puller's task writes these two, and only while it owns the partition.
+	local replica.Mirrored
+	route plan.Route
+
+	// The task that owns the partition uses the remaining fields.
+	end         int64 // the mirror's log end
+	sourceEpoch int32 // the source's leader epoch of the batch before end, or -1
+	freshness   plan.Freshness
+	caughtUp    bool  // the last response in the present fetch session left nothing to copy
+	servedIn    int64 // the number of the fetcher's last request that returned records
+
+	compareBytes int32         // the size of the fetch that compares the last batch; 0 once that is done
+	unconfirmed  bool          // the last comparison found nothing to compare
+	outOfRange   bool          // the source has refused the fetch offset
+	lastDeleted  bool          // the source's log starts at end
+	suspect      bool          // the source's log has been shorter than the mirror's since the last confirmation
+	divergence   *plan.Failure // found, but not yet recorded by the controller
+
+	windowStart, windowUsed int64 // an offset, and the bytes appended after it
+}
+
+// sharedState is the part of a partition that several tasks use.
+type sharedState struct {
+	link     *link.Link
+	active   bool     // the partition should be copied
+	fetcher  *fetcher // the owner, or nil if that is the Puller
+	recalled bool     // the fetcher must return the partition
+	retryAt  clock.Instant
+	pause    time.Duration
+
+	copying, unconfirmed   bool
+	failure                *plan.Failure
+	sourceStart, sourceEnd int64
+	progressAt             clock.Instant
+}
+
+func (s *sharedState) recall() {
+	if s.fetcher != nil {
+		s.recalled, s.copying, s.fetcher.inbox.recalls = true, false, true
+	}
+}
+
+func newPartition(l *link.Link, key replica.Key, epoch int32) *partition {
+	return &partition{topic: l.Name, key: key, epoch: epoch, end: -1, shared: sharedState{sourceEnd: -1}}
+}
+
+func localFailure(err error) *plan.Failure { return plan.Failf(mirror.Offline, "%v", err) }
+
+// attach finds the partition's replica, which must lead.
+func (p *partition) attach(replicas *replica.Manager) error {
+	hosted, err := replicas.Partition(p.key)
+	if err == nil {
+		_, err = hosted.LeaderEpoch(p.epoch)
+	}
+	if err != nil {
+		return err
+	}
+	p.local = replica.Mirrored{Partition: hosted, Epoch: p.epoch}
+	if end := hosted.Log().LogEndOffset(); end != p.end {
+		p.end, p.sourceEpoch, p.freshness, p.windowStart, p.windowUsed = end, record.NoLeaderEpoch, plan.Freshness{}, end, 0
+	}
+	return nil
+}
+
+// outrunsFollowers reports whether copying must wait for the high watermark.
+func (p *partition) outrunsFollowers() bool {
+	if p.windowUsed >= windowBytes && p.local.Log().HighWatermark() >= p.windowStart {
+		p.windowStart, p.windowUsed = p.end, 0
+	}
+	return p.windowUsed >= windowBytes
+}
+
+// lastBatch returns the mirror's last batch, or nil if that has no records on the local disk. It checks the CRC,
+// so that local damage is not taken for divergence.
+func (p *partition) lastBatch(t *task.T) ([]byte, *plan.Failure) {
+	b, err := p.local.Log().ReadInto(t, p.end-1, 1, storage.ToLogEnd, true, nil)
+	if errors.Is(err, storage.ErrOffsetOutOfRange) || errors.Is(err, storage.ErrNotLocal) || err == nil && len(b) == 0 {
+		return nil, nil
+	}
+	if err = cmp.Or(err, record.CheckCRC(b)); err != nil {
+		return nil, localFailure(err)
+	}
+	h, _ := record.ParseHeader(b)
+	p.freshness.Assume(min(h.MaxTimestamp, t.UnixMilli())) // all that the mirror lacks was written after this batch
+	if h.Count == 0 {
+		return nil, nil
+	}
+	return b, nil
+}
+
+// beginComparison prepares the check that the source's log still has the mirror's last batch. Comparing end offsets
+// is not enough, because the source may have been truncated and have grown again.
+func (p *partition) beginComparison(t *task.T) *plan.Failure {
+	last, f := p.lastBatch(t)
+	switch {
+	case f != nil:
+		return f
+	case last == nil || p.lastDeleted:
+		return p.endComparison(plan.Removed)
+	}
+	p.compareBytes = int32(len(last)) + comparisonSlack
+	return nil
+}
+
+// compare handles the response to the fetch of the last batch. If "exhaustive" is true, no size limit can have
+// kept the source from sending a batch.
+func (p *partition) compare(t *task.T, fetched []byte, exhaustive bool) *plan.Failure {
+	if len(fetched) == 0 {
+		// Compaction in older Kafka releases can remove a log's last batch. A topic without compaction may be tiered,
+		// and an empty response then means that the download is slow.
+		if exhaustive && p.local.Settings().CleanupCompact {
+			return p.endComparison(plan.Removed)
+		}
+		return nil
+	}
+	last, f := p.lastBatch(t)
+	if f != nil {
+		return f
+	} else if last == nil {
+		return p.endComparison(plan.Removed)
+	}
+	verdict, err := plan.Compare(last, fetched)
+	if err != nil {
+		return plan.Failf(mirror.Unreadable, "%v", err)
+	}
+	return p.endComparison(verdict)
+}
+
+func (p *partition) endComparison(verdict plan.Verdict) *plan.Failure {
+	switch verdict {
+	case plan.Different:
+		return p.diverge("the source has other records than the mirror at offset %d", p.end-1)
+	case plan.Same, plan.Removed:
+		p.compareBytes, p.unconfirmed = 0, verdict == plan.Removed
+	}
+	return nil
+}
+
+func (p *partition) diverge(format string, args ...any) *plan.Failure {
+	p.divergence = plan.Failf(mirror.Diverged, format, args...)
+	return p.divergence
+}
+
+// confirm completes the comparison, after the source has accepted a fetch at the mirror's log end. The argument
+// says whether the source compares leader epochs (KIP-595), which works even if the records are gone.
+func (p *partition) confirm(comparesEpochs bool) *plan.Failure {
+	p.unconfirmed = p.unconfirmed && !(comparesEpochs && p.sourceEpoch >= 0)
+	if p.unconfirmed && p.suspect {
+		return p.diverge("the source was truncated below offset %d, and no record is left to compare", p.end)
+	}
+	p.suspect, p.unconfirmed = false, p.unconfirmed && p.local.Log().LogStartOffset() < p.end
+	return nil
+}
+
+// copy appends the batches of a response to a request of time sentMs, and returns their size.
+func (p *partition) copy(t *task.T, l *link.Link, r *kmsg.FetchResponseTopicPartition, sentMs int64) (int, *plan.Failure) {
+	c, err := plan.Translate(r.RecordBatches, p.end, r.HighWatermark, p.epoch)
+	if err != nil {
+		return 0, plan.Failf(mirror.Unreadable, "%v", err)
+	}
+	log := p.local.Log()
+	if log.LogStartOffset() == p.end && len(log.OngoingTxns()) == 0 {
+		p.freshness.Assume(sentMs)
+	} else if c.Compacted {
+		p.freshness.Assume(l.CreatedMs())
+		if f := p.freshness.CheckGap(t.UnixMilli(), p.local.Settings().DeleteRetentionMs, l.AllowsOutdated(), len(log.OngoingTxns()) > 0); f != nil {
+			return 0, f
+		}
+	}
+	if len(c.Batches) > 0 {
+		if err := p.local.AppendCopied(t, c.Batches); err != nil {
+			return 0, localFailure(err)
+		}
+		p.end, p.sourceEpoch, p.windowUsed = c.End, c.SourceEpoch, p.windowUsed+int64(len(c.Batches))
+	}
+	p.freshness.Observe(p.end, r.HighWatermark, sentMs)
+	p.caughtUp = p.end >= r.HighWatermark
+	return len(c.Batches), nil
+}

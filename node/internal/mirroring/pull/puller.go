@@ -1,0 +1,246 @@
+// Package pull copies records from one source into the mirror partitions that this broker leads. It fetches like
+// a consumer with read_uncommitted, so it gets transaction markers, and nothing above the source's high watermark.
+//
+// One task at a time owns a partition:
+//
+//	Puller: back off, check the source's IDs, find its leader --> fetcher: compare the last batch, then copy
+//	   ^------------------------------- after any failure -------------------------------'
+//
+// The mirror's log end is the only checkpoint.
+package pull
+
+import (
+	"cmp"
+	"fmt"
+	"time"
+
+	"seedlog/clock"
+	"seedlog/clock/task"
+	"seedlog/node/event"
+	"seedlog/node/internal/mirroring/link"
+	"seedlog/node/internal/mirroring/plan"
+	"seedlog/node/internal/mirroring/source"
+	"seedlog/node/internal/retry"
+	"seedlog/node/meta"
+	"seedlog/node/mirror"
+	"seedlog/node/replica"
+	"seedlog/storage"
+)
+
+const (
+	retryMin = 20 * time.Millisecond
+	// lookupMax limits a lookup in the source, because all partitions without a fetcher wait for it.
+	lookupMax = 10 * time.Second
+	// stalledAfter is how long a partition may make no progress before that is reported.
+	stalledAfter = time.Minute
+)
+
+// Env holds the dependencies of a Puller.
+type Env struct {
+	RT       task.Runtime
+	Self     int32
+	Events   event.Sink
+	Source   *source.Cluster
+	Replicas *replica.Manager
+	Throttle *Throttle
+	// Propose sends changes to the controller, and returns the error of each.
+	Propose func(t *task.T, changes []link.Change, until clock.Instant) []*mirror.Error
+}
+
+// Puller assigns the partitions of one source to fetchers.
+type Puller struct {
+	env   Env
+	wake  task.Signal
+	bytes task.Int64
+
+	mu       task.Mutex   // also guards partition.shared and fetcher.inbox
+	all      []*partition // replaced as a whole
+	byKey    map[replica.Key]*partition
+	fetchers map[fetcherKey]*fetcher
+}
+
+// New returns a Puller without partitions.
+func New(env Env) *Puller {
+	u := &Puller{env: env, fetchers: map[fetcherKey]*fetcher{}}
+	u.mu.Init(env.RT, "pull.Puller")
+	u.wake.Init(env.RT, "pull.Puller.wake")
+	return u
+}
+
+// Bytes returns how many bytes were copied since the broker started.
+func (u *Puller) Bytes() int64 { return u.bytes.Load() }
+
+// SetMirrors gives the Puller all mirrors in the newest metadata. It does not wait. Paused partitions are kept,
+// because they remember the source's leader epoch.
+func (u *Puller) SetMirrors(links []*link.Link, now clock.Instant) {
+	defer u.wake.Raise()
+	u.mu.Lock()
+	defer u.mu.Unlock()
+	old, known := u.all, u.byKey
+	u.all, u.byKey = nil, map[replica.Key]*partition{}
+	for _, l := range links {
+		for i, state := range l.Partitions {
+			if l.Source != u.env.Source.Name || state.Leader != u.env.Self || l.State == mirror.Promoted {
+				continue
+			}
+			key := replica.Key{Topic: l.ID, Partition: int32(i)}
+			p := known[key]
+			if p == nil || p.epoch != state.LeaderEpoch {
+				p = newPartition(l, key, state.LeaderEpoch)
+			}
+			if !p.shared.active {
+				p.shared.progressAt = now
+			}
+			p.shared.link, p.shared.active = l, l.State == mirror.Mirroring
+			u.all, u.byKey[key] = append(u.all, p), p
+		}
+	}
+	for _, p := range old {
+		if p.shared.active = p.shared.active && u.byKey[p.key] == p; !p.shared.active {
+			p.shared.recall()
+		}
+	}
+}
+
+// Describe fills in the Condition of a partition that is being mirrored, and what is known about its source.
+func (u *Puller) Describe(topic meta.UUID, out *mirror.Partition, now clock.Instant) {
+	u.mu.Lock()
+	s := sharedState{progressAt: now, sourceEnd: -1}
+	if p := u.byKey[replica.Key{Topic: topic, Partition: out.Index}]; p != nil && p.epoch == out.LeaderEpoch && p.shared.active {
+		s = p.shared
+	}
+	u.mu.Unlock()
+	out.SourceEnd, out.Unconfirmed = s.sourceEnd, s.unconfirmed
+	switch {
+	case s.failure != nil:
+		out.Condition, out.Detail = s.failure.Condition, s.failure.Detail
+	case (!s.copying || out.LogEnd < s.sourceEnd) && now.Sub(s.progressAt) > stalledAfter && !u.env.Throttle.limits():
+		out.Condition, out.Detail = mirror.Stalled, fmt.Sprintf("the source sends no records at offset %d", out.LogEnd)
+		if out.HighWatermark < out.LogEnd {
+			out.Detail = "the copied records do not reach min.insync.replicas replicas"
+		}
+	case s.copying:
+		out.Condition = mirror.Copying
+	default:
+		out.Condition = mirror.Connecting
+	}
+}
+
+// Run works until t's group stops. The fetchers run in the same group.
+func (u *Puller) Run(t *task.T) {
+	var reviewAt clock.Instant
+	for !t.Stopping() {
+		seen := u.wake.Generation()
+		due, running, next := u.sort(t.Now())
+		if len(running) > 0 && t.Now() >= reviewAt {
+			u.followLogStarts(t, running)
+			u.review(t, running)
+			reviewAt = t.Now().Add(u.env.Source.MetadataMaxAge)
+		}
+		if len(running) > 0 {
+			next = min(next, reviewAt)
+		}
+		if len(due) > 0 {
+			u.dispatch(t, due)
+		} else {
+			u.wake.Wait(t, seen, next)
+		}
+	}
+}
+
+// sort returns the partitions to give to fetchers now, those that have a fetcher, and when the next one is due. A
+// partition may cut its back-off in half, so that many share one lookup.
+func (u *Puller) sort(now clock.Instant) (due, running []*partition, next clock.Instant) {
+	u.mu.Lock()
+	defer u.mu.Unlock()
+	next = clock.Never
+	for _, p := range u.all {
+		if s := &p.shared; s.active && s.fetcher != nil {
+			running = append(running, p)
+		} else if s.active {
+			if next = min(next, s.retryAt); s.retryAt <= now.Add(s.pause/2) {
+				due = append(due, p)
+			}
+		}
+	}
+	if next > now {
+		due = nil
+	}
+	return due, running, next
+}
+
+func (u *Puller) state(p *partition) sharedState {
+	u.mu.Lock()
+	defer u.mu.Unlock()
+	return p.shared
+}
+
+func (u *Puller) lookUp(t *task.T, parts []*partition) (*plan.View, *plan.Failure) {
+	var topics []string
+	for i, p := range parts {
+		if i == 0 || parts[i-1].topic != p.topic {
+			topics = append(topics, p.topic)
+		}
+	}
+	return u.env.Source.Metadata(t, topics, t.Now().Add(lookupMax))
+}
+
+// review recalls the partitions whose source has a new leader or identity. A leader that is cut off from its
+// cluster reports no error, so fetches alone would not notice.
+func (u *Puller) review(t *task.T, running []*partition) {
+	v, f := u.lookUp(t, running)
+	if f != nil {
+		return // the fetchers report their own failures
+	}
+	for _, p := range running {
+		f := v.Identifies(u.state(p).link)
+		changed := f != nil && f.Condition == mirror.Recreated
+		if f == nil {
+			route, _ := v.Route(p.topic, p.key.Partition)
+			changed = route.Addr != "" && route != p.route && route.LeaderEpoch >= p.route.LeaderEpoch
+		}
+		if changed {
+			u.mu.Lock()
+			p.shared.recall()
+			u.mu.Unlock()
+		}
+	}
+}
+
+// followLogStarts deletes the records that the source has deleted, with one checkpoint for each log directory. A
+// failed deletion is repeated by the next call.
+func (u *Puller) followLogStarts(t *task.T, running []*partition) {
+	var moves []*storage.StartMove
+	var moved []*partition
+	for _, p := range running {
+		s, o := u.state(p), p.local.Log().Offsets()
+		to := min(s.sourceStart, o.HighWatermark)
+		if to <= o.LogStart || !s.copying || !s.link.FollowsLogStart() || !p.local.Leads(p.epoch) {
+			continue
+		}
+		if _, m, err := p.local.Log().PlanDeleteRecords(t, to); err == nil && m != nil {
+			moves, moved = append(moves, m), append(moved, p)
+		}
+	}
+	for i, stored := range storage.StoreLogStarts(t, moves) {
+		_ = stored.Apply(t)
+		moved[i].local.LogStartMoved()
+	}
+}
+
+// backOff makes the Puller own the partition, and schedules the next attempt. With a nil Failure, the partition
+// keeps the one that it has.
+func (u *Puller) backOff(p *partition, f *plan.Failure, now clock.Instant) {
+	u.mu.Lock()
+	s := &p.shared
+	fresh := f != nil && s.active && (s.failure == nil || s.failure.Condition != f.Condition)
+	if s.copying {
+		s.progressAt = now
+	}
+	s.pause = retry.Backoff{Min: retryMin, Max: u.env.Source.MetadataMaxAge}.Next(s.pause)
+	s.fetcher, s.recalled, s.copying, s.retryAt, s.failure = nil, false, false, now.Add(s.pause), cmp.Or(f, s.failure)
+	u.mu.Unlock()
+	if fresh {
+		u.env.Events.Emit(Failed{p.topic, p.key.Partition, *f})
+	}
+}

@@ -1,0 +1,45 @@
+package node
+
+import (
+	"fmt"
+
+	"seedlog/clock/task"
+	"seedlog/node/internal/mirroring/manager"
+	"seedlog/node/internal/mirroring/source"
+	"seedlog/node/meta"
+	"seedlog/node/mirror"
+)
+
+// loadSources reads the credentials of the clusters from which a broker can mirror topics.
+func (s *security) loadSources(t *task.T) error {
+	if !s.env.cfg.IsBroker {
+		return nil
+	}
+	for _, cfg := range s.env.cfg.MirrorSources() {
+		credentials, reload, err := s.authn.SourceCredentials(t, cfg)
+		if err != nil {
+			return fmt.Errorf("mirror.source.%s: %w", cfg.Name, err)
+		}
+		s.sources = append(s.sources, source.New(s.env.RT, s.env.Net, s.env.Rand("mirror source "+cfg.Name), cfg, credentials, reload))
+	}
+	return nil
+}
+
+func (b *brokerRole) newMirrorManager() *manager.Manager {
+	e := b.env
+	return manager.New(manager.Env{
+		RT: e.RT, Self: e.cfg.NodeID, ClusterID: b.dirs.identity.ClusterID, Events: e.Events, Config: e.settings.Load, Image: e.image.Load,
+		BrokerEpoch: b.lifecycle.epoch.Load, AwaitMetadata: b.quorum.WaitPublished, Dial: b.security.brokerClient,
+		Controller: b.routers.forwarding, Replicas: b.replicas, Groups: b.groups, Sources: b.security.sources,
+		CreateOffsetsTopic: func(t *task.T) { b.service.Load().CreateMissing(t, []string{meta.OffsetsTopic}) },
+	})
+}
+
+// Mirrors returns the node's part of mirroring without waiting. The result is zero unless the node is a running
+// broker.
+func (n *Node) Mirrors() mirror.Stats {
+	if !n.env.state.running() || n.process.broker == nil {
+		return mirror.Stats{}
+	}
+	return n.process.broker.mirrors.Stats()
+}

@@ -1,0 +1,79 @@
+package replica
+
+import (
+	"errors"
+	"fmt"
+
+	"seedlog/clock/task"
+	"seedlog/node/mirror"
+	"seedlog/storage"
+	"seedlog/storage/producer"
+	"seedlog/storage/record"
+)
+
+// ErrMirror means that the partition refuses writes because its topic is a mirror.
+var ErrMirror = errors.New("the topic is a read-only mirror until it is promoted")
+
+// CheckWritable returns an error if this broker leads the partition as a mirror. During a promotion the error is
+// ErrNotLeader, which clients retry. Otherwise it is ErrMirror.
+func (p *Partition) CheckWritable() error {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return p.checkWritable()
+}
+
+// checkWritable is CheckWritable for a caller that holds p.mu.
+func (p *Partition) checkWritable() error {
+	switch {
+	case p.leader == nil || !p.mirrorState.ReadOnly():
+		return nil
+	case p.mirrorState == mirror.Promoting:
+		return fmt.Errorf("%s: %w until the mirror is promoted", p, ErrNotLeader)
+	}
+	return fmt.Errorf("%s: %w", p, ErrMirror)
+}
+
+// Mirrored is the write access that mirroring has to a partition in one leader epoch. Both steps of a promotion
+// begin a new epoch, so the log itself refuses a copied batch that arrives late.
+type Mirrored struct {
+	*Partition
+	Epoch int32
+}
+
+// AppendCopied appends batches of the source; see [storage.Log.AppendMirrored].
+func (m Mirrored) AppendCopied(t *task.T, batches []byte) error {
+	if _, err := m.LeaderEpoch(m.Epoch); err != nil {
+		return err
+	}
+	call := m.env.diskCalls.Begin(t)
+	_, err := m.log.AppendMirrored(t, m.Epoch, batches)
+	call.End()
+	if errors.Is(err, storage.ErrFull) {
+		m.handOver(t, err)
+	}
+	m.bytes.Add(int64(len(batches)))
+	m.syncTail(t)
+	if !m.advanceHighWatermark() {
+		m.env.purgatory.Check(&m.Appended)
+	}
+	return err
+}
+
+// Abort ends a copied producer's open transaction with an abort marker.
+func (m Mirrored) Abort(t *task.T, e *producer.Entry) error {
+	if _, err := m.LeaderEpoch(m.Epoch); err != nil {
+		return err
+	}
+	marker := record.EndTxnMarker{Type: record.Abort, CoordinatorEpoch: max(e.CoordinatorEpoch, 0)}
+	_, err := m.appendIn(t, m.Epoch, record.AppendEndTxnBatch(nil, e.ProducerID, e.Epoch, marker, t.UnixMilli()), storage.Coordinator, nil)
+	return err
+}
+
+// Sync makes the log durable up to its end.
+func (m Mirrored) Sync(t *task.T) error {
+	defer m.synced()
+	return m.syncTo(t, m.log.LogEndOffset())
+}
+
+// LogStartMoved wakes the fetches that report the log start offset.
+func (m Mirrored) LogStartMoved() { m.notifyWaiters() }
