@@ -5,7 +5,8 @@ import (
 	"fmt"
 	"io"
 	"log/slog"
-	"text/tabwriter"
+	"os"
+	"slices"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -14,16 +15,17 @@ import (
 	"seedlog/clock/task"
 	"seedlog/cmd/internal/adapter/livenode"
 	"seedlog/cmd/seedlog/internal/cli"
-	"seedlog/node/quorum"
+	"seedlog/node"
 	"seedlog/node/restore"
 )
 
 type restoreFlags struct {
 	formatFlags
-	from         string
-	brokers      []int32
-	dryRun, join bool
-	output       string
+	source sourceFlags
+	// choices holds the flags that are fields of restore.Spec.
+	choices       restore.Spec
+	at, output    string
+	dryRun, quiet bool
 }
 
 func restoreCommand() *cobra.Command {
@@ -33,24 +35,34 @@ func restoreCommand() *cobra.Command {
 		Short: "Create a node of a new cluster from another cluster's object store",
 		Long: `Create a node of a new cluster from another cluster's object store, and say up to where each partition is restored.
 
-Run it in place of "seedlog storage format" on every node, with the same flags and the old remote.storage.* settings.
-The directories must be empty. Topics, settings, ACLs, quotas, group offsets and tiered records come back.
-Records that were not uploaded, and SCRAM users, do not.
+Run it in place of "seedlog storage format" on every node, with the same flags. The directories must be empty.
+Topics, settings, ACLs, quotas, group offsets, and all backed-up or tiered records come back. SCRAM users do not.
 
-The old cluster loses its object store for good, even if it still runs. --dry-run changes nothing, and prints
-the ID for --from. An interrupted restore continues when it is run again.`,
-		Example: "  seedlog storage restore --config server.properties --dry-run\n" +
-			"  seedlog storage restore --config server.properties --from OLD_ID --cluster-id NEW_ID --standalone --brokers 1",
+By default the new cluster takes over the store that its remote.storage.* settings name. The old cluster then
+loses that store for good, even if it still runs. With --source-config, --source-prefix or --source-dir, the
+old store is only read, and the settings must name an empty one. Use that to rehearse or to undo a deletion.
+
+--dry-run changes nothing, and prints the ID for --from. If a restore is interrupted, run it again.`,
+		Example: "  seedlog storage restore --config server.properties --verify\n" +
+			"  seedlog storage restore --config server.properties --from OLD_ID --cluster-id NEW_ID --standalone --brokers 1\n" +
+			"  seedlog storage restore --config spare.properties --source-prefix production --topic orders --cluster-id NEW_ID --standalone --brokers 1",
 		Args: cobra.NoArgs,
 		RunE: func(c *cobra.Command, _ []string) error { return f.run(c) },
 	}
 	f.Register(c)
+	f.source.register(c)
 	fs := c.Flags()
-	fs.StringVar(&f.from, "from", "", "the ID of the old cluster")
+	fs.StringVar(&f.choices.From, "from", "", "the ID of the old cluster")
 	fs.StringVarP(&f.clusterID, "cluster-id", "t", "", "the ID of the new cluster, the same on every node")
-	fs.Int32SliceVar(&f.brokers, "brokers", nil, "the IDs of the new cluster's brokers, if they are not the old ones")
+	fs.Int32SliceVar(&f.choices.Brokers, "brokers", nil, "the IDs of the new cluster's brokers, if they are not the old ones")
 	fs.BoolVar(&f.dryRun, "dry-run", false, "only print what would be restored")
-	fs.BoolVar(&f.join, "join", false, "restore this node although the new cluster has started")
+	fs.BoolVar(&f.choices.Verify, "verify", false, "like --dry-run, but read and check every object; exit with 1 if any is missing or damaged")
+	fs.StringSliceVar(&f.choices.Topics, "topic", nil, "restore only these topics, each as NAME or NAME@N; needs a source")
+	fs.BoolVar(&f.choices.Deleted, "deleted", false, "also restore deleted topics and records, with unlimited retention; needs a source")
+	fs.StringVar(&f.at, "at", "", "use the last backup up to a time such as 2026-01-31T12:00:00Z, or an age such as 90m; needs a source")
+	fs.BoolVar(&f.choices.PartialTransactions, "partial-transactions", false, "keep transactions that the backup may hold only in part, instead of aborting them")
+	fs.BoolVarP(&f.quiet, "quiet", "q", false, "no progress bar")
+	fs.BoolVar(&f.choices.Join, "join", false, "restore this node although the new cluster has started")
 	fs.StringVar(&f.output, "format", "text", "format of the report: text or json")
 	fs.BoolVarP(&f.standalone, "standalone", "s", false, "this controller is the only voter")
 	fs.BoolVarP(&f.noControllers, "no-initial-controllers", "N", false, "no voters: the node joins a quorum")
@@ -60,17 +72,38 @@ the ID for --from. An interrupted restore continues when it is run again.`,
 	return c
 }
 
-func (f *restoreFlags) checkFlags() error {
-	for _, id := range f.brokers {
+// parse validates the flags, and sets the fields that follow from other flags.
+func (f *restoreFlags) parse(c *cobra.Command) error {
+	// An unset shell variable must not turn a rehearsal into a restore that takes over the store.
+	for _, name := range []string{"source-config", "source-prefix", "source-dir", "source-profile", "at"} {
+		if flag := c.Flag(name); flag.Changed && flag.Value.String() == "" {
+			return cli.Usagef("--%s is empty", name)
+		}
+	}
+	s := &f.choices
+	for _, id := range s.Brokers {
 		if id < 0 {
 			return cli.Usagef("--brokers: %d is not a broker ID", id)
 		}
 	}
-	switch {
+	if f.at != "" {
+		at, ok := cli.ParseTime(f.at, time.Now())
+		if s.AtMs = at.UnixMilli(); !ok || s.AtMs <= 0 {
+			return cli.Usagef("--at is %q: use a time such as 2026-01-31T12:00:00Z, or an age such as 90m", f.at)
+		}
+	}
+	f.dryRun = f.dryRun || s.Verify
+	switch takesOver := !f.source.named(); {
 	case f.output != "text" && f.output != "json":
 		return cli.Usagef("--format %q: want text or json", f.output)
+	case c.Flag("topic").Changed && (len(s.Topics) == 0 || slices.Contains(s.Topics, "")):
+		return cli.Usagef("--topic is empty")
+	case takesOver && f.source.profile != "":
+		return cli.Usagef("--source-profile needs --source-config or --source-prefix")
 	case f.dryRun:
-	case f.from == "":
+	case takesOver && (len(s.Topics) > 0 || s.Deleted || s.AtMs != 0):
+		return cli.Usagef("--topic, --deleted and --at restore into another store: name the old one with --source-config, --source-prefix or --source-dir")
+	case takesOver && s.From == "":
 		return cli.Usagef("--from is missing: name the old cluster, whose ID --dry-run prints")
 	case f.clusterID == "":
 		return cli.Usagef("--cluster-id is missing: the restored cluster needs a new one (seedlog storage random-uuid makes one)")
@@ -79,7 +112,7 @@ func (f *restoreFlags) checkFlags() error {
 }
 
 func (f *restoreFlags) run(c *cobra.Command) error {
-	if err := f.checkFlags(); err != nil {
+	if err := f.parse(c); err != nil {
 		return err
 	}
 	log := slog.New(slog.NewTextHandler(c.ErrOrStderr(), nil))
@@ -92,68 +125,67 @@ func (f *restoreFlags) run(c *cobra.Command) error {
 		return err
 	}
 	defer release()
-	if objects == nil {
-		return errors.New("the settings name no object store: set remote.storage.s3.bucket or remote.storage.dir, on a controller with --set")
-	}
 	rt := live.New(live.Options{})
-	host := livenode.Host(rt, log)
-	spec := restore.Spec{Objects: objects, Disk: host.Disk, Rand: host.Rand("restore"), Config: cfg, From: f.from, Brokers: f.brokers, Join: f.join}
-	do := restore.Preview
-	if !f.dryRun {
-		if !cfg.ObjectStore().Enabled {
-			return errors.New("the restored cluster needs remote.log.storage.system.enable=true on every node")
-		}
-		if spec.Format, err = f.spec(host, cfg); err != nil {
+	host, spec := livenode.Host(rt, log), f.choices
+	spec.Objects, spec.Disk, spec.Rand, spec.Config = objects, host.Disk, host.Rand("restore"), cfg
+	if f.source.named() {
+		if spec.Source, release, err = f.source.open(cfg.ObjectStore()); err != nil {
 			return err
 		}
-		if spec.Format.Records, err = appendScramRecords(nil, f.scram); err != nil {
-			return err
-		}
-		spec.Format.UnixMilli, do = rt.UnixMilli(), restore.Run
+		defer release()
 	}
+	if objects == nil && (!f.dryRun || spec.Source == nil) {
+		return errors.New("the node's settings name no object store: set remote.storage.s3.bucket or remote.storage.dir, on a controller with --set")
+	}
+	do, progress := restore.Preview, restoreProgress{what: "verifying", quiet: f.quiet}
+	if !f.dryRun {
+		if err := f.prepareNode(host, &spec); err != nil {
+			return err
+		}
+		spec.Format.UnixMilli, do, progress.what = rt.UnixMilli(), restore.Run, "restoring"
+	}
+	spec.Progress = progress.update
 	var report *restore.Report
 	live.Main(rt, func(t *task.T) { report, err = do(t, spec) })
-	switch {
-	case err != nil:
+	if progress.end(); err != nil {
 		return err
-	case f.output == "json":
-		return cli.PrintJSON(c.OutOrStdout(), report)
 	}
-	return f.print(c.OutOrStdout(), report, spec.Format)
+	return f.conclude(c.OutOrStdout(), report, cfg.NodeID)
 }
 
-func (f *restoreFlags) print(w io.Writer, r *restore.Report, format quorum.FormatSpec) error {
-	timeOf := func(ms int64) string {
-		if ms < 0 {
-			return "-"
-		}
-		return time.UnixMilli(ms).UTC().Format(time.RFC3339)
+// prepareNode sets spec.Format. If the new cluster gets a store of its own, prepareNode also creates
+// remote.storage.dir.
+func (f *restoreFlags) prepareNode(host node.Host, spec *restore.Spec) (err error) {
+	store := spec.Config.ObjectStore()
+	if !store.Enabled {
+		return errors.New("the restored cluster needs remote.log.storage.system.enable=true on every node")
 	}
-	fmt.Fprintf(w, "Old cluster: %s\nMetadata stored: %s\n", cli.Cell(r.From), timeOf(r.MetadataMs))
-	fmt.Fprintf(w, "Brokers: %s\nACLs: %d\nGroups: %d, with %d offsets\n\n", cli.IDList(r.Brokers), r.ACLs, r.Groups, r.Offsets)
-	tw := tabwriter.NewWriter(w, 0, 8, 2, ' ', 0)
-	fmt.Fprintln(tw, "TOPIC\tPARTITION\tSTART\tEND\tBYTES\tNEWEST RECORD")
-	for _, p := range r.Partitions {
-		newest := timeOf(p.NewestMs)
-		if !p.Tiered {
-			newest = "none: not tiered"
-		}
-		fmt.Fprintf(tw, "%s\t%d\t%d\t%d\t%d\t%s\n", p.Topic, p.Partition, p.Start, p.End, p.Bytes, newest)
-	}
-	fmt.Fprintln(tw)
-	if err := tw.Flush(); err != nil {
+	if spec.Format, err = f.spec(host, spec.Config); err != nil {
 		return err
 	}
-	for _, o := range r.Rewound {
-		fmt.Fprintf(w, "Group %s goes back from offset %d to the end of %s-%d, %d.\n", cli.Cell(o.Group), o.From, o.Topic, o.Partition, o.To)
+	if spec.Format.Records, err = appendScramRecords(nil, f.scram); err != nil {
+		return err
 	}
-	for _, text := range r.Warnings {
-		fmt.Fprintln(w, "Warning:", text)
+	if spec.Source != nil && store.Dir != "" {
+		return os.MkdirAll(store.Dir, 0o755)
 	}
-	last := fmt.Sprintf("Restored node %d with cluster.id=%s. Restore all nodes, then start them.", format.NodeID, format.ClusterID)
-	if f.dryRun {
-		last = "Nothing was changed."
+	return nil
+}
+
+// conclude prints the report, and returns an error if --verify has found a loss.
+func (f *restoreFlags) conclude(w io.Writer, r *restore.Report, nodeID int32) error {
+	var failure error
+	conclusion := "Nothing was changed."
+	switch {
+	case !f.dryRun:
+		conclusion = fmt.Sprintf("Restored node %d with cluster.id=%s. Restore all nodes, then start them.", nodeID, f.clusterID)
+	case f.choices.Verify && len(r.Unreadable)+len(r.Lost) > 0:
+		failure = fmt.Errorf("the backup is incomplete (missing or damaged objects: %d, lost offset ranges: %d)", len(r.Unreadable), len(r.Lost))
+	case f.choices.Verify:
+		conclusion = "All objects are intact. " + conclusion
 	}
-	_, err := fmt.Fprintln(w, last)
-	return err
+	if f.output == "json" {
+		return errors.Join(cli.PrintJSON(w, r), failure)
+	}
+	return errors.Join(printRestoreReport(w, r, conclusion), failure)
 }

@@ -1,0 +1,113 @@
+package server
+
+import (
+	"fmt"
+	"io"
+	"slices"
+	"sync"
+	"text/tabwriter"
+	"time"
+
+	"github.com/schollz/progressbar/v3"
+
+	"seedlog/cmd/seedlog/internal/cli"
+	"seedlog/node/restore"
+)
+
+// formatTime includes the milliseconds, so that --at selects exactly the backup whose time was printed.
+func formatTime(ms int64) string {
+	if ms < 0 {
+		return "-"
+	}
+	return time.UnixMilli(ms).UTC().Format("2006-01-02T15:04:05.000Z")
+}
+
+// printRestoreReport prints the report as text, and ends it with the given conclusion.
+func printRestoreReport(out io.Writer, r *restore.Report, conclusion string) error {
+	w := tabwriter.NewWriter(out, 0, 8, 2, ' ', 0)
+	fmt.Fprintf(w, "Old cluster: %s\nMetadata stored: %s\n", cli.Cell(r.From), formatTime(r.MetadataMs))
+	if r.BackupMs > 0 {
+		fmt.Fprintf(w, "Records stored: %s\n", formatTime(r.BackupMs))
+	}
+	if r.CutMs > 0 {
+		fmt.Fprintf(w, "Transactions and group offsets as of: %s\n", formatTime(r.CutMs))
+	}
+	if len(r.Times) > 1 {
+		fmt.Fprintf(w, "Backups for --at: %d, from %s to %s\n", len(r.Times), formatTime(slices.Min(r.Times)), formatTime(slices.Max(r.Times)))
+	}
+	fmt.Fprintf(w, "Brokers: %s\nACLs: %d\nGroups: %d, with %d offsets\n\n", cli.IDList(r.Brokers), r.ACLs, r.Groups, r.Offsets)
+	printRestoredPartitions(w, r)
+	printRecoverable(w, r.Recoverable)
+	for _, o := range r.Rewound {
+		fmt.Fprintf(w, "Group %s goes back from offset %d to the end of %s-%d, %d.\n", cli.Cell(o.Group), o.From, cli.Cell(o.Topic), o.Partition, o.To)
+	}
+	for _, key := range r.Unreadable {
+		fmt.Fprintln(w, "Missing or damaged:", cli.Cell(key))
+	}
+	for _, text := range r.Warnings {
+		fmt.Fprintln(w, "Warning:", text)
+	}
+	fmt.Fprintln(w, conclusion)
+	return w.Flush()
+}
+
+func printRestoredPartitions(w io.Writer, r *restore.Report) {
+	fmt.Fprintln(w, "TOPIC\tPARTITION\tSTART\tEND\tBYTES\tNEWEST RECORD")
+	for _, p := range r.Partitions {
+		newest := formatTime(p.NewestMs)
+		if _, backedUp := slices.BinarySearch(r.BackedUp, p.Topic); !p.Tiered && !backedUp {
+			newest = "none: not tiered or backed up"
+		}
+		fmt.Fprintf(w, "%s\t%d\t%d\t%d\t%d\t%s\n", cli.Cell(p.Topic), p.Partition, p.Start, p.End, p.Bytes, newest)
+	}
+	fmt.Fprintln(w)
+}
+
+func printRecoverable(w io.Writer, list []restore.Recoverable) {
+	if len(list) == 0 {
+		return
+	}
+	fmt.Fprintln(w, "RECOVERABLE\tBYTES\tREASON")
+	for _, x := range list {
+		reason := "deleted at " + formatTime(x.DeletedMs)
+		if x.LostMs != 0 {
+			reason = "lost by the cluster at " + formatTime(x.LostMs)
+		}
+		fmt.Fprintf(w, "%s\t%d\t%s\n", cli.Cell(x.Name), x.Bytes, reason)
+	}
+	fmt.Fprintln(w)
+}
+
+// restoreProgress draws a restore's progress bar. The bar appears with the first update, because the total size
+// is unknown before that.
+type restoreProgress struct {
+	what  string
+	quiet bool
+
+	mu   sync.Mutex
+	bar  *progressbar.ProgressBar
+	done int64
+}
+
+// update implements restore.Spec.Progress. Concurrent calls may arrive out of order. A different total means that
+// another stage of the restore has begun, which gets its own bar.
+func (p *restoreProgress) update(done, total int64) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if total <= 0 {
+		return
+	}
+	if p.bar == nil || total != p.bar.GetMax64() {
+		p.end()
+		p.bar, p.done = cli.NewBar(total, p.what, true, p.quiet), 0
+	}
+	p.done = max(p.done, done)
+	_ = p.bar.Set64(min(p.done, total)) // a failure to draw must not stop the restore
+}
+
+// end finishes the line of an incomplete bar. It must not run concurrently with update.
+func (p *restoreProgress) end() {
+	if p.bar != nil && !p.bar.IsFinished() {
+		_ = p.bar.Exit()
+	}
+}
