@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"seedlog/clock/task"
+	"seedlog/node/health"
 	"seedlog/node/internal/remote/records"
 	"seedlog/node/internal/rpc/peerpool"
 )
@@ -55,6 +56,8 @@ type BackupStats struct {
 	// Age is for how long the oldest record in this broker's leaders has lacked a backup, or 0 if none does. It may be
 	// too high by up to one backup interval, and never exceeds the time since the broker started.
 	Age time.Duration
+	// Interval is remote.storage.backup.interval.ms.
+	Interval time.Duration
 	// UploadedBytes is the size of the records that this broker has backed up since it started.
 	UploadedBytes int64
 }
@@ -63,7 +66,14 @@ func (r *recordBackup) stats() (BackupStats, bool) {
 	if r == nil || !r.env.Config().Backup().Enabled {
 		return BackupStats{}, false
 	}
-	return BackupStats{r.agent.Age(), r.agent.UploadedBytes()}, true
+	return BackupStats{r.agent.Age(), millis(r.env.Config().ObjectStore().BackupIntervalMs), r.agent.UploadedBytes()}, true
+}
+
+// health implements api.Deps.BackupHealth.
+func (r *recordBackup) health() (health.Backup, bool) {
+	s, enabled := r.stats()
+	// The age is rounded up, because 0 means that every record has a backup.
+	return health.Backup{AgeMs: (s.Age + time.Millisecond - 1).Milliseconds(), IntervalMs: s.Interval.Milliseconds()}, enabled
 }
 
 // Backup returns the state of the backup of records. It reports false unless the node is a started broker that has

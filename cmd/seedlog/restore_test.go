@@ -176,7 +176,7 @@ func TestASecondClusterCannotUseTheSameStore(t *testing.T) {
 		t.Skip("NOT TESTED: two clusters take seconds; leave -short out")
 	}
 	t.Parallel()
-	settings := tieredSettings(t.TempDir())
+	settings := append(tieredSettings(t.TempDir()), backupEnabled)
 	first := startDev(t, 1, "-1s", settings...)
 	first.await("the owner", func(h cluster.Health) bool { return h.Healthy })
 	second := startDev(t, 1, "-1s", settings...)

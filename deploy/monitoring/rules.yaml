@@ -173,6 +173,13 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} cannot store metadata or group offsets, so a restore would get old ones."
 
+      - alert: SeedlogBackupOverdue
+        expr: seedlog_remote_backup_age_seconds > 3 * seedlog_remote_backup_interval_seconds + 10
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "Records on {{ $labels.instance }} have lacked a backup for {{ $value | humanizeDuration }}. `seedlog cluster health` says why."
+
       - alert: SeedlogRemoteCacheMisses
         expr: |
           rate(seedlog_remote_cache_lookups_total{result="miss"}[10m]) > 1

@@ -15,6 +15,7 @@ import (
 
 	"seedlog/clock/task"
 	"seedlog/node/conn"
+	"seedlog/node/health"
 	"seedlog/node/partition"
 	"seedlog/node/replica"
 	"seedlog/storage"
@@ -25,6 +26,11 @@ func (s *Service) describeLogDirs(t *task.T, r *conn.Request, req *kmsg.Describe
 	if s.StoreProblem != nil {
 		if err := s.StoreProblem(); err != nil {
 			resp.UnknownTags.Set(partition.StoreTag, []byte(err.Error()))
+		}
+	}
+	if s.BackupHealth != nil {
+		if backup, enabled := s.BackupHealth(); enabled {
+			health.OwnBackup.Set(&resp.UnknownTags, backup)
 		}
 	}
 	impairment := s.Watchdog.Status().Impairment

@@ -11,6 +11,7 @@ import (
 	"seedlog/node/config"
 	"seedlog/node/coord"
 	"seedlog/node/event"
+	"seedlog/node/health"
 	"seedlog/node/internal/failure/stuck"
 	"seedlog/node/internal/failure/watchdog"
 	"seedlog/node/internal/limits/throttle"
@@ -69,6 +70,8 @@ type Deps struct {
 	StoreProblem func() error
 	// Backup serves a message from the broker that coordinates the backup of records. It may be nil.
 	Backup func(t *task.T, message []byte) []byte
+	// BackupHealth returns the state of the backup of records, and whether that backup is enabled. The field may be nil.
+	BackupHealth func() (health.Backup, bool)
 	// Watchdog reports whether the broker is isolated or its disk is stalled. It may be nil.
 	Watchdog *watchdog.Watchdog
 	// Reports holds the health reports of this node and others, which list work that keeps failing. It may be nil.

@@ -86,7 +86,8 @@ def case(r: Run) -> None:
     port = free_ports(NODES)
     targets = [f"127.0.0.1:{port + i}" for i in range(NODES)]
     intervals = [f"--set=log.{name}.ms=1000" for name in ("cleaner.backoff", "retention.check.interval", "scrub.interval")]
-    cluster = Cluster(r.directory, "--http", targets[0], "--restart=-1s", *intervals)
+    backup = ["remote.log.storage.system.enable=true", f"remote.storage.dir={r.directory}/store", "remote.storage.backup.records.enable=true"]
+    cluster = Cluster(r.directory, "--http", targets[0], "--restart=-1s", *intervals, *(f"--set={s}" for s in backup))
     try:
         prometheus = Prometheus(r.directory, targets)
         try:

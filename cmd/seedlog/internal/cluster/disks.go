@@ -53,6 +53,7 @@ func (h *Health) readDisks(ctx context.Context, cl *kgo.Client, brokers []int32)
 			h.reports = append(h.reports, r)
 		}
 		h.addTiering(brokers[i], resp)
+		h.addBackup(brokers[i], resp)
 		h.addImpairment(brokers[i], resp)
 		for j := range resp.Dirs {
 			h.addDir(brokers[i], &resp.Dirs[j])

@@ -42,6 +42,8 @@ type Health struct {
 
 	StuckUploads  []StuckUpload  `json:"stuckUploads"`
 	StoreProblems []StoreProblem `json:"objectStoreProblems"`
+	// Backup is nil unless the backup of records is enabled.
+	Backup *BackupAge `json:"backup,omitempty"`
 
 	Elections []PendingElection `json:"pendingElections"`
 
@@ -69,6 +71,8 @@ object store, an upload that has failed for a minute, or a partition that is off
 min.insync.replicas or under-replicated. A replica that a reassignment is still adding does not count.
 A broker that is isolated, whose disk hangs or that cannot reach another one is unhealthy too.
 So is any node with work that has kept failing for 15 seconds; the cause and a remedy are printed.
+With the backup of records, the command prints the age of the oldest record without a backup, and fails
+if that age exceeds three backup intervals plus 10 seconds.
 For an offline partition it names the brokers that the election waits for. Warnings do not change the
 exit code.`,
 		Example: "  seedlog cluster health --format json",
@@ -126,7 +130,7 @@ func readHealth(ctx context.Context, cl *kgo.Client) (*Health, error) {
 	h.addReports(h.reports)
 	h.readSetAside(ctx, cl, s.usable(h.Unreachable))
 	h.readElections(ctx, cl, leaderless)
-	h.Healthy = !h.NoController && len(h.Damaged)+len(h.FullDirs)+len(h.StuckUploads)+len(h.StoreProblems)+len(h.Unreachable)+len(h.Impaired) == 0 &&
+	h.Healthy = !h.NoController && !h.backupOverdue() && len(h.Damaged)+len(h.FullDirs)+len(h.StuckUploads)+len(h.StoreProblems)+len(h.Unreachable)+len(h.Impaired) == 0 &&
 		len(h.FencedBrokers)+len(h.Offline)+len(h.UnderMinISR)+len(h.UnderReplicated)+len(h.SilentVoters)+len(h.Stuck) == 0
 	return h, ctx.Err()
 }
@@ -241,6 +245,7 @@ func (h *Health) print(w io.Writer) error {
 	}
 	h.printImpairments(w)
 	h.printTiering(w)
+	h.printBackup(w)
 	h.printStuck(w)
 	line("Full log directories", h.FullDirs)
 	line("Offline partitions", h.Offline)

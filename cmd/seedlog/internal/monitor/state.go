@@ -55,6 +55,7 @@ func (c *stateCollector) Collect(out chan<- prometheus.Metric) {
 	s.replicas(replicas, c.maxSeries)
 	s.tiering(stats.ObjectStore, replicas, c.maxSeries)
 	s.mirrors(c.node.Mirrors(), c.maxSeries)
+	s.backup(c.node.Backup())
 	s.shareDelivery(stats.Shares)
 	s.groups(c.offsets.recent(), replicas, c.maxSeries)
 	s.shareGroups(c.shareLags.recent(), c.maxSeries)

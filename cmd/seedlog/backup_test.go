@@ -1,0 +1,119 @@
+package main
+
+import (
+	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+
+	"seedlog/cmd/seedlog/internal/cluster"
+)
+
+const backupEnabled = "remote.storage.backup.records.enable=true"
+
+func backedUp(h cluster.Health) bool { return h.Healthy && h.Backup != nil && h.Backup.AgeMs == 0 }
+
+// startRehearsal restores a single node that has a store of its own, and starts the node.
+func startRehearsal(t *testing.T, flags ...string) *devCluster {
+	t.Helper()
+	d := &devCluster{t: t, dir: t.TempDir(), brokers: []string{fmt.Sprint("127.0.0.1:", freePorts(t, 1))}}
+	settings := append(tieredSettings(filepath.Join(d.dir, "store")), "node.id=1", "listeners=PLAINTEXT://"+d.brokers[0],
+		"log.dirs="+filepath.Join(d.node(1), "data"), "offsets.topic.replication.factor=1")
+	if err := os.Mkdir(d.node(1), 0o755); err != nil {
+		t.Fatal(err)
+	}
+	if err := os.WriteFile(filepath.Join(d.node(1), "server.properties"), []byte(strings.Join(settings, "\n")), 0o644); err != nil {
+		t.Fatal(err)
+	}
+	if _, errs := d.restoreNode(1, append(flags, "--cluster-id", "rehearsal")...); errs != "" {
+		t.Fatal(errs)
+	}
+	d.start(1)
+	d.await("restored", func(h cluster.Health) bool { return h.Healthy })
+	return d
+}
+
+func TestDeletionsAreUndoneBesideTheRunningCluster(t *testing.T) {
+	if testing.Short() {
+		t.Skip("NOT TESTED: four clusters take seconds; leave -short out")
+	}
+	t.Parallel()
+	store := t.TempDir()
+	d := startDev(t, 1, "-1s", append(tieredSettings(store), backupEnabled)...)
+	for _, topic := range []string{"orders", "gone"} {
+		d.must("", "topic", "create", topic)
+		d.must(numbered(0, 100), "produce", topic)
+	}
+	d.await("backed up", backedUp)
+	before := time.Now().Format(time.RFC3339Nano)
+	d.must("", "topic", "delete", "gone")
+	d.must("", "topic", "delete-records", "orders", "--partition", "0", "--offset", "100")
+	d.must(numbered(100, 110), "produce", "orders")
+	d.await("backed up again", backedUp)
+
+	for _, c := range []struct {
+		flags []string
+		ends  map[string]int
+	}{
+		{[]string{"--source-dir", store, "--topic", "gone"}, map[string]int{"gone": 100}},
+		{[]string{"--source-dir", store, "--at", before}, map[string]int{"gone": 100, "orders": 100}},
+		{[]string{"--source-config", filepath.Join(d.node(1), "server.properties"), "--deleted"}, map[string]int{"gone": 100, "orders": 110}},
+	} {
+		spare := startRehearsal(t, c.flags...)
+		if list := spare.must("", "topic", "list"); strings.Contains(list, "orders") != (c.ends["orders"] > 0) {
+			t.Errorf("%v restored these topics:\n%s", c.flags, list)
+		}
+		for topic, end := range c.ends {
+			if got := spare.must("", "consume", topic, "-o", "start", "-e"); got != numbered(0, end) {
+				t.Errorf("%v: %s has %d records, want %d", c.flags, topic, strings.Count(got, "\n"), end)
+			}
+		}
+	}
+	d.must("later\n", "produce", "orders")
+	d.await("still the owner of its store", backedUp)
+}
+
+func TestAnOutageAndADamagedBackupAreReported(t *testing.T) {
+	if testing.Short() {
+		t.Skip("NOT TESTED: a cluster takes seconds; leave -short out")
+	}
+	t.Parallel()
+	store, moved := filepath.Join(t.TempDir(), "store"), filepath.Join(t.TempDir(), "moved")
+	d := startDev(t, 1, "-1s", append(tieredSettings(store), backupEnabled)...)
+	d.must("", "topic", "create", "orders")
+	d.must("intact\n", "produce", "orders")
+	d.await("backed up", backedUp)
+	const noAge = "\nseedlog_remote_backup_age_seconds 0\n"
+	if !strings.Contains(d.metrics(1), noAge) {
+		t.Error("the age is not 0 after a backup")
+	}
+	if err := os.Rename(store, moved); err != nil {
+		t.Fatal(err)
+	}
+	d.must("later\n", "produce", "orders")
+	d.await("behind", func(h cluster.Health) bool { return h.Backup != nil && h.Backup.AgeMs > 500 })
+	if strings.Contains(d.metrics(1), noAge) {
+		t.Error("the age is 0 during an outage")
+	}
+
+	verify := []string{"storage", "restore", "--verify", "--source-dir", moved}
+	if out, errs, code := runSeedlog(t, "", verify...); code != 0 || !strings.Contains(out, "All objects are intact") {
+		t.Fatalf("an intact backup: exit code %d: %s%s", code, out, errs)
+	}
+	packs, err := filepath.Glob(filepath.Join(moved, "records", "packs", "*"))
+	if len(packs) != 1 {
+		t.Fatalf("the packs are %v (%v), want one", packs, err)
+	}
+	data, err := os.ReadFile(packs[0])
+	if err == nil {
+		err = os.WriteFile(packs[0], []byte(strings.Replace(string(data), "intact", "broken", 1)), 0o644)
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
+	if out, errs, code := runSeedlog(t, "", verify...); code != 1 || !strings.Contains(out, filepath.Base(packs[0])) {
+		t.Errorf("a damaged backup: exit code %d: %s%s", code, out, errs)
+	}
+}
