@@ -9,12 +9,14 @@ from dataclasses import dataclass
 from functools import partial
 from pathlib import Path
 
+import bench_backup
 import bench_disk
 import bench_kafka
 import bench_partitions
 import bench_recovery
 import bench_report
 from bench_report import Row
+from seaweed import running_store
 from world import Failure, Refused, need
 
 
@@ -58,7 +60,7 @@ PARTITIONS = {"partitions-replicated": (bench_partitions.replicated, 10_000), "p
 
 def parser() -> argparse.ArgumentParser:
     names = [f"  {name}: {', '.join(part.workloads)}" for name, part in COMPARISONS.items()]
-    epilog = "\n".join(["parts and their workloads:", *names, f"  {', '.join(PARTITIONS)}: Seedlog only, and not by default"])
+    epilog = "\n".join(["parts and their workloads:", *names, f"  {', '.join([*PARTITIONS, *bench_backup.WORKLOADS])}: Seedlog only, and not by default"])
     p = argparse.ArgumentParser(prog="bench", description=__doc__, epilog=epilog, formatter_class=argparse.RawDescriptionHelpFormatter)
     p.add_argument("names", nargs="*", metavar="NAME", help="parts or workloads to run (default: the whole comparison)")
     p.add_argument("--rounds", type=int, default=3, help="measured rounds of each workload (default 3)")
@@ -83,7 +85,7 @@ def arguments() -> tuple[argparse.Namespace, dict[str, list[Row]]]:
     """Also returns the results of earlier runs, by workload."""
     p = parser()
     args = p.parse_intermixed_args()
-    if unknown := set(args.names) - {*COMPARISONS, *WORKLOADS, *PARTITIONS}:
+    if unknown := set(args.names) - {*COMPARISONS, *WORKLOADS, *PARTITIONS, *bench_backup.WORKLOADS}:
         p.error(f"unknown names {sorted(unknown)}; --help lists them")
     if args.rounds < 1 or min(args.recovery_gb, args.catch_up_gb) <= 0:
         p.error("--rounds, --recovery-gb and --catch-up-gb must be positive")
@@ -122,6 +124,17 @@ def idle_partitions(args: argparse.Namespace, name: str) -> None:
             print(f"| {what} | {result} |", flush=True)
 
 
+def backup_costs(args: argparse.Namespace, name: str) -> None:
+    need("seedlog", "go/load", "seaweedfs")
+    with (
+        tempfile.TemporaryDirectory(prefix="seedlog-bench-", dir=args.memory_dir) as directory,
+        running_store(Path(directory) / "seaweedfs", https=True) as store,
+    ):
+        print(f"\n| {name} | Result |\n|---|---|", flush=True)
+        for what, result in bench_backup.WORKLOADS[name](Path(directory), store, args.rounds):
+            print(f"| {what} | {result} |", flush=True)
+
+
 def main() -> None:
     args, results = arguments()
     signal.signal(signal.SIGTERM, signal.default_int_handler)  # unwind, so that brokers are stopped
@@ -135,6 +148,8 @@ def main() -> None:
     for name in args.names:
         if name in PARTITIONS:
             idle_partitions(args, name)
+        elif name in bench_backup.WORKLOADS:
+            backup_costs(args, name)
 
 
 if __name__ == "__main__":

@@ -2,7 +2,7 @@
 
 import json
 import time
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator
 from contextlib import contextmanager, suppress
 from dataclasses import dataclass
 from pathlib import Path
@@ -116,8 +116,8 @@ class Cluster:
 
 
 @contextmanager
-def start(directory: Path, binary: Path | None, size: int) -> Iterator[Cluster]:
-    """Starts Seedlog, or Kafka if binary is None. Apart from replication and prompt deletion, all settings are the defaults."""
+def start(directory: Path, binary: Path | None, size: int, extra: Iterable[str] = ()) -> Iterator[Cluster]:
+    """Starts Seedlog, or Kafka if binary is None. Apart from replication, prompt deletion and extra, all settings are the defaults."""
     settings = [
         f"offsets.topic.replication.factor={size}",
         f"transaction.state.log.replication.factor={size}",
@@ -126,6 +126,7 @@ def start(directory: Path, binary: Path | None, size: int) -> Iterator[Cluster]:
         f"min.insync.replicas={min(size, 2)}",
         "log.segment.delete.delay.ms=0",
         *([] if binary else ["log.initial.task.delay.ms=0"]),
+        *extra,
     ]
     with running_cluster([BenchNode(directory, i + 1, binary) for i in range(size)], settings) as nodes:
         yield Cluster(nodes)

@@ -1,6 +1,7 @@
 """All cases, in the order in which they run."""
 
 import authorization
+import backup
 import clients
 import cluster
 import compaction
@@ -47,6 +48,7 @@ CASES = [
     Case("cluster-kills", cluster.kills_case, ["java", "go/franz", "kcat"]),
     Case("cluster-static-quorum", configured.case, ["kafka"]),
     Case("tiering", tiering.case, ["seaweedfs", "go/sparse"]),
+    Case("backup", backup.case, ["seaweedfs", "java"]),
     Case("migration", migration.kafka_case, ["java"]),
     Case("migration-handover", migration.handover_case, ["java"]),
     Case("migration-refusals", migration.refusal_case, ["java"]),

@@ -55,12 +55,16 @@ def healthy(cluster: Cluster) -> bool:
     return all(cluster.pid(node + 1) for node in range(NODES))
 
 
+def random_lines(rng: random.Random) -> list[str]:
+    return [" ".join(f"w{rng.randrange(300)}" for _ in range(8)) for _ in range(100)]
+
+
 def word_count(protocol: str, cluster: Cluster, directory: Path) -> None:
     rng = random.Random(1)
     expected: Counter[str] = Counter()
 
     def feed() -> None:
-        lines = [" ".join(f"w{rng.randrange(300)}" for _ in range(8)) for _ in range(100)]
+        lines = random_lines(rng)
         produce(cluster.address, "lines", lines)
         expected.update(" ".join(lines).split())
 
@@ -90,8 +94,13 @@ def word_count(protocol: str, cluster: Cluster, directory: Path) -> None:
         with Program(directory / "streams", argv) as app:
             catch_up(app)
             app.finish()
+    check_counts(run([*read, "-e"]).splitlines(), expected)
+
+
+def check_counts(output: list[str], expected: Counter[str]) -> None:
+    """Each line of the output has a word and its new count."""
     updates = defaultdict(list)
-    for line in run([*read, "-e"]).splitlines():
+    for line in output:
         word, count = line.split()
         updates[word].append(int(count))
     for word in expected.keys() | updates.keys():

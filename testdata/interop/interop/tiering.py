@@ -6,35 +6,19 @@ import shutil
 import subprocess
 from concurrent.futures import ThreadPoolExecutor
 from functools import partial
-from pathlib import Path
 from typing import Any
 
 import clients
 from background import until
 from harness import Run
 from nodes import TIMEOUT, Node, running_cluster
-from world import (
-    CLUSTER_ID,
-    SEEDLOG,
-    WORK,
-    Failure,
-    Server,
-    expect,
-    free_ports,
-    need,
-    run,
-)
+from seaweed import SECRET, SeaweedFS, running_store
+from world import CLUSTER_ID, SEEDLOG, WORK, Failure, expect, need, run
 
-WEED = Path(os.environ.get("WEED") or WORK / "seaweedfs" / "bin" / "weed")
-KEY, SECRET = "testkey", "testsecret"
 RECORDS = 5000
 SEED = 7
 READERS = ["java", "confluent-kafka", "franz-go"]
 SETTINGS = [
-    "remote.log.storage.system.enable=true",
-    "remote.storage.s3.bucket=seedlog",
-    "remote.storage.s3.prefix=interop/one",
-    "remote.storage.s3.region=us-east-1",
     "remote.storage.backup.interval.ms=1000",
     "remote.log.manager.task.interval.ms=200",
     "remote.log.manager.task.retry.backoff.max.ms=1000",
@@ -50,49 +34,18 @@ SETTINGS = [
 TOPIC_SETTINGS = ["remote.storage.enable=true", "retention.ms=-1", "local.retention.ms=1000", "internal.segment.bytes=200000"]
 
 
-class SeaweedFS(Server):
-    """A server whose parts all listen on the loopback interface. S3 is on the first port."""
-
-    def __init__(self, directory: Path) -> None:
-        super().__init__(directory)
-        self.ports = free_ports(6)
-        self.url = f"http://{self.address}"
-
-    def command(self) -> list[str]:
-        parts = [f"-{part}.port{kind}" for part in ("master", "volume", "filer") for kind in ("", ".grpc")]
-        return [
-            str(WEED), "server", f"-dir={self.directory}", "-ip=127.0.0.1", "-ip.bind=127.0.0.1", "-master.telemetry=false",
-            *(f"{flag}={self.ports + i}" for i, flag in enumerate(parts)),
-            "-s3", f"-s3.port={self.port}", f"-s3.port.grpc={self.port + 1}", "-s3.port.iceberg=0",
-            "-master.volumeSizeLimitMB=64", "-volume.max=100", "-volume.preStopSeconds=0",
-        ]
-
-    def create_bucket(self, name: str) -> None:
-        argv = ["curl", "--noproxy", "*", "-sf", "-X", "PUT", "--aws-sigv4", "aws:amz:us-east-1:s3", "-u", f"{KEY}:{SECRET}", f"{self.url}/{name}"]
-        until("bucket", lambda: subprocess.run(argv, capture_output=True, check=False).returncode == 0)
-
-
 def case(r: Run) -> None:
     """Three nodes tier committed and aborted transactions to SeaweedFS while each node and SeaweedFS are killed. When no record is
     local any more, the Java client, librdkafka and franz-go read everything with `read_committed`. They do so again after all disks
     were wiped and the cluster was restored from the bucket. A wrong bucket and wrong credentials must be named.
     """
-    before = dict(os.environ)
-    for name in [name for name in before if name.startswith("AWS_")]:
-        del os.environ[name]
-    os.environ.update(AWS_ACCESS_KEY_ID=KEY, AWS_SECRET_ACCESS_KEY=SECRET, AWS_EC2_METADATA_DISABLED="true")
-    try:
-        with SeaweedFS(r.directory / "seaweedfs") as store:
-            store.create_bucket("seedlog")
-            store.create_bucket("bucket")
-            suite = ["go", "test", "-C", "../..", "-count=1", "./cmd/internal/adapter/s3store", "-run=Conformance", f"-s3={store.url}"]
-            r.check("SeaweedFS passes the conformance suite", partial(run, suite, TIMEOUT))
-            nodes = [Node(r.directory, i, SEEDLOG) for i in (1, 2, 3)]
-            with running_cluster(nodes, [*SETTINGS, f"remote.storage.s3.endpoint={store.url}"]):
-                exercise(r, store, nodes)
-    finally:
-        os.environ.clear()
-        os.environ.update(before)
+    with running_store(r.directory / "seaweedfs", https=False) as store:
+        store.create_bucket("bucket")
+        suite = ["go", "test", "-C", "../..", "-count=1", "./cmd/internal/adapter/s3store", "-run=Conformance", f"-s3={store.url}"]
+        r.check("SeaweedFS passes the conformance suite", partial(run, suite, TIMEOUT))
+        nodes = [Node(r.directory, i, SEEDLOG) for i in (1, 2, 3)]
+        with running_cluster(nodes, [*SETTINGS, *store.settings("interop/one")]):
+            exercise(r, store, nodes)
 
 
 def exercise(r: Run, store: SeaweedFS, nodes: list[Node]) -> None:

@@ -6,6 +6,7 @@
 //	load share    [flags]   consumes partition 0 in a new share group, and accepts every record
 //	load tail     [flags]   sends -rate records a second from one franz-go client to another
 //	load sustain  [flags]   sends -rate records a second with franz-go
+//	load trickle  [flags]   sends one record to every partition, -rate times a second
 //	load append   [flags]   writes the same bytes to files in -dir, without a broker
 //	load failover [flags]   kills -victim and waits for the next acknowledgement on -partition
 //	load resume   [flags]   waits until each partition of a starting broker has acknowledged a record
@@ -45,7 +46,7 @@ type options struct {
 }
 
 // result holds the measurements of one round. Operations counts records for the workloads "share", "tail",
-// "sustain" and "append", and requests for the others.
+// "sustain" and "append", passes for "trickle", and requests for the others.
 type result struct {
 	Operations       int64   `json:"operations"`
 	Bytes            int64   `json:"bytes"`
@@ -70,11 +71,11 @@ func must[V any](v V, err error) V {
 
 func main() {
 	workloads := map[string]func(*options) result{
-		"produce": produce, "consume": consume, "commit": commit, "share": share, "tail": tail,
+		"produce": produce, "consume": consume, "commit": commit, "share": share, "tail": tail, "trickle": trickle,
 		"failover": failover, "resume": resume, "reassign": reassign, "sustain": sustain, "append": appendFiles,
 	}
 	if len(os.Args) < 2 || workloads[os.Args[1]] == nil {
-		gen.Fatal(fmt.Errorf("usage: load produce|consume|commit|share|tail|failover|resume|reassign|sustain|append [flags]"))
+		gen.Fatal(fmt.Errorf("usage: load produce|consume|commit|share|tail|failover|resume|reassign|sustain|trickle|append [flags]"))
 	}
 	o := options{ctx: context.Background()}
 	f := flag.NewFlagSet(os.Args[1], flag.ExitOnError)
