@@ -70,7 +70,7 @@ func (r *runner) start(ctx context.Context, batch []placement.Move) ([]placement
 		return nil, nil
 	}
 	req := reassignRequest(batch)
-	return batch, r.retry(ctx, func() error {
+	return batch, r.Retry(ctx, func() error {
 		resp, err := req.RequestWith(ctx, r)
 		if err != nil {
 			return err
@@ -83,7 +83,7 @@ func (r *runner) start(ctx context.Context, batch []placement.Move) ([]placement
 // move asks for one, because a plan from outdated metadata could change it by accident.
 func reassignRequest(moves []placement.Move) *kmsg.AlterPartitionAssignmentsRequest {
 	req := kmsg.NewPtrAlterPartitionAssignmentsRequest()
-	req.TimeoutMillis = int32(requestTimeout.Milliseconds() / 2)
+	req.TimeoutMillis = int32(cli.RequestTimeout.Milliseconds() / 2)
 	req.AllowReplicationFactorChange = slices.ContainsFunc(moves, func(m placement.Move) bool { return m.Factor > 0 })
 	for i, m := range moves {
 		if i == 0 || m.Topic != moves[i-1].Topic {
@@ -126,7 +126,7 @@ func (r *runner) await(ctx context.Context, moves []placement.Move, progress *pr
 		} else if len(diverted) == 0 || time.Since(lastMoving) > metadataLagMax {
 			return diverted, nil
 		}
-		if !sleep(ctx, pauses.Next()) {
+		if !cli.Sleep(ctx, pauses.Next()) {
 			return nil, ctx.Err()
 		}
 	}

@@ -82,13 +82,13 @@ func (*rebalance) begin(context.Context, *runner) error { return nil }
 // elect later.
 func (j *rebalance) end(ctx context.Context, r *runner, v *view) (string, error) {
 	req := kmsg.NewPtrElectLeadersRequest()
-	req.TimeoutMillis = int32(requestTimeout.Milliseconds() / 2)
+	req.TimeoutMillis = int32(cli.RequestTimeout.Milliseconds() / 2)
 	for batch := range slices.Chunk(j.toElect(v, r.done), 1000) {
 		req.Topics = nil
 		for topic, partitions := range setOf(batch) {
 			req.Topics = append(req.Topics, kmsg.ElectLeadersRequestTopic{Topic: topic, Partitions: cli.SortedKeys(partitions)})
 		}
-		err := r.retry(ctx, func() error {
+		err := r.Retry(ctx, func() error {
 			resp, err := req.RequestWith(ctx, r)
 			if err != nil {
 				return err

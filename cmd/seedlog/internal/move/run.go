@@ -78,7 +78,7 @@ func (f *Flags) run(c *cobra.Command, client *cli.ClientFlags, j job, once bool)
 		return err
 	}
 	return client.Connect(c, func(ctx context.Context, cl *kgo.Client) error {
-		r := &runner{conn: &conn{client: cl, notes: c.ErrOrStderr()}, Flags: *f, job: j, once: once}
+		r := &runner{conn: &conn{Session: cli.NewSession(cl, c.ErrOrStderr()), client: cl, notes: c.ErrOrStderr()}, Flags: *f, job: j, once: once}
 		v, plan, err := r.firstPlan(ctx)
 		switch {
 		case ctx.Err() != nil:
@@ -102,7 +102,7 @@ func (f *Flags) run(c *cobra.Command, client *cli.ClientFlags, j job, once bool)
 
 // firstPlan computes the first plan and runs the safety checks, without changing the cluster.
 func (r *runner) firstPlan(ctx context.Context) (*view, placement.Plan, error) {
-	if err := r.connect(ctx); err != nil {
+	if err := r.Connect(ctx); err != nil {
 		return nil, placement.Plan{}, err
 	}
 	v, plan, err := r.replan(ctx)

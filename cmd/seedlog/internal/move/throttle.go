@@ -46,7 +46,7 @@ func (r *runner) setThrottle(ctx context.Context) error {
 }
 
 func (r *runner) throttled(ctx context.Context) (set bool, err error) {
-	err = r.retry(ctx, func() error {
+	err = r.Retry(ctx, func() error {
 		setting, err := describeConfig(ctx, r, kmsg.ConfigResourceTypeBroker, "", throttleSetting)
 		set = setting != nil && setting.Value != nil
 		return err

@@ -76,7 +76,7 @@ func (c *conn) readView(ctx context.Context) (*view, error) {
 func (c *conn) readBrokers(ctx context.Context) (brokers []broker, err error) {
 	req := kmsg.NewPtrDescribeClusterRequest()
 	req.IncludeFencedBrokers = true
-	err = c.retry(ctx, func() error {
+	err = c.Retry(ctx, func() error {
 		resp, err := req.RequestWith(ctx, c)
 		if err != nil {
 			return err
@@ -128,7 +128,7 @@ func (c *conn) readPartitions(ctx context.Context, topics []string) (byKey map[p
 	for _, topic := range topics {
 		req.Topics = append(req.Topics, kmsg.MetadataRequestTopic{Topic: &topic})
 	}
-	err = c.retry(ctx, func() error {
+	err = c.Retry(ctx, func() error {
 		moving, err := c.listReassignments(ctx)
 		if err != nil {
 			return err
@@ -144,7 +144,7 @@ func (c *conn) readPartitions(ctx context.Context, topics []string) (byKey map[p
 
 func (c *conn) listReassignments(ctx context.Context) ([]kmsg.ListPartitionReassignmentsResponseTopic, error) {
 	req := kmsg.NewPtrListPartitionReassignmentsRequest()
-	req.TimeoutMillis = int32(requestTimeout.Milliseconds() / 2)
+	req.TimeoutMillis = int32(cli.RequestTimeout.Milliseconds() / 2)
 	resp, err := req.RequestWith(ctx, c)
 	if err != nil {
 		return nil, err

@@ -20,7 +20,7 @@ import (
 // tagged field meta.WritableMovesTag in the controller's response guarantees that no broker does so.
 func (r *runner) movesPauseWrites(ctx context.Context) (pause bool, err error) {
 	req := kmsg.NewPtrListPartitionReassignmentsRequest()
-	req.TimeoutMillis, req.Topics = int32(requestTimeout.Milliseconds()/2), []kmsg.ListPartitionReassignmentsRequestTopic{}
+	req.TimeoutMillis, req.Topics = int32(cli.RequestTimeout.Milliseconds()/2), []kmsg.ListPartitionReassignmentsRequestTopic{}
 	req.UnknownTags.Set(meta.WritableMovesTag, nil)
 	resp, err := req.RequestWith(ctx, r)
 	if err != nil {
@@ -37,7 +37,7 @@ func (r *runner) readMinISR(ctx context.Context, topics []string) (minISR map[st
 	if r.minISRHidden {
 		return nil, nil
 	}
-	err = r.retry(ctx, func() (err error) {
+	err = r.Retry(ctx, func() (err error) {
 		if pause, err := r.movesPauseWrites(ctx); err != nil || !pause {
 			return err
 		}

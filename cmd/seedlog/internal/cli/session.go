@@ -1,0 +1,94 @@
+package cli
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+)
+
+const (
+	// RequestTimeout bounds each request of a Session.
+	RequestTimeout = 20 * time.Second
+	// outageMax is how long a command retries failing requests before it gives up. It is longer than a failover
+	// takes.
+	outageMax = time.Minute
+)
+
+// Session sends all requests to the same broker until a request fails. It avoids switching brokers, because
+// another broker's metadata could be older than what the command has already seen.
+type Session struct {
+	client *kgo.Client
+	live   []int32   // live brokers; requests go to the first
+	notes  io.Writer // receives messages for the operator
+}
+
+// NewSession returns a session that tells the operator of its retries on notes.
+func NewSession(client *kgo.Client, notes io.Writer) *Session {
+	return &Session{client: client, notes: notes}
+}
+
+// Connect gets the list of live brokers from any broker.
+func (s *Session) Connect(ctx context.Context) error {
+	req := kmsg.NewPtrMetadataRequest()
+	req.Topics = []kmsg.MetadataRequestTopic{}
+	resp, err := req.RequestWith(ctx, Bootstrap(s.client))
+	if err != nil {
+		return err
+	}
+	for _, b := range resp.Brokers {
+		s.live = append(s.live, b.NodeID)
+	}
+	if len(s.live) == 0 {
+		return kerr.BrokerNotAvailable
+	}
+	return nil
+}
+
+// Request implements kmsg.Requestor. After a failure, the next request goes to another broker.
+func (s *Session) Request(ctx context.Context, req kmsg.Request) (kmsg.Response, error) {
+	ctx, cancel := context.WithTimeout(ctx, RequestTimeout)
+	defer cancel()
+	if len(s.live) == 0 {
+		if err := s.Connect(ctx); err != nil {
+			return nil, err
+		}
+	}
+	resp, err := s.client.Broker(int(s.live[0])).Request(ctx, req)
+	if err != nil {
+		s.live = s.live[1:]
+	}
+	return resp, err
+}
+
+// Retry repeats step while it fails with a retriable error, for up to outageMax.
+func (s *Session) Retry(ctx context.Context, step func() error) error {
+	for began, first := time.Now(), true; ; first = false {
+		err := step()
+		refusal, answered := errors.AsType[*kerr.Error](err)
+		if err == nil || answered && !refusal.Retriable || time.Since(began) > outageMax || !Sleep(ctx, 500*time.Millisecond) {
+			return err
+		}
+		if first {
+			fmt.Fprintf(s.notes, "Retrying for up to a minute: %v\n", err)
+		}
+		if answered && len(s.live) > 0 { // this broker may be cut off from the controller
+			s.live = s.live[1:]
+		}
+	}
+}
+
+// Sleep waits for d and returns true. It returns false if ctx ends first.
+func Sleep(ctx context.Context, d time.Duration) bool {
+	select {
+	case <-ctx.Done():
+		return false
+	case <-time.After(d):
+		return true
+	}
+}
