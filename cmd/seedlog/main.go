@@ -14,6 +14,7 @@ import (
 	"seedlog/cmd/seedlog/internal/console"
 	"seedlog/cmd/seedlog/internal/groups"
 	"seedlog/cmd/seedlog/internal/logs"
+	"seedlog/cmd/seedlog/internal/mirrors"
 	"seedlog/cmd/seedlog/internal/quota"
 	"seedlog/cmd/seedlog/internal/recovery"
 	"seedlog/cmd/seedlog/internal/server"
@@ -50,6 +51,7 @@ func main() {
 		cluster.FeatureCommand(),
 		settings.Command(),
 		topic.Command(),
+		mirrors.Command(),
 		user.Command(),
 		acl.Command(),
 		quota.Command(),

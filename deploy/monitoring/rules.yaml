@@ -199,6 +199,35 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} lost local records before their upload."
 
+      - alert: SeedlogMirrorFailing
+        expr: sum by (job, source) (seedlog_mirror_failing_partitions) > 0
+        for: 2m
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $value }} partitions that mirror {{ $labels.source }} are not copying. Run `seedlog mirror status`."
+
+      # Set the threshold to the number of records that a failover may lose.
+      - alert: SeedlogMirrorLagging
+        expr: sum by (job, source, topic) (seedlog_mirror_lag_offsets) > 100000
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: "Mirror {{ $labels.topic }} is {{ $value | humanize }} offsets behind {{ $labels.source }}."
+
+      - alert: SeedlogMirrorPaused
+        expr: sum by (job, source) (seedlog_mirror_partitions{state="paused"}) > 0
+        for: 1h
+        labels: {severity: warning}
+        annotations:
+          summary: "Mirrors of {{ $labels.source }} are paused, and the source may delete records before they are copied."
+
+      - alert: SeedlogMirrorSyncFailing
+        expr: sum by (job, source) (seedlog_mirror_sync_problems) > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "The topics, settings or group offsets of {{ $labels.source }} are not copied. Run `seedlog mirror status`."
+
       - alert: SeedlogSecurityReloadFailed
         expr: increase(seedlog_events_total{event="security-reload-failed"}[10m]) > 0
         labels: {severity: warning}

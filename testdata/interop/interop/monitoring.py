@@ -9,7 +9,7 @@ from urllib.request import ProxyHandler, build_opener
 
 from cluster import NODES, Cluster, eventually
 from harness import Run
-from world import HERE, SEEDLOG, WORK, expect, free_ports, run
+from world import HERE, SEEDLOG, WORK, Broker, expect, free_ports, run
 
 BIN = WORK / "prometheus" / "usr" / "bin"
 DEPLOY = HERE.parent.parent / "deploy" / "monitoring"
@@ -54,7 +54,7 @@ def dashboard_queries() -> list[str]:
     return [t["expr"].replace("$job", "seedlog").replace("$__rate_interval", "5m") for p in panels for t in p["targets"]]
 
 
-def observe(r: Run, cluster: Cluster, prometheus: Prometheus) -> None:
+def observe(r: Run, cluster: Cluster, source: Broker, prometheus: Prometheus) -> None:
     def seedlog(*args: object, records: int = 0) -> None:
         run([SEEDLOG, *args, "-b", cluster.address], stdin="key value\n" * records)
 
@@ -66,6 +66,8 @@ def observe(r: Run, cluster: Cluster, prometheus: Prometheus) -> None:
     prometheus.wait_for('seedlog:group_lag_records{group="billing"} == 0')
     seedlog("produce", "orders", records=40)
     r.check("group lag is exact", lambda: prometheus.wait_for('seedlog:group_lag_records{group="billing"} == 40'))
+    run([SEEDLOG, "produce", "copied", "-b", source.address], stdin="value\n")
+    seedlog("mirror", "create", "copied", "--source", "old")
     r.check("every dashboard query returns data", lambda: prometheus.wait_for(*dashboard_queries()))
     r.check("a healthy cluster fires no alert", lambda: expect(prometheus.returns_data('absent(ALERTS{alertstate="firing"})'), "an alert"))
     for policy in ("compact", "delete"):
@@ -74,9 +76,11 @@ def observe(r: Run, cluster: Cluster, prometheus: Prometheus) -> None:
             seedlog("produce", policy, "-f", "%k %v\n", records=10)
     work = [f"seedlog_{name}_bytes_total > 0" for name in ("cleaner_read", "cleaner_written", "retention_deleted", "scrubber_verified")]
     r.check("compaction, retention and scrubbing are counted", lambda: prometheus.wait_for(*work))
+    source.kill()
     cluster.kill(NODES)
     alerts = [f'ALERTS{{alertname="Seedlog{name}",alertstate="firing"}}' for name in ("NodeDown", "UnderReplicatedPartitions")]
     r.check("a killed node fires alerts", lambda: prometheus.wait_for(*alerts))
+    r.check("a killed source raises an alert", lambda: prometheus.wait_for('ALERTS{alertname="SeedlogMirrorFailing",source="old"}'))
 
 
 def case(r: Run) -> None:
@@ -87,11 +91,14 @@ def case(r: Run) -> None:
     targets = [f"127.0.0.1:{port + i}" for i in range(NODES)]
     intervals = [f"--set=log.{name}.ms=1000" for name in ("cleaner.backoff", "retention.check.interval", "scrub.interval")]
     backup = ["remote.log.storage.system.enable=true", f"remote.storage.dir={r.directory}/store", "remote.storage.backup.records.enable=true"]
-    cluster = Cluster(r.directory, "--http", targets[0], "--restart=-1s", *intervals, *(f"--set={s}" for s in backup))
+    source = Broker(r.directory / "source")
+    settings = [*backup, f"mirror.source.old.bootstrap.servers={source.address}"]
+    cluster = Cluster(r.directory, "--http", targets[0], "--restart=-1s", *intervals, *(f"--set={s}" for s in settings))
     try:
         prometheus = Prometheus(r.directory, targets)
         try:
-            observe(r, cluster, prometheus)
+            with source:
+                observe(r, cluster, source, prometheus)
         finally:
             prometheus.process.kill()
             prometheus.process.wait()

@@ -1,0 +1,110 @@
+package mirrors
+
+import (
+	"context"
+	"errors"
+	"regexp"
+	"slices"
+
+	"github.com/spf13/cobra"
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"seedlog/cmd/seedlog/internal/cli"
+	"seedlog/node/mirror"
+)
+
+var errNoMatch = errors.New("no mirror matches; run: seedlog mirror status")
+
+// selection holds the arguments that choose topics.
+type selection struct {
+	cli.ClientFlags
+	topics          []string
+	source, pattern string
+	compiled        *regexp.Regexp // nil without --pattern
+}
+
+func (s *selection) register(c *cobra.Command) {
+	s.Register(c)
+	c.Flags().StringArrayVarP(&s.topics, "topic", "t", nil, "a topic, if it is not an argument; may be repeated")
+	c.Flags().StringVar(&s.source, "source", "", "the NAME in the brokers' settings mirror.source.NAME.*")
+	c.Flags().StringVar(&s.pattern, "pattern", "", "a regular expression (RE2) that matches the whole name of a topic")
+}
+
+// parseTopics checks the topics and the pattern. An empty flag is an error, so that an unset shell variable
+// cannot widen the selection.
+func (s *selection) parseTopics(c *cobra.Command, args []string) (err error) {
+	s.topics = slices.Compact(slices.Sorted(slices.Values(append(s.topics, args...))))
+	switch {
+	case c.Flags().Changed("source") && s.source == "":
+		return cli.Usagef("--source is empty")
+	case !c.Flags().Changed("pattern"):
+		return nil
+	case s.pattern == "":
+		return cli.Usagef("--pattern is empty")
+	case len(s.topics) > 0:
+		return cli.Usagef("give either topics or --pattern")
+	}
+	if s.compiled, err = regexp.Compile(s.pattern); err != nil {
+		return cli.Usagef("--pattern is not a regular expression such as 'orders-.*': %v", err)
+	}
+	s.compiled.Longest()
+	return nil
+}
+
+// parse checks the arguments of a command that acts on existing mirrors.
+func (s *selection) parse(c *cobra.Command, args []string) error {
+	err := s.parseTopics(c, args)
+	if err == nil && len(s.topics) > 0 && s.source != "" {
+		return cli.Usagef("give either topics or --source")
+	}
+	return err
+}
+
+// parseRequired is like parse, for a command that must not default to all mirrors.
+func (s *selection) parseRequired(c *cobra.Command, args []string) error {
+	err := s.parse(c, args)
+	if err == nil && len(s.topics) == 0 && s.source == "" && s.pattern == "" {
+		return cli.Usagef("name a topic, or select mirrors with --source or --pattern")
+	}
+	return err
+}
+
+// includes reports whether a topic of a source is selected. An empty topic stands for the whole source.
+func (s *selection) includes(source, topic string) bool {
+	switch {
+	case s.source != "" && source != s.source:
+		return false
+	case topic == "":
+		return true
+	case s.compiled != nil:
+		return s.compiled.FindString(topic) == topic
+	}
+	_, named := slices.BinarySearch(s.topics, topic)
+	return named || len(s.topics) == 0
+}
+
+// status returns the selected mirrors, with the patterns and problems that may concern them.
+func (s *selection) status(ctx context.Context, cl *kgo.Client) (mirror.Response, error) {
+	r, err := send(ctx, cli.Bootstrap(cl), mirror.Request{Action: mirror.Status, Topics: s.topics})
+	r.Topics = slices.DeleteFunc(r.Topics, func(t mirror.Topic) bool { return !s.includes(t.Source, t.Name) })
+	r.Patterns = slices.DeleteFunc(r.Patterns, func(p mirror.Pattern) bool { return !s.includes(p.Source, "") })
+	r.Problems = slices.DeleteFunc(r.Problems, func(p mirror.Problem) bool { return !s.includes(p.Source, p.Topic) })
+	return r, err
+}
+
+// unpromoted returns the named topics. Without names it returns the selected mirrors whose promotion has not begun.
+func (s *selection) unpromoted(ctx context.Context, cl *kgo.Client) ([]string, error) {
+	if len(s.topics) > 0 {
+		return s.topics, nil
+	}
+	r, err := s.status(ctx, cl)
+	names := namesOf(slices.DeleteFunc(r.Topics, promotionBegun))
+	if err == nil && len(names) == 0 {
+		err = errNoMatch
+	}
+	return names, err
+}
+
+func promotionBegun(t mirror.Topic) bool {
+	return t.State == mirror.Promoting || t.State == mirror.Promoted
+}

@@ -1,0 +1,180 @@
+package main
+
+import (
+	"encoding/json"
+	"errors"
+	"fmt"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"seedlog/cmd/seedlogtest"
+	"seedlog/node/mirror"
+)
+
+// startMirroring starts two clusters in this process. The second knows the first as the source "old".
+func startMirroring(t *testing.T, nodes int) (source, target *seedlogtest.Cluster, from, to shell) {
+	t.Parallel()
+	source = seedlogtest.Start(t)
+	options := []seedlogtest.Option{seedlogtest.Nodes(nodes), seedlogtest.Setting("mirror.source.old.bootstrap.servers", source.Brokers()[0])}
+	for _, name := range []string{"metadata.max.age.ms", "group.offsets.interval.ms", "promotion.quiet.ms"} {
+		options = append(options, seedlogtest.Setting("mirror.source.old."+name, "200"))
+	}
+	target = seedlogtest.Start(t, options...)
+	return source, target, shell{t, source.Brokers()[0]}, shell{t, strings.Join(target.Brokers(), ",")}
+}
+
+// awaitMirrors waits until `mirror status` prints `want`, with single spaces between the words.
+func (s shell) awaitMirrors(flags, want string) {
+	s.t.Helper()
+	eventually(s.t, "mirror status prints "+want, func() bool {
+		out, _, _ := runSeedlog(s.t, "", s.args("mirror status "+flags)...)
+		return strings.Contains(strings.Join(strings.Fields(out), " "), want)
+	})
+}
+
+// openTransaction writes the record "open" in a transaction that it does not end.
+func (s shell) openTransaction(topic string) *kgo.Client {
+	s.t.Helper()
+	cl, err := kgo.NewClient(kgo.SeedBrokers(s.addr), kgo.TransactionalID(topic), kgo.TransactionTimeout(10*time.Minute), kgo.DefaultProduceTopic(topic))
+	if err != nil {
+		s.t.Fatal(err)
+	}
+	s.t.Cleanup(cl.Close)
+	if err := errors.Join(cl.BeginTransaction(), cl.ProduceSync(s.t.Context(), kgo.StringRecord("open")).FirstErr()); err != nil {
+		s.t.Fatal(err)
+	}
+	return cl
+}
+
+func TestMirrorPromotionLetsAGroupContinue(t *testing.T) {
+	_, _, from, to := startMirroring(t, 1)
+	from.expect(0, numbers(0, 9), "produce orders", "")
+	from.expect(0, "", "topic delete-records orders -p 0 -o 2", "")
+	to.expect(1, "", "mirror create orders --source other", "other")
+	if out := to.expect(1, "", "mirror create absent orders --source old", "absent: UNKNOWN_TOPIC"); out != "Created mirror orders.\n" {
+		t.Errorf("create prints %q", out)
+	}
+	to.expect(1, "", "mirror create -t orders --source old", "TOPIC_ALREADY_EXISTS")
+	to.awaitMirrors("--partitions", "orders 0 1 copying 2 10 10 0 0")
+	to.expect(1, "x\n", "produce orders", "POLICY_VIOLATION")
+	to.expect(1, "", "mirror promote orders absent", "nothing was promoted")
+
+	to.prints("mirror pause orders", "Paused mirror orders.\n")
+	to.awaitMirrors("", "orders old paused - 1 stopped")
+	from.expect(0, numbers(10, 11), "produce orders", "")
+	from.prints("consume orders -g billing -o start -n 9", numbers(2, 10))
+	to.prints("consume orders -o start -e", numbers(2, 9))
+	to.expect(1, "", "mirror promote orders", "paused")
+	to.prints("mirror resume --source old", "Resumed mirror orders.\n")
+
+	to.prints("mirror promote orders", "Promoted topic orders.\n")
+	to.expect(0, "12\n", "produce orders", "")
+	to.prints(`consume orders -g billing -o start -n 2 -f %o=%v\n`, "11=11\n12=12\n")
+	to.expect(1, "", "mirror pause --source old", "no mirror matches")
+	to.expect(0, "", "topic alter orders --delete-config mirror.state", "")
+	to.awaitMirrors("--format json", `{ "topics": [], "patterns": [], "problems": [] }`)
+}
+
+func TestMirrorPromotionWaitsForATransactionUnlessForced(t *testing.T) {
+	source, _, from, to := startMirroring(t, 1)
+	from.expect(0, "first\n", "produce orders", "")
+	id, _, err := from.openTransaction("orders").ProducerID(t.Context())
+	if err != nil {
+		t.Fatal(err)
+	}
+	to.expect(0, "", "mirror create orders --source old", "")
+	to.awaitMirrors("orders --partitions", "copying 0 2 2 0 1")
+	if code := to.interrupt("mirror promote orders", "open transaction", func() {}); code != 130 {
+		t.Errorf("exit code %d after Ctrl-C, want 130", code)
+	}
+	source.Stop()
+	to.expect(1, "", "mirror promote orders --timeout 100ms", "Still waiting for [orders]")
+	to.awaitMirrors("", "orders old mirroring - 1 unreachable orders-0 (unreachable): ")
+
+	aborted := fmt.Sprintf("Aborted in orders-0: the transaction of the source's producer %d, from offset 1.\n", id)
+	to.prints("mirror promote orders --force", "Promoted topic orders.\n"+aborted)
+	to.expect(0, "", "mirror promote orders --force --format json", `"abortedCount": 1`)
+	to.expect(0, "", "mirror status", aborted)
+	to.expect(0, "last\n", "produce orders", "")
+	to.prints("consume orders -o start -e --isolation-level read_committed", "first\nlast\n")
+}
+
+func TestMirrorPromotionSurvivesTheLossOfItsBroker(t *testing.T) {
+	_, target, from, to := startMirroring(t, 3)
+	from.expect(0, "", "topic create orders", "")
+	producer := from.openTransaction("orders")
+	to.expect(0, "", "mirror create orders --source old -r 3", "")
+	to.awaitMirrors("--partitions", "copying 0 1 1 0 1")
+	var output syncedText
+	cmd := seedlogCommand(t.Context(), t, to.args("mirror promote orders --timeout 2m")...)
+	cmd.Stdout, cmd.Stderr = &output, &output
+	if err := cmd.Start(); err != nil {
+		t.Fatal(err)
+	}
+	eventually(t, "the promotion waits", func() bool { return strings.Contains(output.String(), "Waiting") })
+	target.Node(1).Kill()
+	if err := errors.Join(producer.EndTransaction(t.Context(), kgo.TryCommit), cmd.Wait()); err != nil {
+		t.Fatalf("%v: %s", err, &output)
+	}
+	to.prints("consume orders -o start -e --isolation-level read_committed", "open\n")
+}
+
+func TestMirrorPatterns(t *testing.T) {
+	_, _, from, to := startMirroring(t, 1)
+	for _, name := range []string{"shop-a", "shop-local", "my-shop-a"} {
+		from.expect(0, "", "topic create "+name, "")
+	}
+	to.expect(0, "", "topic create shop-local", "")
+	requireText(t, to.expect(0, "", "mirror create --pattern shop-.* --source old -c retention.ms=123456", "shop-local is not mirrored"), "[shop-a]")
+	from.expect(0, "", "topic create shop-ab -p 2", "")
+	to.awaitMirrors("", "PARTITIONS shop-a old mirroring 0 1 copying shop-ab old mirroring 0 2 copying")
+	to.expect(0, "", "mirror status", "if they match 'shop-.*'")
+	to.expect(0, "", "topic describe shop-ab", "retention.ms=123456")
+	to.expect(1, "", "mirror promote --source other --force", "no mirror matches")
+	to.prints("mirror promote --pattern shop|shop-a", "Promoted topic shop-a.\n")
+	to.prints("mirror pause --source old", "Paused mirror shop-ab.\n")
+	to.expect(0, "", "mirror remove-pattern shop-.* --source old", "Removed")
+	to.awaitMirrors("--format json", `"patterns": []`)
+}
+
+func TestMirrorCommandsSplitLongListsOfTopics(t *testing.T) {
+	_, _, from, to := startMirroring(t, 1)
+	names := strings.Fields(numbers(1000, 1000+mirror.MaxTopics))
+	admin, err := kadm.NewOptClient(kgo.SeedBrokers(from.addr))
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer admin.Close()
+	if _, err := admin.CreateTopics(t.Context(), 1, 1, nil, names[0], names[mirror.MaxTopics]); err != nil {
+		t.Fatal(err)
+	}
+	var r mirror.Response
+	out := to.expect(1, "", "mirror create --source old --format json "+strings.Join(names, " "), "UNKNOWN_TOPIC")
+	if err := json.Unmarshal([]byte(out), &r); err != nil || len(r.Topics) != len(names) {
+		t.Fatalf("%d results for %d topics: %v", len(r.Topics), len(names), err)
+	}
+	to.awaitMirrors("", fmt.Sprintf("%s old mirroring 0 1 copying %s old", names[0], names[mirror.MaxTopics]))
+}
+
+func TestMirrorArgumentsAreCheckedBeforeAnyRequest(t *testing.T) {
+	s := shell{t, seedlogtest.Start(t).Brokers()[0]}
+	for command, want := range map[string]string{
+		"create orders":                          "source",
+		"create --source old":                    "name a topic",
+		"create orders --source old --pattern x": "either",
+		"create orders --source old -r 0":        "positive",
+		"create orders --source old -c x":        "name=value",
+		"create --source old --pattern *":        "regular expression",
+		"promote --force":                        "name a topic",
+		"promote --source old --pattern=":        "empty",
+		"promote --source= --pattern .*":         "empty",
+		"promote orders --timeout -1s":           "negative",
+		"pause orders --source old":              "either",
+	} {
+		s.expect(2, "", "mirror "+command, want)
+	}
+}
