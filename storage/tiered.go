@@ -7,11 +7,13 @@ package storage
 
 import (
 	"fmt"
+	"math"
 
 	"seedlog/clock/task"
 	"seedlog/storage/destroy"
 	"seedlog/storage/epoch"
 	"seedlog/storage/internal/cleanup"
+	"seedlog/storage/internal/layout"
 	"seedlog/storage/internal/segment"
 	"seedlog/storage/producer"
 )
@@ -62,6 +64,8 @@ type SegmentSpan struct {
 	// be read, it is the current time.
 	NewestMs int64
 	Damaged  bool
+	// WrittenMs is the modification time of the segment's file. It is set only if NewestMs is in the future.
+	WrittenMs int64
 }
 
 // Spans describes the segments. The last one is active.
@@ -73,7 +77,12 @@ func (l *Log) Spans(t *task.T) []SegmentSpan {
 		if err != nil {
 			d.NewestMs = t.UnixMilli()
 		}
-		spans[i] = SegmentSpan{d.Base, d.End, d.Size, d.NewestMs, len(s.Holes()) > 0}
+		spans[i] = SegmentSpan{d.Base, d.End, d.Size, d.NewestMs, len(s.Holes()) > 0, 0}
+		if d.NewestMs > t.UnixMilli() {
+			if in, err := v.Folder.Disk().Stat(t, layout.SegmentName(v.Folder.Path(), s.Base, layout.LogSuffix)); err == nil {
+				spans[i].WrittenMs = in.ModMillis
+			}
+		}
 	}
 	return spans
 }
@@ -157,6 +166,9 @@ type RemotePrefix struct {
 	Epochs        []epoch.Entry
 	// Producers is a producer snapshot at End. It is empty if the remote log has no such snapshot.
 	Producers []byte
+	// Incomplete means that the object store has lost records that the local log has. RestartAfter then sets all local
+	// records aside.
+	Incomplete bool
 }
 
 // RestartAfter removes all segments and restarts the log at the end of a remote prefix, with that prefix's
@@ -181,7 +193,11 @@ func (l *Log) RestartAfter(t *task.T, p RemotePrefix) error {
 		return ErrInterrupted
 	}
 	state.Expire(t.UnixMilli(), cfg.ProducerExpirationMs)
-	err = w.giveUpTail(t, Divergence{Offset: w.agreesUpTo(&epochs, p.End)}, func() error { return w.restartAt(t, p.Generation, p.End, epochs, state) })
+	tail := Divergence{Offset: w.agreesUpTo(&epochs, p.End)}
+	if p.Incomplete {
+		tail = Divergence{Offset: start, UncleanEpoch: math.MaxInt32}
+	}
+	err = w.giveUpTail(t, tail, func() error { return w.restartAt(t, p.Generation, p.End, epochs, state) })
 	if err != nil || p.LogStart <= l.LogStartOffset() {
 		return err
 	}

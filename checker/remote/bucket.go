@@ -31,6 +31,9 @@ type Segment struct {
 	Producers []byte
 }
 
+// Key returns the key of the segment's data object.
+func (s *Segment) Key(at Location) string { return s.key(at, SegmentKind) }
+
 // Log holds what was uploaded for one partition, at one [Location].
 type Log struct {
 	// Manifest is the newest manifest.

@@ -38,5 +38,9 @@ func tieringDefs() []*Def {
 		def("remote.log.storage.manager.impl.prefix", String, "rsm.config.", "").required().noEffect(builtInTiering),
 		def("remote.log.storage.system.enable", Boolean, "false", "Whether topics may be tiered. Every node needs the same value."),
 		def("remote.log.sweep.interval.ms", Long, "21600000", "How often the object store is listed for objects that are no longer needed, in milliseconds.").atLeast(1).internal(),
+		def("remote.storage.repair.enable", Boolean, "false", "Whether a leader rebuilds a remote log whose objects are missing, old or damaged. Consumers then skip the lost offsets.").dynamic(ClusterWide),
 	}
 }
+
+// RepairsRemoteLogs returns remote.storage.repair.enable.
+func (c *Config) RepairsRemoteLogs() bool { return c.flag("remote.storage.repair.enable") }

@@ -170,3 +170,40 @@ func TestATieredTopicDoesNotInheritCompaction(t *testing.T) {
 		}
 	}
 }
+
+func TestTieringAfterAQuorumRecoverySkipsTheGenerationsOfLostRecords(t *testing.T) {
+	w := tieringWorld(t)
+	const offset = 1 << 32
+	image, _, err := w.state.image.Apply(w.state.image.RecoveryRecords(meta.Recovery{ID: "r", Generation: 1, Offset: offset}, nil), offset, 9)
+	if err != nil {
+		t.Fatal(err)
+	}
+	w.state.image = image
+	a := &alteration{}
+	a.resource.Type, a.resource.Name = meta.TopicResource, "t"
+	if err := w.state.keepTieringGeneration(a, map[string]string{"remote.storage.enable": "true"}); err != nil || len(a.changes) != 1 || a.changes[0].Value != fmt.Sprint(offset) {
+		t.Errorf("changes %v, error %v", a.changes, err)
+	}
+}
+
+func TestTheMetadataRemembersTheLatestDeletionsOfTieredTopics(t *testing.T) {
+	w := tieringWorld(t)
+	var ids []meta.UUID
+	for range 1010 {
+		w.do(createRequest("u", 1, 1, "remote.storage.enable", "true"))
+		ids = append(ids, w.state.image.Topic("u").ID)
+		w.do(&kmsg.DeleteTopicsRequest{TopicNames: []string{"u"}})
+		if _, ok := w.state.image.TopicDeletedAt(ids[len(ids)-1]); !ok {
+			t.Fatalf("deletion %d is not recorded", len(ids))
+		}
+	}
+	remembered := 0
+	for _, id := range ids {
+		if _, ok := w.state.image.TopicDeletedAt(id); ok {
+			remembered++
+		}
+	}
+	if remembered != 1001 {
+		t.Errorf("%d deletions are remembered, want the last and the 1,000 before it", remembered)
+	}
+}

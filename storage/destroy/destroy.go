@@ -108,6 +108,18 @@ type TopicDeleted struct{ Recorded bool }
 
 func (r TopicDeleted) covers(_, _ int64) bool { return r.Recorded }
 
+// TieringDisabled permits deleting the objects of one tiering generation of a topic. Current is the generation in the
+// committed metadata, which rises when tiering is disabled with remote.log.delete.on.disable.
+type TieringDisabled struct{ Generation, Current int64 }
+
+func (r TieringDisabled) covers(_, _ int64) bool { return r.Generation < r.Current }
+
+// FailedUpload permits deleting an object that a later manifest does not list. Own is set if the cluster wrote the
+// object itself, after its last restore or quorum recovery. Any other object may hold records that no replica has.
+type FailedUpload struct{ Own bool }
+
+func (r FailedUpload) covers(_, _ int64) bool { return r.Own }
+
 // Moved permits removing a broker's replica after a reassignment. Replicas is the partition's committed
 // assignment.
 type Moved struct {

@@ -22,14 +22,15 @@ import (
 // segments or restarts its log from the remote one.
 func (w *watcher) watchTiers() {
 	var written []remote.Location
+	uploaders := map[string]string{} // the machine that wrote each key
 	w.r.Bucket.Live = w.live
 	w.r.World.Store.Watch(func(c simstore.Change) {
 		var v checker.Verdict
-		if c.Deleted {
+		if uploaders[c.Key] = c.Machine; c.Deleted {
 			w.r.Bucket.Delete(c.Key, &v)
 		} else if log, added := w.r.Bucket.Put(c.Key, c.New, &v); log != nil {
 			written = append(written, log.Location)
-			w.manifestWritten(w.r.ServerNamed(c.Machine), log, added, &v)
+			w.manifestWritten(w.r.ServerNamed(c.Machine), log, added, uploaders, &v)
 		}
 		w.merge(v)
 	})
@@ -69,7 +70,7 @@ func (w *watcher) noteIfDisabled(at remote.Location) bool {
 	return true
 }
 
-func (w *watcher) manifestWritten(s *harness.Server, m *remote.Log, added []*remote.Segment, v *checker.Verdict) {
+func (w *watcher) manifestWritten(s *harness.Server, m *remote.Log, added []*remote.Segment, uploaders map[string]string, v *checker.Verdict) {
 	log := w.l.Log(m.Location.Topic, m.Location.Partition)
 	if log == nil {
 		v.Failf(checker.ValidManifest, m.Location.Prefix(), "%v", errNoPartition)
@@ -83,6 +84,7 @@ func (w *watcher) manifestWritten(s *harness.Server, m *remote.Log, added []*rem
 		v.Failf(checker.ValidLogStart, log.String(), "the manifest starts at %d, but no replica has stored a log start offset above %d", m.Start, log.Start)
 	}
 	for _, segment := range added {
+		s := w.r.ServerNamed(uploaders[segment.Key(m.Location)]) // a new leader may commit the upload of an earlier one
 		w.judge(checker.Uploads, checker.TieredLogComplete, s, log, w.uploadedFrom(s, log, m, segment))
 		w.judge(checker.Uploads, checker.ReadCommittedExact, s, log, outcomesListed(s, log, segment))
 		v.Merge(replayOf(log, m, segment.End).CheckSnapshot(segment.Producers, s.ProducerOptions(log.String())))

@@ -11,6 +11,10 @@ import (
 // PageEntries is how many entries a manifest moves to a page at once.
 const PageEntries = 512
 
+// RebuildStep is added to the sequence number of a rebuilt manifest, because replicas may remember manifests of
+// which the store has no trace.
+const RebuildStep = 1 << 20
+
 // Entry is a remote segment. It has every batch with offsets in [Base, End).
 type Entry struct {
 	ID                ID
@@ -47,12 +51,12 @@ type Page struct {
 // must not be modified. The zero Manifest stands for one that was not written yet.
 type Manifest struct {
 	// ID identifies the write of this manifest. ID.Sequence is 1 for a partition's first manifest, and grows by
-	// one with each replacement.
+	// one with each replacement, or by at least RebuildStep if the manifest is rebuilt.
 	ID          ID
 	Location    Location
 	TopicName   string
 	LeaderEpoch int32 // the epoch of the leader that wrote this manifest
-	// Start is the log start offset, and End the first offset that is not uploaded. Neither decreases.
+	// Start is the log start offset, and End the first offset that is not uploaded. Only a repair lowers End.
 	Start, End int64
 	// Epochs are the leader epochs of the offsets [Start-1, End), as far as they are known.
 	Epochs []epoch.Entry
@@ -93,6 +97,14 @@ func (m *Manifest) EpochAt(offset int64) int32 {
 // EpochsBelow returns the epochs that begin below the offset.
 func (m *Manifest) EpochsBelow(offset int64) []epoch.Entry {
 	return slices.Clip(m.Epochs[:sort.Search(len(m.Epochs), func(i int) bool { return m.Epochs[i].Start >= offset })])
+}
+
+// WithEpoch adds a leader epoch to an ascending list, unless the list has reached that epoch.
+func WithEpoch(list []epoch.Entry, leaderEpoch int32, start int64) []epoch.Entry {
+	if n := len(list); leaderEpoch < 0 || n > 0 && (list[n-1].Epoch >= leaderEpoch || list[n-1].Start >= start) {
+		return list
+	}
+	return append(list, epoch.Entry{Epoch: leaderEpoch, Start: start})
 }
 
 // Obsolete reports whether o is an object of m's partition that m does not list and that no later manifest can

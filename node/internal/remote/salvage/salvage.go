@@ -21,10 +21,6 @@ import (
 	"seedlog/node/internal/remote/remotelog"
 )
 
-// sequenceGap is added to the sequence number of a rebuilt manifest, because replicas may remember manifests of
-// which the store has no trace.
-const sequenceGap = 1 << 20
-
 // Spec says which remote log to rebuild, and how.
 type Spec struct {
 	Store objstore.Store
@@ -35,13 +31,20 @@ type Spec struct {
 	ID remotelog.ID
 	// Verify reads every segment and index. Otherwise a listed object of the right size counts as intact.
 	Verify bool
+	// Suspect holds offsets whose objects are read even without Verify.
+	Suspect Range
+	// Deleted lowers the log start to the oldest segment that the store still has.
+	Deleted bool
 	// DryRun writes no object. The resulting manifest must then not be committed.
 	DryRun bool
-	// Evicted is nil unless the caller is a leader. It holds the offsets from the leader's log start to its local log
-	// start, which the new manifest must cover. Lost offsets above that range get no gap entry. The manifest ends
-	// before them instead, and the leader uploads them again.
-	Evicted *Range
+	// Leader is nil unless the caller is a leader. The new manifest then covers the offsets that the leader has evicted.
+	// Lost offsets that the leader still has get no gap entry, provided that it has all later ones too. The manifest
+	// ends before them instead, and the leader uploads them again.
+	Leader *Log
 }
+
+// Log holds the log start, local log start and log end offsets of a replica.
+type Log struct{ Start, LocalStart, End int64 }
 
 // Range is the offsets [From, To).
 type Range struct{ From, To int64 }
@@ -71,8 +74,9 @@ type builder struct {
 	notes  []string
 }
 
-// Rebuild reads a remote log and returns its next manifest. If nothing is wrong, that manifest differs from the
-// stored one only in its ID. The error is ErrUnreadable if the store refuses an object that Rebuild cannot do without.
+// Rebuild reads a remote log and returns its next manifest. If nothing is wrong and Spec.Leader is nil,
+// that manifest differs from the stored one only in its ID. The error is ErrUnreadable if the store refuses an
+// object that Rebuild cannot do without.
 func Rebuild(t *task.T, spec Spec) (Result, error) {
 	b := &builder{Spec: spec, t: t, listed: map[string]objstore.Info{}}
 	version, complete, err := b.readOld()
@@ -91,7 +95,7 @@ func Rebuild(t *task.T, spec Spec) (Result, error) {
 	r.Manifest.ID = b.ID
 	b.fitLocalLog()
 	same := slices.EqualFunc(b.pieces, b.old.Entries, func(p piece, e remotelog.Entry) bool { return p.Entry == e })
-	if !complete || !same || b.end != b.old.End {
+	if !complete || !same || b.Leader != nil || start != b.old.Start || b.end != b.old.End {
 		err = b.assemble(&r, start)
 	} else {
 		r.Manifest.ID.Sequence = max(spec.ID.Sequence, b.old.ID.Sequence+1)
@@ -151,15 +155,15 @@ func (b *builder) findUploads() {
 	slices.SortFunc(b.uploads, func(x, y remotelog.Object) int {
 		return cmp.Or(cmp.Compare(x.Base, y.Base), cmp.Compare(y.ID.Sequence, x.ID.Sequence), cmp.Compare(x.ID.Attempt, y.ID.Attempt))
 	})
-	b.uploads, b.ID.Sequence = slices.Compact(b.uploads), newest+sequenceGap
+	b.uploads, b.ID.Sequence = slices.Compact(b.uploads), newest+remotelog.RebuildStep
 }
 
 // start returns the log start offset of the new manifest.
 func (b *builder) start() int64 {
 	switch {
-	case b.Evicted != nil:
-		return max(b.Evicted.From, b.old.Start)
-	case b.old.End == 0 && len(b.uploads) > 0:
+	case b.Leader != nil:
+		return max(b.Leader.Start, b.old.Start)
+	case b.Deleted && len(b.uploads) > 0 && b.uploads[0].Base < b.old.Start, b.old.End == 0 && len(b.uploads) > 0:
 		return b.uploads[0].Base
 	}
 	return b.old.Start
@@ -249,12 +253,12 @@ func (b *builder) choose(uploads []remotelog.Object, limit int64) (best piece, e
 	return best, nil
 }
 
-// fitLocalLog applies Spec.Evicted.
+// fitLocalLog applies Spec.Leader.
 func (b *builder) fitLocalLog() {
-	if b.Evicted == nil {
+	if b.Leader == nil || b.Leader.End < b.end {
 		return
 	}
-	b.end = max(b.Evicted.To, b.old.Start)
+	b.end = max(b.Leader.LocalStart, b.old.Start)
 	for i, p := range b.pieces {
 		if p.Base > b.end {
 			b.pieces = b.pieces[:i]
@@ -268,6 +272,10 @@ func (b *builder) fitLocalLog() {
 func (b *builder) assemble(r *Result, start int64) error {
 	m := &r.Manifest
 	m.Start, m.End, m.Pages, m.Entries, m.Epochs = start, start, nil, nil, b.old.EpochsBelow(b.end)
+	known := b.old.End // the stored manifest has the leader epochs below this offset
+	if start < b.old.Start {
+		m.Epochs, known = nil, start
+	}
 	// A gap gets the age of the next segment, so that the gap does not delay that segment's expiry.
 	skipTo := func(offset, newestMs int64) error {
 		if offset <= m.End {
@@ -282,7 +290,7 @@ func (b *builder) assemble(r *Result, start int64) error {
 		if err := skipTo(p.Base, newestMs); err != nil {
 			return err
 		}
-		if m.Entries, m.End = append(m.Entries, p.Entry), p.End; p.End > b.old.End {
+		if m.Entries, m.End = append(m.Entries, p.Entry), p.End; p.End > known {
 			if err := b.addEpochs(m, p); err != nil {
 				return err
 			}

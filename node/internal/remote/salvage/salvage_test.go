@@ -220,8 +220,24 @@ func TestOffsetsThatTheLeaderHasGetNoGap(t *testing.T) {
 	for localStart, want := range map[int64]string{0: "ppac", 6: "ppac--", 8: "ppac----" + script[8:], 22: "ppac----" + script[8:] + "--"} {
 		withLog(t, func(l *remoteLog) {
 			l.Remove(segmentKey(1))
-			if got := l.rebuild(salvage.Spec{Evicted: &salvage.Range{To: localStart}}); got != want {
+			if got := l.rebuild(salvage.Spec{Leader: &salvage.Log{LocalStart: localStart, End: 30}}); got != want {
 				t.Errorf("local start %d: got %s, want %s", localStart, got, want)
+			}
+		})
+	}
+}
+
+func TestDeletedRecordsReturnOnlyOnRequest(t *testing.T) {
+	for _, start := range []int64{2, 9, 20} {
+		withLog(t, func(l *remoteLog) {
+			l.manifest.RaiseStart(start)
+			l.Set(at.ManifestKey(), l.manifest.Encode())
+			objects, _ := objstore.ListAll(l.task, l.client, at.Prefix(), time.Minute)
+			if r, err := salvage.Rebuild(l.task, salvage.Spec{Store: l.client, At: at, Objects: objects}); err != nil || r.Manifest.Start != start {
+				t.Errorf("the log starts at %d instead of %d: %v", r.Manifest.Start, start, err)
+			}
+			if got := l.rebuild(salvage.Spec{Deleted: true}); got != script {
+				t.Errorf("log start %d: %s", start, got)
 			}
 		})
 	}

@@ -36,7 +36,8 @@ func (b *builder) checkListed(e remotelog.Entry) error {
 	if err != nil || segment.Size < 0 {
 		return err
 	}
-	if !b.Verify && e.End < b.old.End && segment.Size == e.Bytes && b.listed[b.indexKey(e)].Size == e.IndexBytes {
+	verify := b.Verify || e.Base < b.Suspect.To && b.Suspect.From < e.End
+	if !verify && e.End < b.old.End && segment.Size == e.Bytes && b.listed[b.indexKey(e)].Size == e.IndexBytes {
 		b.pieces = append(b.pieces, piece{Entry: e})
 		return nil
 	}
@@ -45,7 +46,7 @@ func (b *builder) checkListed(e remotelog.Entry) error {
 		return err
 	}
 	p.UploadedMs = e.UploadedMs
-	return b.addIntact(p, b.Verify)
+	return b.addIntact(p, verify)
 }
 
 // describe returns an upload with its index. If the stored index is lost, describe builds one for the batches below
@@ -109,18 +110,10 @@ func (b *builder) readEpochs(e remotelog.Entry, chunks []remotelog.Chunk) (epoch
 			return epochs, err
 		}
 		for x := range batches(data) {
-			epochs = withEpoch(epochs, x.LeaderEpoch, x.BaseOffset)
+			epochs = remotelog.WithEpoch(epochs, x.LeaderEpoch, x.BaseOffset)
 		}
 	}
 	return epochs, nil
-}
-
-// withEpoch adds a leader epoch to an ascending list, unless the list has reached that epoch.
-func withEpoch(list []epoch.Entry, leaderEpoch int32, start int64) []epoch.Entry {
-	if n := len(list); leaderEpoch < 0 || n > 0 && (list[n-1].Epoch >= leaderEpoch || list[n-1].Start >= start) {
-		return list
-	}
-	return append(list, epoch.Entry{Epoch: leaderEpoch, Start: start})
 }
 
 // addEpochs adds the leader epochs of p, the last entry of m. Most segments have only the epoch of their
@@ -142,7 +135,7 @@ func (b *builder) addEpochs(m *remotelog.Manifest, p piece) error {
 		}
 	}
 	for _, e := range p.epochs {
-		m.Epochs, m.LeaderEpoch = withEpoch(m.Epochs, e.Epoch, e.Start), max(m.LeaderEpoch, e.Epoch)
+		m.Epochs, m.LeaderEpoch = remotelog.WithEpoch(m.Epochs, e.Epoch, e.Start), max(m.LeaderEpoch, e.Epoch)
 	}
 	return nil
 }
@@ -208,5 +201,5 @@ func (p *piece) addBatch(x batch) {
 		x.MaxTimestamp = record.NoTimestamp
 	}
 	p.index.AddBatch(x.raw, x.NextOffset(), x.MaxTimestamp, remotelog.ChunkBytes)
-	p.End, p.epochs = x.NextOffset(), withEpoch(p.epochs, x.LeaderEpoch, x.BaseOffset)
+	p.End, p.epochs = x.NextOffset(), remotelog.WithEpoch(p.epochs, x.LeaderEpoch, x.BaseOffset)
 }

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"sort"
 	"time"
 
 	"seedlog/clock"
@@ -72,8 +73,14 @@ func (p *Partition) maintain(t *task.T) clock.Instant {
 		err = cmp.Or(err, p.rollIdle(t))
 		p.m.sweeper.checkAbandoned(v.at)
 	}
-	if t.Now() >= c.evictAt && !errors.Is(err, errFenced) && c.divergedAt == 0 {
+	if t.Now() >= c.evictAt && !errors.Is(err, errFenced) && !errors.Is(err, errManifestLost) && c.divergedAt == 0 {
 		err = cmp.Or(err, p.evict(t, v))
+	}
+	if v.Leads && c.divergedAt == 0 {
+		rebuilt, rebuildErr := p.rebuildIfAllowed(t, v, err)
+		if err = cmp.Or(rebuildErr, err); rebuilt {
+			c.pending = nil
+		}
 	}
 	if retryAt := p.finish(t, v, err, &c.failures); err != nil {
 		return retryAt
@@ -91,6 +98,9 @@ func (p *Partition) rollIdle(t *task.T) error {
 	if t.Now().Sub(c.appendedAt) < millis(p.m.config().TaskIntervalMs)/2 || p.replica.Settings().Tiering.CopyDisabled || log.Dir().Full() {
 		return nil
 	}
+	if t.Now().Sub(c.appendedAt).Milliseconds() > p.replica.Settings().SegmentMs { // the records' timestamps may be in the future
+		return log.Roll(t)
+	}
 	return log.RollIfExpired(t)
 }
 
@@ -100,7 +110,7 @@ func (p *Partition) lead(t *task.T, v view) (again clock.Instant, err error) {
 	c, s := &p.copier, p.known(v.at)
 	if s == nil || s.readInEpoch < v.LeaderEpoch {
 		if s, err = p.refresh(t, v); err != nil {
-			return 0, err
+			return 0, cmp.Or(err, p.expireWithoutManifest(t, v))
 		}
 	}
 	l, err := p.applyRetention(t, v, s)
@@ -134,7 +144,7 @@ func (p *Partition) lead(t *task.T, v view) (again clock.Instant, err error) {
 // applyRetention raises the log start offset as retention.ms and retention.bytes require. The new offset is
 // durable before any manifest drops the segments below it. It returns the log's resulting state.
 func (p *Partition) applyRetention(t *task.T, v view, s *stored) (plan.Log, error) {
-	l, retention := p.describe(t), plan.Limits{Ms: -1, Bytes: -1}
+	l := p.describe(t)
 	switch {
 	case !p.isCurrent(v):
 		return l, storage.ErrInterrupted
@@ -150,27 +160,56 @@ func (p *Partition) applyRetention(t *task.T, v view, s *stored) (plan.Log, erro
 			return l, err
 		}
 	}
-	topic := p.replica.Settings()
-	if topic.CleanupDelete {
-		retention = plan.Limits{Ms: topic.RetentionMs, Bytes: topic.RetentionBytes}
+	recorded := max(l.Start, s.Start)
+	if recorded >= s.End {
+		// Partition.checkManifest has established that any offsets between here and the local log were deleted.
+		recorded = max(recorded, s.readAtLocalStart)
 	}
-	start := plan.LogStart(&s.Manifest, l, retention, t.UnixMilli())
+	start := max(recorded, plan.LogStart(&s.Manifest, l, p.retention(), t.UnixMilli()))
 	if start == l.Start {
 		return l, nil
 	}
-	why := destroy.Retention{Deletes: topic.CleanupDelete, Committed: max(s.End, p.replica.Log().HighWatermark())}
-	if err := destroy.Check(max(l.Start, s.Start), start, why); err != nil {
+	if err := p.expire(t, l, recorded, start); err != nil {
 		return l, err
+	}
+	return p.describe(t), nil
+}
+
+// retention returns the limits that apply to both tiers together.
+func (p *Partition) retention() plan.Limits {
+	if topic := p.replica.Settings(); topic.CleanupDelete {
+		return plan.Limits{Ms: topic.RetentionMs, Bytes: topic.RetentionBytes}
+	}
+	return plan.Limits{Ms: -1, Bytes: -1}
+}
+
+// expireWithoutManifest applies retention while the manifest cannot be read. Local segments expire only after all
+// remote ones, so the disk would otherwise fill.
+func (p *Partition) expireWithoutManifest(t *task.T, v view) error {
+	l := p.describe(t)
+	start := plan.LogStartWithoutManifest(l, p.m.ages.newestBelow(v.at, l.LocalStart), p.retention(), t.UnixMilli())
+	if start == l.Start || !p.isCurrent(v) {
+		return nil
+	}
+	return p.expire(t, l, l.Start, start)
+}
+
+// expire raises the log start offset of l to start. An earlier decision has deleted the offsets below recorded, and
+// retention deletes the rest.
+func (p *Partition) expire(t *task.T, l plan.Log, recorded, start int64) error {
+	why := destroy.Retention{Deletes: p.replica.Settings().CleanupDelete, Committed: l.HighWatermark}
+	if err := destroy.Check(recorded, start, why); err != nil {
+		return err
 	}
 	if rt := t.Runtime(); task.Checked(rt) {
 		task.Report(rt, storage.RetentionDecided{Path: p.replica.Log().Name(), Offset: start})
 	}
 	if err := p.replica.Log().MoveLogStart(t, start); err != nil {
-		return l, err
+		return err
 	}
 	p.replica.Changed()
 	p.m.env.Emit(Expired{p.id(), l.Start, start})
-	return p.describe(t), nil
+	return nil
 }
 
 // sharesEpoch reports whether another process has uploaded in this leader's epoch.
@@ -242,7 +281,9 @@ func (p *Partition) commitPending(t *task.T, v view) error {
 		p.m.count(&p.m.totals.UploadBytes, e.Bytes)
 		p.m.env.Emit(Uploaded{p.id(), v.LeaderEpoch, e.Base, e.End, e.Bytes})
 	}
-	err = p.m.delete(t, x.unlisted)
+	if err = destroy.Check(x.base.Start, x.next.Start, destroy.RecordedStart{Offset: p.replica.Log().LogStartOffset()}); err == nil {
+		err = p.m.delete(t, x.unlisted)
+	}
 	c.mayHaveGarbage = c.mayHaveGarbage || err != nil
 	return err
 }
@@ -278,12 +319,12 @@ func (p *Partition) sweep(t *task.T, v view, s *stored) error {
 	var obsolete []string
 	c, undecided, seen := &p.copier, false, p.m.env.Image().Offset
 	err := p.m.list(t, v.at.Prefix(), func(o remotelog.Object) error {
-		if s.Obsolete(o) {
+		if s.Obsolete(o) && destroy.Check(o.Base, o.Base+1, p.sweepReason(s, o)) == nil {
 			obsolete = append(obsolete, o.Key())
 		} else if o.ID.Sequence == s.ID.Sequence+1 { // an abandoned upload, or that of a leader with newer metadata
 			undecided = undecided || o.ID.MetadataOffset <= seen || o.ID.Cluster != remotelog.ClusterTag(p.m.env.ClusterID)
 		}
-		return nil
+		return p.checkNotOutdated(s, o)
 	})
 	if err = cmp.Or(err, p.m.delete(t, obsolete)); err != nil {
 		return err
@@ -295,6 +336,14 @@ func (p *Partition) sweep(t *task.T, v view, s *stored) error {
 		c.pending = p.newChange(v, s)
 	}
 	return nil
+}
+
+// sweepReason returns why an object that the manifest s does not list may be deleted.
+func (p *Partition) sweepReason(s *stored, o remotelog.Object) destroy.Reason {
+	if o.Base < s.Start {
+		return destroy.RecordedStart{Offset: s.Start}
+	}
+	return destroy.FailedUpload{Own: p.m.wrote(o.ID)}
 }
 
 // evict removes the local segments that local retention no longer keeps, provided that they are uploaded.
@@ -320,6 +369,9 @@ func (p *Partition) evict(t *task.T, v view) error {
 	return nil
 }
 
+// maxConfirmed is about how many remote segments one pass looks up in the store before it evicts their records.
+const maxConfirmed = 16
+
 // evictSegments removes the local copy of each of the given segments that is already in the object store.
 func (p *Partition) evictSegments(t *task.T, v view, l plan.Log, unwanted []plan.Segment) (err error) {
 	if unwanted = unwanted[:min(len(unwanted), len(l.Segments)-1)]; len(unwanted) == 0 {
@@ -343,6 +395,17 @@ func (p *Partition) evictSegments(t *task.T, v view, l plan.Log, unwanted []plan
 	end := plan.Evictable(&s.Manifest, l, unwanted)
 	if end < 0 {
 		return nil
+	}
+	if next := s.From(l.LocalStart); len(next) > maxConfirmed { // a failure then repeats only a few requests
+		n := sort.Search(len(unwanted), func(i int) bool { return unwanted[i].Base >= next[maxConfirmed].Base })
+		if nearer := plan.Evictable(&s.Manifest, l, unwanted[:n]); nearer >= 0 && nearer < end {
+			end, c.evictAt = nearer, 0
+			p.m.copiers.add(p)
+		}
+	}
+	if err := p.confirmStored(t, v, s, l.LocalStart, end); err != nil {
+		c.evictAt = 0
+		return err
 	}
 	bytes, err := log.Evict(t, v.at.Generation, end, s.EpochAt(end-1))
 	if local := log.LocalStartOffset(); err == nil && local > l.LocalStart {

@@ -2,6 +2,7 @@ package tiering
 
 import (
 	"fmt"
+	"strings"
 
 	"seedlog/node/event"
 )
@@ -72,7 +73,7 @@ type Restarted struct {
 func (Restarted) Name() string             { return "log-restarted-from-remote" }
 func (e Restarted) Fields(f *event.Fields) { e.offsets(f, e.From, e.To) }
 
-// Gap reports that a leader has lost the files of [From, To) before their upload. The remote log skips them.
+// Gap reports that the offsets [From, To) are neither on the leader nor in the store. The remote log skips them.
 type Gap struct {
 	LogID
 	From, To int64
@@ -81,6 +82,19 @@ type Gap struct {
 func (Gap) Name() string             { return "remote-log-gap" }
 func (Gap) Level() event.Level       { return event.Error }
 func (e Gap) Fields(f *event.Fields) { e.offsets(f, e.From, e.To) }
+
+// Rebuilt reports that a leader has replaced the manifest with one that lists only readable objects.
+type Rebuilt struct {
+	LogID
+	From, To int64
+	Notes    []string
+}
+
+func (Rebuilt) Name() string { return "remote-log-rebuilt" }
+func (e Rebuilt) Fields(f *event.Fields) {
+	e.offsets(f, e.From, e.To)
+	f.Str("notes", strings.Join(e.Notes, " "))
+}
 
 // ObjectLost reports that an object with the offsets [From, To) stays missing or damaged.
 type ObjectLost struct {

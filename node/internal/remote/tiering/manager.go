@@ -59,6 +59,7 @@ type Manager struct {
 	sweeper            *sweeper
 	indexes            *cache.Cache[chunkKey, *remotelog.Index]
 	chunks             *chunkCache
+	ages               *ageCache
 	rechecks           rechecker
 
 	mu                    task.Mutex // guards env.Rand and what follows
@@ -88,6 +89,7 @@ func New(g *task.Group, env Env) *Manager {
 	m.sweeper = newSweeper(m)
 	m.indexes = cache.New[chunkKey, *remotelog.Index](g, func() cache.Limits { return m.cacheLimits(indexCacheBytes) }, nil)
 	m.chunks = newChunkCache(m)
+	m.ages = &ageCache{m: m}
 	return m
 }
 
@@ -101,11 +103,13 @@ func (m *Manager) Start() {
 
 func (m *Manager) run(t *task.T) {
 	m.chunks.removeLeftovers(t)
+	m.ages.load(t)
 	for t.Sleep(t.Now().Add(millis(min(m.config().TaskIntervalMs, m.env.Config().RetentionCheckMs)))) {
 		for p := range m.env.Partitions {
 			m.copiers.add(p)
 		}
 		m.chunks.trim(t)
+		m.ages.save(t)
 	}
 }
 

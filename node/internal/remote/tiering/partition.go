@@ -114,10 +114,6 @@ func (p *Partition) known(at remotelog.Location) *stored {
 	return p.stored
 }
 
-// errManifestLost means that the store lacks a manifest that must exist. The remote log is then unknown, and
-// must not be treated as empty.
-var errManifestLost = errors.New("the manifest is missing, or older than one that this replica has relied on; check the bucket and its prefix")
-
 // refresh reads the manifest.
 func (p *Partition) refresh(t *task.T, v view) (*stored, error) {
 	before := &remotelog.Manifest{Location: v.at}
@@ -129,11 +125,16 @@ func (p *Partition) refresh(t *task.T, v view) (*stored, error) {
 	evicted := log.EvictedBelow()
 	s := stored{readInEpoch: v.LeaderEpoch, readAtLocalStart: log.LocalStartOffset()}
 	var err error
-	if s.Manifest, s.version, err = readManifest(t, p.m.env.Objects, before); err != nil {
+	if s.Manifest, s.version, err = readManifest(t, p.m.env.Objects, before); isLoss(err) {
+		return nil, fmt.Errorf("%w: %w", err, errManifestLost)
+	} else if err != nil {
 		return nil, err
 	}
 	if s.ID.Sequence < before.ID.Sequence || expected && !s.Exists() || max(s.End, log.LogStartOffset()) < evicted {
 		return nil, fmt.Errorf("%s: %w", v.at.ManifestKey(), errManifestLost)
+	}
+	if err := p.checkManifest(t, v, &s); err != nil {
+		return nil, err
 	}
 	return p.publish(s), nil
 }
@@ -146,6 +147,8 @@ func (p *Partition) publish(s stored) *stored {
 	if old != nil && old.Location == s.Location {
 		if old.ID.Sequence > s.ID.Sequence {
 			s.Manifest, s.version = old.Manifest, old.version
+		} else if s.ID.Sequence >= old.ID.Sequence+remotelog.RebuildStep { // other objects may now hold the offsets
+			p.gaps, p.suspect = nil, nil
 		}
 		s.readInEpoch, s.readAtLocalStart = max(s.readInEpoch, old.readInEpoch), max(s.readAtLocalStart, old.readAtLocalStart)
 	}

@@ -71,5 +71,9 @@ func (r *rechecker) run(t *task.T) {
 func (x recheck) needed() bool {
 	v, tiered := x.p.view()
 	s := x.p.known(v.at)
-	return tiered && v.at == x.key.at && s != nil && x.end > max(s.Start, x.p.replica.Log().LogStartOffset()) && !x.p.hasDamagedObject()
+	if !tiered || v.at != x.key.at || s == nil || x.end <= max(s.Start, x.p.replica.Log().LogStartOffset()) {
+		return false
+	}
+	listed := s.From(x.end - 1) // a repair may have replaced the object
+	return len(listed) > 0 && listed[0].ID == x.key.id && !x.p.hasDamagedObject()
 }

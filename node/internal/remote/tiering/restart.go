@@ -1,6 +1,7 @@
 package tiering
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 
@@ -96,11 +97,15 @@ func (p *Partition) restartFollower(t *task.T, v view, r *restartRequest) error 
 	if err != nil {
 		return err
 	}
+	onlyCopy, err := p.holdsOnlyCopy(t, v, s, e.End)
+	if err != nil {
+		return err
+	}
 	return p.replica.WhileNotLeading(t, v.LeaderEpoch, func() error {
 		if log.LogEndOffset() != r.logEnd {
 			return nil
 		}
-		return p.restartAfter(t, s, e.End, index.Producers)
+		return p.restartAfter(t, s, e.End, index.Producers, onlyCopy)
 	})
 }
 
@@ -124,10 +129,14 @@ func (p *Partition) readProducers(t *task.T, v view, e remotelog.Entry) (remotel
 	return index, err
 }
 
-func (p *Partition) restartAfter(t *task.T, s *stored, end int64, producers []byte) error {
+// restartAfter replaces the local log with an empty one at the offset end. If onlyCopy is set, the local records
+// are set aside.
+func (p *Partition) restartAfter(t *task.T, s *stored, end int64, producers []byte, onlyCopy bool) error {
 	log := p.replica.Log()
 	from := log.LogEndOffset()
-	err := log.RestartAfter(t, storage.RemotePrefix{Generation: s.Location.Generation, LogStart: s.Start, End: end, Epochs: s.EpochsBelow(end), Producers: producers})
+	err := log.RestartAfter(t, storage.RemotePrefix{
+		Generation: s.Location.Generation, LogStart: s.Start, End: end, Epochs: s.EpochsBelow(end), Producers: producers, Incomplete: onlyCopy,
+	})
 	if err == nil {
 		p.m.env.Emit(Restarted{p.id(), from, end})
 	}
@@ -139,8 +148,12 @@ func (p *Partition) restartAfter(t *task.T, s *stored, end int64, producers []by
 // only the store knows.
 func (p *Partition) recover(t *task.T, v view) error {
 	s, err := p.fence(t, v)
-	if err != nil {
-		return err
+	if errors.Is(err, errDiverged) || errors.Is(err, errLostPartition) { // both logs stay, and the leader reports the error
+		p.replica.Recovered(t, v.LeaderEpoch, v.at.Generation)
+		return nil
+	} else if err != nil {
+		_, rebuildErr := p.rebuildIfAllowed(t, v, err)
+		return cmp.Or(rebuildErr, err)
 	}
 	var last *remotelog.Index
 	l, open := p.offsets(), p.replica.Log().OngoingTxns()
@@ -155,7 +168,13 @@ func (p *Partition) recover(t *task.T, v view) error {
 			last = &index
 		}
 	}
-	if err := p.replica.WhileNotLeading(t, v.LeaderEpoch, func() error { return p.adopt(t, v, s, last) }); err != nil {
+	var onlyCopy bool
+	if !plan.Continues(&s.Manifest, l) {
+		if onlyCopy, err = p.holdsOnlyCopy(t, v, s, s.End); err != nil {
+			return err
+		}
+	}
+	if err := p.replica.WhileNotLeading(t, v.LeaderEpoch, func() error { return p.adopt(t, v, s, last, onlyCopy) }); err != nil {
 		return err
 	}
 	p.replica.Recovered(t, v.LeaderEpoch, v.at.Generation)
@@ -165,9 +184,17 @@ func (p *Partition) recover(t *task.T, v view) error {
 // fence writes the replica's leader epoch into the stored manifest, so that no earlier leader can change it.
 // It returns that manifest.
 func (p *Partition) fence(t *task.T, v view) (*stored, error) {
+	var objects []remotelog.Object // listed first, so that the manifest is at least as new
+	if err := p.m.list(t, v.at.Prefix(), func(o remotelog.Object) error { objects = append(objects, o); return nil }); err != nil {
+		return nil, err
+	}
 	s, err := p.refresh(t, v)
 	for err == nil && (!s.Exists() || s.LeaderEpoch < v.LeaderEpoch) {
-		if err = p.commit(t, v, p.newChange(v, s)); errors.Is(err, errRaced) {
+		var x *change
+		if x, err = p.fencingChange(t, v, s, objects); err != nil {
+			return nil, err
+		}
+		if err = p.commit(t, v, x); errors.Is(err, errRaced) {
 			err = nil
 		}
 		if s = p.known(v.at); s == nil {
@@ -180,16 +207,36 @@ func (p *Partition) fence(t *task.T, v view) (*stored, error) {
 	return s, err
 }
 
-// adopt makes the local log continue the remote log that s describes. The final argument is the index of s's
+// fencingChange returns the successor of the manifest s with which a new leader takes the remote log over. It returns
+// an error if continuing s would reuse the offsets of other objects, or replace newer local records.
+func (p *Partition) fencingChange(t *task.T, v view, s *stored, objects []remotelog.Object) (*change, error) {
+	if plan.Supersedes(p.offsets(), &s.Manifest) {
+		return nil, errDiverged
+	}
+	for _, o := range objects {
+		if err := p.checkNotOutdated(s, o); err != nil {
+			return nil, err
+		}
+	}
+	x := p.newChange(v, s)
+	for _, o := range objects {
+		if err := p.finishUpload(t, x, o); err != nil && !isLoss(err) {
+			return nil, err
+		}
+	}
+	return x, nil
+}
+
+// adopt makes the local log continue the remote log that s describes. The argument last is the index of s's
 // newest entry, or nil if that index is lost or not needed.
-func (p *Partition) adopt(t *task.T, v view, s *stored, last *remotelog.Index) error {
+func (p *Partition) adopt(t *task.T, v view, s *stored, last *remotelog.Index, onlyCopy bool) error {
 	log := p.replica.Log()
 	if l := p.offsets(); l.Start < s.End && !plan.Continues(&s.Manifest, l) {
 		var producers []byte
 		if last != nil {
 			producers = last.Producers
 		}
-		if err := p.restartAfter(t, s, s.End, producers); err != nil {
+		if err := p.restartAfter(t, s, s.End, producers, onlyCopy); err != nil {
 			return err
 		}
 	}

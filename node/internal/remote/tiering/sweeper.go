@@ -13,17 +13,19 @@ import (
 	"seedlog/disk/objstore"
 	"seedlog/node/config"
 	"seedlog/node/internal/failure/stuck"
+	"seedlog/node/internal/remote/bucket"
 	"seedlog/node/internal/remote/remotelog"
 	"seedlog/node/meta"
+	"seedlog/storage/destroy"
 )
 
-// allGenerations is above every generation of a topic.
+// allGenerations stands for every generation of a topic.
 const allGenerations = math.MaxInt64
 
 // sweeper deletes the objects of deleted topics, and those of a topic's earlier generations. A generation ends
 // when tiering is disabled for the topic; see remotelog.Location.
 //
-// Only the unfenced broker with the lowest ID sweeps. It deletes the objects when it sees the change in the
+// Only the broker that bucket.Writer names sweeps. It deletes the objects when it sees the change in the
 // metadata. To find objects that were missed or arrived late, it also lists the whole store when it takes over
 // this duty, and periodically after that.
 type sweeper struct {
@@ -34,11 +36,19 @@ type sweeper struct {
 	dead []deadObjects
 }
 
-// deadObjects identifies the objects of a topic's generations below a bound. Topic IDs and generations are
-// never reused.
+// deadObjects identifies the objects of one generation of a topic, or of allGenerations. Topic IDs and generations
+// are never reused.
 type deadObjects struct {
-	topic meta.UUID
-	below int64
+	topic      meta.UUID
+	generation int64
+}
+
+// reason returns why the objects may be deleted. The caller knows that the topic was in an earlier image.
+func (d deadObjects) reason(image *meta.Image) destroy.Reason {
+	if topic := image.TopicByID(d.topic); topic != nil {
+		return destroy.TieringDisabled{Generation: d.generation, Current: generationIn(image, topic)}
+	}
+	return destroy.TopicDeleted{Recorded: true}
 }
 
 func newSweeper(m *Manager) *sweeper {
@@ -58,7 +68,7 @@ func generationIn(image *meta.Image, topic *meta.Topic) int64 {
 // MetadataChanged notes the topics whose objects are no longer needed.
 func (m *Manager) MetadataChanged(d *meta.Delta) {
 	s := m.sweeper
-	if len(d.Brokers) > 0 {
+	if len(d.Brokers)+len(d.Configs) > 0 {
 		s.changed.Raise()
 	}
 	if !s.inCharge(d.To) {
@@ -73,7 +83,7 @@ func (m *Manager) MetadataChanged(d *meta.Delta) {
 	}
 	for _, r := range d.Configs {
 		if topic := d.To.Topic(r.Name); r.Type == meta.TopicResource && topic != nil && d.From.TopicByID(topic.ID) != nil {
-			if generation := generationIn(d.To, topic); generation > generationIn(d.From, topic) {
+			if generation := generationIn(d.From, topic); d.From.IsTiered(topic.Name) && generation < generationIn(d.To, topic) {
 				s.add(deadObjects{topic.ID, generation})
 			}
 		}
@@ -86,8 +96,8 @@ func (s *sweeper) checkAbandoned(at remotelog.Location) {
 	image := s.m.env.Image()
 	if topic := image.TopicByID(at.Topic); topic == nil {
 		s.add(deadObjects{at.Topic, allGenerations})
-	} else if generation := generationIn(image, topic); generation > at.Generation {
-		s.add(deadObjects{at.Topic, generation})
+	} else if generationIn(image, topic) > at.Generation {
+		s.add(deadObjects{at.Topic, at.Generation})
 	}
 }
 
@@ -100,18 +110,7 @@ func (s *sweeper) add(d deadObjects) {
 	s.changed.Raise()
 }
 
-func (s *sweeper) inCharge(image *meta.Image) bool {
-	self := image.Broker(s.m.env.Self)
-	if self == nil || self.Fenced {
-		return false
-	}
-	for b := range image.Brokers() {
-		if b.ID < self.ID && !b.Fenced {
-			return false
-		}
-	}
-	return true
-}
+func (s *sweeper) inCharge(image *meta.Image) bool { return bucket.Writer(image) == s.m.env.Self }
 
 func (s *sweeper) run(t *task.T) {
 	scanAt := clock.Never
@@ -143,26 +142,27 @@ func (s *sweeper) run(t *task.T) {
 	}
 }
 
-// scan lists the whole store, and queues the objects of deleted topics and ended generations for deletion. A
-// topic that is missing from this broker's metadata may just be newer, or belong to another cluster. It counts
-// as deleted only if an object's remotelog.ID shows that this cluster wrote it, at a metadata offset that this
-// broker has reached.
+// scan lists the whole store, and queues the objects of deleted topics and ended generations for deletion. The store
+// may be newer than the metadata. A missing topic therefore counts as deleted only if the metadata records its
+// deletion, and a lower generation counts as ended only if this cluster has written to it.
 func (s *sweeper) scan(t *task.T) error {
-	image, cluster := s.m.env.Image(), remotelog.ClusterTag(s.m.env.ClusterID)
-	found := map[meta.UUID]bool{}
+	image := s.m.env.Image()
+	found := map[deadObjects]bool{}
 	return s.m.list(t, remotelog.Root, func(o remotelog.Object) error {
-		if found[o.Topic] {
+		dead := deadObjects{o.Topic, o.Generation}
+		switch topic := image.TopicByID(o.Topic); {
+		case found[dead]:
 			return nil
+		case topic == nil:
+			_, found[dead] = image.TopicDeletedAt(o.Topic)
+		case o.Generation < generationIn(image, topic):
+			id, err := s.writerOf(t, o)
+			if err != nil {
+				return err
+			}
+			found[dead] = s.m.wrote(id)
 		}
-		dead := deadObjects{o.Topic, allGenerations}
-		if topic := image.TopicByID(o.Topic); topic != nil {
-			dead.below = generationIn(image, topic)
-		} else if id, err := s.writerOf(t, o); err != nil || id.Sequence == 0 || id.Cluster != cluster || id.MetadataOffset > image.Offset {
-			return err
-		} else if id.MetadataOffset < image.Recovery().Offset {
-			return nil // the record that created the topic may have been lost in a quorum recovery
-		}
-		if found[o.Topic] = o.Generation < dead.below; found[o.Topic] {
+		if found[dead] {
 			s.add(dead)
 		}
 		return nil
@@ -182,36 +182,46 @@ func (s *sweeper) writerOf(t *task.T, o remotelog.Object) (remotelog.ID, error) 
 	return m.ID, err
 }
 
-// deleteDead deletes the objects that s.dead identifies. It deletes the manifests last, because they may be
-// the only proof that the topic belonged to this cluster.
+// deleteDead deletes the objects that s.dead identifies. Those that cannot be deleted stay in s.dead, behind the
+// others.
 func (s *sweeper) deleteDead(t *task.T) error {
 	s.mu.Lock()
 	dead := s.dead
 	s.dead = nil
 	s.mu.Unlock()
 	for i, d := range dead {
-		var objects, manifests []string
-		prefix := remotelog.TopicPrefix(d.topic)
-		err := s.m.list(t, prefix, func(o remotelog.Object) error {
-			if o.Generation < d.below && o.Kind == remotelog.ManifestObject {
-				manifests = append(manifests, o.Key())
-			} else if o.Generation < d.below {
-				objects = append(objects, o.Key())
-			}
-			return nil
-		})
-		if err = cmp.Or(err, s.m.delete(t, objects)); err == nil {
-			err = s.m.delete(t, manifests)
-		}
-		if err != nil {
+		if err := s.deleteAll(t, d); err != nil {
 			for _, d := range slices.Concat(dead[i+1:], dead[i:i+1]) {
 				s.add(d)
 			}
 			return err
 		}
-		if n := len(objects) + len(manifests); n > 0 {
-			s.m.env.Emit(Swept{prefix, int64(n)})
-		}
 	}
 	return nil
+}
+
+// deleteAll deletes the manifests last, because they may be the only proof that this cluster wrote the generation.
+func (s *sweeper) deleteAll(t *task.T, d deadObjects) error {
+	var objects, manifests []string
+	prefix := remotelog.TopicPrefix(d.topic)
+	err := s.m.list(t, prefix, func(o remotelog.Object) error {
+		switch {
+		case d.generation != allGenerations && d.generation != o.Generation:
+		case o.Kind == remotelog.ManifestObject:
+			manifests = append(manifests, o.Key())
+		default:
+			objects = append(objects, o.Key())
+		}
+		return nil
+	})
+	if err := destroy.Check(0, math.MaxInt64, d.reason(s.m.env.Image())); err != nil {
+		return err
+	}
+	if err = cmp.Or(err, s.m.delete(t, objects)); err == nil {
+		err = s.m.delete(t, manifests)
+	}
+	if n := len(objects) + len(manifests); n > 0 && err == nil {
+		s.m.env.Emit(Swept{prefix, int64(n)})
+	}
+	return err
 }

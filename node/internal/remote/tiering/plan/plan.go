@@ -16,6 +16,8 @@ type Segment struct {
 	Base, End, Size int64
 	NewestMs        int64
 	Damaged         bool
+	// WrittenMs is the time of the last write. It is set only if NewestMs is in the future.
+	WrittenMs int64
 }
 
 // Log is a replica's log.
@@ -40,13 +42,26 @@ func (r Limits) exceeded(newestMs, size, total, nowMs int64) bool {
 // below it.
 func Continues(m *remotelog.Manifest, l Log) bool {
 	switch {
-	case l.End < m.End:
+	case l.End < m.End || Supersedes(l, m):
 		return false
 	case m.Empty() || l.Start >= m.End:
 		return true
 	}
 	own := l.EpochAt(m.End - 1)
 	return own == m.EpochAt(m.End-1) || own < 0 && m.End <= l.LocalStart // own is -1 if the replica has lost its epoch checkpoint
+}
+
+// Supersedes reports whether the local log has reused offsets of the remote log m in a leader epoch after that of m's
+// writer. That happens after older disks were put back. The remote log must then not replace the local records.
+func Supersedes(l Log, m *remotelog.Manifest) bool {
+	last := min(l.End, m.End) - 1
+	return last >= l.Start && l.EpochAt(last) > m.LeaderEpoch
+}
+
+// Outdates reports whether an object proves that m was replaced by a manifest with more records from the log start
+// on. An object's sequence number is one above that of the manifest that its writer had read.
+func Outdates(o remotelog.Object, m *remotelog.Manifest, logStart int64) bool {
+	return o.Kind != remotelog.PageObject && o.ID.Sequence > m.ID.Sequence+1 && o.Base >= max(m.End, logStart)
 }
 
 // Backlog returns the sealed segments that the manifest does not cover.
@@ -86,9 +101,6 @@ func bytesFrom(segments []Segment, offset int64) (n int64) {
 func LogStart(m *remotelog.Manifest, l Log, retention Limits, nowMs int64) int64 {
 	start := max(l.Start, m.Start)
 	entries, total := m.From(start), bytesFrom(l.Segments, m.End)
-	if len(entries) == 0 {
-		return max(start, l.LocalStart)
-	}
 	for _, e := range entries {
 		total += e.Bytes
 	}
@@ -101,6 +113,15 @@ func LogStart(m *remotelog.Manifest, l Log, retention Limits, nowMs int64) int64
 	return start
 }
 
+// LogStartWithoutManifest is like LogStart, for a leader that cannot read its manifest. It drops either all segments
+// that are only remote or none. The argument newestMs is an upper bound for the timestamps of those segments.
+func LogStartWithoutManifest(l Log, newestMs int64, retention Limits, nowMs int64) int64 {
+	if retention.exceeded(newestMs, 0, bytesFrom(l.Segments, 0), nowMs) {
+		return l.LocalStart
+	}
+	return l.Start
+}
+
 // Unwanted returns the committed segments that local retention no longer keeps, which may include the active
 // segment. It also includes a damaged segment and all segments before it.
 func Unwanted(l Log, local Limits, nowMs int64) []Segment {
@@ -108,6 +129,9 @@ func Unwanted(l Log, local Limits, nowMs int64) []Segment {
 	for i, s := range l.Segments {
 		if s.End > l.HighWatermark || s.End == s.Base {
 			break
+		}
+		if s.WrittenMs > 0 { // a producer's wrong clock must not keep segments on the disk (KAFKA-20609)
+			s.NewestMs = s.WrittenMs
 		}
 		if s.Damaged || n == i && (s.Size == 0 || local.exceeded(s.NewestMs, s.Size, total, nowMs)) {
 			n = i + 1

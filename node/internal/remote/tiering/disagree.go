@@ -1,0 +1,121 @@
+package tiering
+
+// This file detects that the object store and a replica disagree because one of them is older, or because an object
+// is missing. Neither side may then erase the other. rebuild.go is the way out.
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"slices"
+
+	"seedlog/clock/task"
+	"seedlog/disk/objstore"
+	"seedlog/node/internal/remote/remotelog"
+	"seedlog/node/internal/remote/tiering/plan"
+	"seedlog/node/meta"
+	"seedlog/storage"
+)
+
+var (
+	// errManifestLost means that the remote log is unknown. It must not be treated as empty or as shorter.
+	errManifestLost = errors.New("the manifest is missing, damaged or out of date; put the current one back, or set remote.storage.repair.enable=true")
+	errOnlyLocal    = errors.New("the object store has lost records that this replica has, so the replica keeps them; " +
+		"put the objects back, or let this replica lead with remote.storage.repair.enable=true")
+	errLostPartition = errors.New("the objects belong to an earlier partition that a quorum recovery lost, so nothing is uploaded or evicted; " +
+		"move them out of the object store")
+)
+
+// wrote reports whether this cluster wrote an object, and did so after its last quorum recovery. Any other object
+// may stem from events that the metadata lacks.
+func (m *Manager) wrote(id remotelog.ID) bool {
+	return id.Cluster == remotelog.ClusterTag(m.env.ClusterID) && id.MetadataOffset >= m.env.Image().Recovery().Offset
+}
+
+// checkManifest returns an error if a manifest that was just read cannot be the partition's current one.
+func (p *Partition) checkManifest(t *task.T, v view, s *stored) error {
+	// A quorum recovery raises the leader epochs of all partitions, so a partition with a low epoch was added later.
+	if s.Exists() && !p.m.wrote(s.ID) && p.m.env.Image().Recovery().ID != "" && v.LeaderEpoch < meta.RecoveryEpochGap(0) {
+		return fmt.Errorf("%s: %w", v.at.Prefix(), errLostPartition)
+	}
+	l := p.offsets()
+	from, to := max(s.End, l.Start), s.readAtLocalStart
+	if from >= to || !v.Leads && !v.Recovers {
+		return nil
+	}
+	// The offsets [from, to) are in neither tier. That is harmless only if they were deleted, and the replica's
+	// checkpoint of its log start is out of date. A deletion leaves only the leader epoch of the last deleted offset.
+	lost := fmt.Errorf("%s lacks offsets %d to %d: %w", v.at.ManifestKey(), from, to-1, errManifestLost)
+	if from < to-1 && l.EpochAt(to-2) >= 0 {
+		return lost
+	}
+	return p.m.list(t, v.at.Prefix(), func(o remotelog.Object) error {
+		if o.ID.Sequence > s.ID.Sequence && from <= o.Base && o.Base < to && o.Kind == remotelog.IndexObject {
+			return lost
+		}
+		return nil
+	})
+}
+
+// checkNotOutdated returns errManifestLost if an object proves that the manifest s had a successor with more records.
+func (p *Partition) checkNotOutdated(s *stored, o remotelog.Object) error {
+	if plan.Outdates(o, &s.Manifest, p.replica.Log().LogStartOffset()) {
+		return fmt.Errorf("%s is newer than its manifest: %w", o.Key(), errManifestLost)
+	}
+	return nil
+}
+
+// confirmStored checks that the store has the objects of the offsets [from, to), before a replica gives up its local
+// copy of those offsets. It returns errOnlyLocal if an object is lost.
+func (p *Partition) confirmStored(t *task.T, v view, s *stored, from, to int64) error {
+	for _, e := range s.From(from) {
+		if max(e.Base, from) >= to {
+			break
+		}
+		err := errOnlyLocal
+		if !e.IsGap() {
+			err = p.m.confirmObject(t, v.at.Key(remotelog.SegmentObject, e.Base, e.ID), e.Bytes)
+		}
+		if err == nil {
+			err = p.m.confirmObject(t, v.at.Key(remotelog.IndexObject, e.Base, e.ID), e.IndexBytes)
+		}
+		if errors.Is(err, errOnlyLocal) { // retention or a repair may have replaced the manifest
+			if fresh, readErr := p.refresh(t, v); readErr != nil || !slices.Contains(fresh.Entries, e) {
+				return cmp.Or(readErr, storage.ErrInterrupted)
+			}
+		}
+		if err != nil {
+			return fmt.Errorf("offsets %d to %d: %w", e.Base, e.End-1, err)
+		}
+	}
+	return nil
+}
+
+// confirmObject returns errOnlyLocal if an object is missing or too short. It believes that an object is missing only
+// if a listing lacks the object too.
+func (m *Manager) confirmObject(t *task.T, key string, size int64) error {
+	_, info, err := m.env.Objects.Get(t, key, 0, nil, deadline(t, 0))
+	if errors.Is(err, objstore.ErrNotExist) {
+		var all []objstore.Info
+		if all, err = objstore.ListAll(t, m.env.Objects, key, requestTimeout); len(all) > 0 {
+			info = all[0]
+		}
+		if info.Key != key || len(all) == 0 {
+			info.Size = -1
+		}
+	}
+	if err == nil && info.Size < size {
+		return fmt.Errorf("%s: %w", key, errOnlyLocal)
+	}
+	return err
+}
+
+// holdsOnlyCopy reports whether the store has lost records that the local log has below the offset end.
+func (p *Partition) holdsOnlyCopy(t *task.T, v view, s *stored, end int64) (bool, error) {
+	l := p.offsets()
+	err := p.confirmStored(t, v, s, l.LocalStart, min(l.End, end))
+	if errors.Is(err, errOnlyLocal) {
+		return true, nil
+	}
+	return false, err
+}

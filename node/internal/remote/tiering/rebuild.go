@@ -1,0 +1,101 @@
+package tiering
+
+import (
+	"cmp"
+	"errors"
+	"slices"
+
+	"seedlog/clock/task"
+	"seedlog/disk/objstore"
+	"seedlog/node/internal/remote/remotelog"
+	"seedlog/node/internal/remote/salvage"
+	"seedlog/storage/epoch"
+	"seedlog/storage/record"
+)
+
+// rebuildIfAllowed replaces the manifest with one that lists only readable objects, if remote.storage.repair.enable
+// is set and the remote log is known to be incomplete. The replica must lead or recover. The argument failure is the
+// result of the replica's latest work.
+func (p *Partition) rebuildIfAllowed(t *task.T, v view, failure error) (rebuilt bool, err error) {
+	if !p.m.env.Config().RepairsRemoteLogs() {
+		return false, nil
+	}
+	l, suspect := p.offsets(), p.lostOffsets(v.at)
+	if suspect.To <= l.Start && !errors.Is(failure, errManifestLost) && !errors.Is(failure, errOnlyLocal) {
+		return false, nil
+	}
+	x := p.newChange(v, cmp.Or(p.known(v.at), new(stored)))
+	spec := salvage.Spec{Store: p.m.env.Objects, At: v.at, ID: x.next.ID, Suspect: suspect, Leader: &salvage.Log{Start: l.Start, LocalStart: l.LocalStart, End: l.End}}
+	if v.Recovers { // the local records may differ from the remote ones, and so cannot replace them
+		spec.Leader.End = l.LocalStart
+	}
+	if spec.Objects, err = objstore.ListAll(t, spec.Store, v.at.Prefix(), requestTimeout); err != nil {
+		return false, err
+	}
+	result, err := salvage.Rebuild(t, spec)
+	if err != nil {
+		return false, err
+	}
+	m := &result.Manifest
+	if m.LeaderEpoch > v.LeaderEpoch {
+		return false, errFenced
+	}
+	if n := len(m.Entries); n > 0 && m.Entries[n-1].IsGap() && m.End <= l.End {
+		for _, e := range p.replica.Log().Epochs() { // only the local log knows the leader epochs of the lost offsets
+			if e.Start < m.End {
+				m.Epochs = remotelog.WithEpoch(slices.Clip(m.Epochs), e.Epoch, e.Start)
+			}
+		}
+	}
+	m.TopicName, m.LeaderEpoch = x.next.TopicName, v.LeaderEpoch
+	x.base, x.next = &stored{version: result.Version, readInEpoch: v.LeaderEpoch, readAtLocalStart: l.LocalStart}, *m
+	if err := p.commit(t, v, x); err != nil {
+		return false, err
+	}
+	p.m.env.Emit(Rebuilt{p.id(), m.Start, m.End, result.Notes})
+	for _, r := range result.Lost {
+		p.m.env.Emit(Gap{p.id(), r.From, r.To})
+	}
+	return true, nil
+}
+
+// lostOffsets returns the offsets whose object a reader has found to be lost, or an empty range.
+func (p *Partition) lostOffsets(at remotelog.Location) salvage.Range {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if x := p.suspect; x != nil && x.lost != nil && x.key.at == at {
+		return salvage.Range{From: x.from, To: x.to}
+	}
+	return salvage.Range{}
+}
+
+// finishUpload extends x.next with the upload whose index object is o, if that upload lacks only its manifest write
+// and has records that the local log lacks. The uploader may have crashed, or the store may have lost that write.
+// Either way the records were committed, and the upload may be their only copy.
+func (p *Partition) finishUpload(t *task.T, x *change, o remotelog.Object) error {
+	if o.Kind != remotelog.IndexObject || o.ID.Sequence != x.next.ID.Sequence || o.Base != x.base.End || x.next.End != x.base.End {
+		return nil
+	}
+	b, _, err := objstore.ReadAll(t, p.m.env.Objects, o.Key(), remotelog.MaxIndexBytes, deadline(t, remotelog.ChunkBytes))
+	if err != nil {
+		return err
+	}
+	index, e, err := remotelog.DecodeUnlistedIndex(b, o.ID, o.Base)
+	if err != nil || e.End <= p.replica.Log().LogEndOffset() {
+		return err
+	}
+	var epochs []epoch.Entry
+	for _, c := range index.Chunks {
+		b = slices.Grow(b[:0], int(c.Bytes))[:c.Bytes]
+		n, err := ReadRange(t, p.m.env.Objects, o.Location.Key(remotelog.SegmentObject, o.Base, o.ID), c.Pos, b)
+		if err = cmp.Or(err, c.Check(b[:n])); err != nil {
+			return err
+		}
+		for it := record.NewBatches(b); it.Next(); {
+			epochs = remotelog.WithEpoch(epochs, it.Header().LeaderEpoch, it.Header().BaseOffset)
+		}
+	}
+	e.UploadedMs = t.UnixMilli()
+	x.next.Append(e, epochs)
+	return nil
+}
