@@ -116,6 +116,7 @@ const (
 	DelayedOperations
 
 	Contract
+	Rollbacks
 
 	numChecks
 )
@@ -228,6 +229,7 @@ var checks = [numChecks]struct {
 	SettledTiers: {"settled-tiers", AllRuns, "inspections of a healed cluster"},
 	Restores:     {"restores", ProfileRuns, "batches read from a restored node"},
 
+	Rollbacks:        {"rollbacks", ProfileRuns, "batches kept while the disks and the object store disagree"},
 	QuorumRecoveries: {"quorum-recoveries", ProfileRuns, "batches read and folders kept after a recovery of the quorum"},
 
 	ShareState: {"share-state", AllRuns, "responses, stored changes and prunings"},

@@ -17,7 +17,8 @@ func All() []harness.Check {
 		resources{},
 		new(groupSessions),
 		promises{},
-		restores{}, // this check and the next come last, because they run only if all others have passed
+		restores{}, // this check and those after it come last, because they run only if all others have passed
 		new(disaster.Check),
+		new(disaster.Rollback),
 	}
 }

@@ -11,6 +11,8 @@
 //  3. The lost nodes return, and must be refused.
 //  4. Each lost node is wiped or has the recovery plan applied.
 //  5. All replicas must get in sync.
+//
+// [Rollback] uses the same means to make the disks and the object store disagree.
 package disaster
 
 import (

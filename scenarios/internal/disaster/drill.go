@@ -32,6 +32,8 @@ type drill struct {
 	// not be deleted.
 	logs []*expectedLog
 	kept []keptFolder
+	// settings override those that the nodes get by default.
+	settings map[string]string
 }
 
 type machine struct {
@@ -69,10 +71,15 @@ func newDrill(c *Check) *drill {
 }
 
 func (d *drill) run() error {
-	for _, step := range []func() error{
+	return runSteps(
 		d.configureAll, d.makePlan, d.recoverSurvivors, d.expectLogs, d.readLogs, d.checkNumbers, d.writeLogs,
 		d.refuseOldNodes, d.rejoin, d.awaitSync, d.readLogs, d.compareReplicas, d.checkKept, d.checkBucket, d.replaceVoter,
-	} {
+	)
+}
+
+// runSteps calls the steps in order, until one fails.
+func runSteps(steps ...func() error) error {
+	for _, step := range steps {
 		if err := step(); err != nil {
 			return err
 		}
@@ -91,7 +98,7 @@ func (m *machine) isController() bool { return m.server.Config.IsController }
 
 func (d *drill) configureAll() (err error) {
 	for _, m := range d.nodes {
-		err = errors.Join(err, d.configure(m, len(m.server.Config.Voters) > 0 || !d.r.Cluster.Dynamic))
+		err = errors.Join(err, d.configure(m, len(m.server.Config.Voters) > 0 || d.r.Cluster != nil && !d.r.Cluster.Dynamic))
 	}
 	return err
 }
@@ -120,6 +127,7 @@ func (d *drill) configure(m *machine, static bool) (err error) {
 	} else {
 		props["controller.quorum.bootstrap.servers"] = strings.Join(servers, ",")
 	}
+	maps.Copy(props, d.settings)
 	m.config, _, err = config.Parse(props)
 	return err
 }

@@ -105,6 +105,11 @@ var profiles = []profile{
 		Maybe:  features{h.Trimming, h.Transactions},
 		Faults: faults(crashes, stores, leaders), Length: 4 * time.Second,
 	}},
+	{"rollbacks", "disks or an object store that are older than the other", []int{1, 1, 3}, h.Profile{
+		Always: features{h.Traffic, h.Tiering, h.Rollback},
+		Maybe:  features{h.Trimming, h.Transactions},
+		Faults: faults(crashes, stores, leaders), Length: 4 * time.Second,
+	}},
 	{"quorum-recoveries", "recovery from the loss of most voters", []int{3, 3, 4, 5}, h.Profile{
 		Always: features{h.Traffic, h.QuorumRecovery},
 		Maybe:  features{h.Operators, h.TopicChurn, h.Tiering, h.AutoJoin, h.SeveralDirs, h.Cleanup, h.Repeater},

@@ -55,11 +55,12 @@ var parts = []Part{
 	{"dense-elections", 5, 270},
 	{"dense-quorum", 6, 240},
 	{"dense-moves", 3, 230},
-	{"dense-tiering", 3, 200},
+	{"dense-tiering", 2, 200},
 
 	// Failures and procedures that need a cluster without other faults, or a second cluster.
 	{"drills", 2, 130},
 	{"restores", 0.5, 170},
+	{"rollbacks", 1, 350},
 	{"quorum-recoveries", 2, 460},
 	{"mishaps", 1.5, 130},
 
