@@ -40,6 +40,7 @@ var topicDefs = []*Def{
 	def("min.compaction.lag.ms", Long, "0", "The shortest that a record stays uncompacted, in milliseconds.").atLeast(0).from("log.cleaner.min.compaction.lag.ms"),
 	def("min.insync.replicas", Int, "1", "How many replicas must be in sync for acks=all to be accepted.").atLeast(1).from("min.insync.replicas"),
 	unset("mirror.aborted.transactions", String, "The transactions that a mirror's promotion has aborted. The controller maintains it.").internal(),
+	unset("mirror.caught.up", String, "When a compacted mirror last had all records of its source. The controller maintains it.").internal(),
 	unset("mirror.created.ms", Long, "When a mirror was created. The controller maintains it.").internal(),
 	unset("mirror.failure", String, "Why a mirror has failed. The controller maintains it.").internal(),
 	def("mirror.local.configs", List, "", "The settings that a mirror does not take from its source. With retention.ms or retention.bytes, it also keeps the records that the source deletes.").internal(),

@@ -68,7 +68,9 @@ func (c mirrorChange) decide() ([]meta.Record, *apiError) {
 	case c.Kind == link.Follow && copying:
 		return c.follow(l)
 	case c.Kind == link.SkipTo && copying:
-		return c.skip(l), nil
+		return c.appendNewEpoch(appendLogStart(nil, l, c.Partition, c.Offset), l, c.Partition), nil
+	case c.Kind == link.RecordCaughtUp && copying:
+		return setMirrorSetting(l, link.CaughtUpSetting, c.Text), checkValueSize(c.Text)
 	case c.Kind == link.Fail && copying:
 		return append(setMirrorState(l, mirror.Failed), setMirrorSetting(l, link.FailureSetting, c.Text)...), checkValueSize(c.Text)
 	case c.Kind == link.Pause && copying:
@@ -94,7 +96,7 @@ func (c mirrorChange) checkCurrent(l *link.Link) *apiError {
 	case link.SkipTo, link.Fail:
 		p := l.Partition(c.Partition)
 		current = p != nil && p.LeaderEpoch == c.LeaderEpoch
-	case link.Promote, link.RecordAborts, link.Finish:
+	case link.RecordCaughtUp, link.Promote, link.RecordAborts, link.Finish:
 		current = c.Leadership == link.Leadership(l.Topic)
 	}
 	if !current {
@@ -108,6 +110,9 @@ func (c mirrorChange) checkCurrent(l *link.Link) *apiError {
 func (c mirrorChange) fence(l *link.Link, state mirror.State) []meta.Record {
 	records := setMirrorState(l, state)
 	for id := range l.Partitions {
+		if id < len(c.LogStarts) && c.LogStarts[id] > 0 && l.FollowsLogStart() {
+			records = appendLogStart(records, l, int32(id), c.LogStarts[id])
+		}
 		records = c.appendNewEpoch(records, l, int32(id))
 	}
 	return records
@@ -119,13 +124,13 @@ func (c mirrorChange) appendNewEpoch(records []meta.Record, l *link.Link, partit
 	return c.s.appendChange(records, change)
 }
 
-// skip records the source's log start as a deletion. The leader of the new epoch applies that deletion, and so
-// begins its log there.
-func (c mirrorChange) skip(l *link.Link) []meta.Record {
-	removals := l.Partition(c.Partition).Removals
-	removals.DeletedBelow, removals.DeletedEpoch = max(c.Offset, removals.DeletedBelow), c.LeaderEpoch
-	deletion := meta.RemovalsChange{PartitionID: c.Partition, TopicID: l.ID, Removals: removals}
-	return c.appendNewEpoch([]meta.Record{{Body: &meta.NoOpRecord{Change: deletion}}}, l, c.Partition)
+// appendLogStart records the source's log start as a deletion. The leader of the next epoch applies that deletion,
+// even if its log ends below the offset.
+func appendLogStart(records []meta.Record, l *link.Link, partition int32, offset int64) []meta.Record {
+	p := l.Partition(partition)
+	deletion := meta.RemovalsChange{PartitionID: partition, TopicID: l.ID, Removals: p.Removals}
+	deletion.Removals.DeletedBelow, deletion.Removals.DeletedEpoch = max(offset, p.Removals.DeletedBelow), p.LeaderEpoch
+	return append(records, meta.Record{Body: &meta.NoOpRecord{Change: deletion}})
 }
 
 func (c mirrorChange) follow(l *link.Link) (records []meta.Record, err *apiError) {

@@ -85,6 +85,8 @@ type Partition struct {
 	LogEnd        int64  `json:"logEnd"`
 	// SourceEnd is the source's high watermark in its last response.
 	SourceEnd int64 `json:"sourceEnd"`
+	// CaughtUpMs is the last time at which the leader knows the partition to have been empty or complete, or 0.
+	CaughtUpMs int64 `json:"caughtUpMs,omitempty"`
 	// Unconfirmed is set if the leader continued without comparing its last batch with the source's, because
 	// retention or compaction had removed that batch.
 	Unconfirmed bool `json:"unconfirmed,omitempty"`

@@ -27,18 +27,19 @@ type Kind string
 
 // The kinds of change, with the fields of Change that they use besides Topic and ID.
 const (
-	Create        Kind = "create"         // Origin, SourceTopicID, Partitions, Settings
-	AddPattern    Kind = "add-pattern"    // Origin
-	RemovePattern Kind = "remove-pattern" // Origin
-	Follow        Kind = "follow"         // SourceTopicID, Partitions, Settings
-	SkipTo        Kind = "skip-to"        // Partition, LeaderEpoch, Offset: the log begins again at Offset
-	Pause         Kind = "pause"
-	Resume        Kind = "resume"
-	Fail          Kind = "fail"    // Partition, LeaderEpoch, Text
-	Promote       Kind = "promote" // Leadership
-	ForcePromote  Kind = "force-promote"
-	RecordAborts  Kind = "record-aborts" // Leadership, Text
-	Finish        Kind = "finish"        // Leadership
+	Create         Kind = "create"           // Origin, SourceTopicID, Partitions, Settings
+	AddPattern     Kind = "add-pattern"      // Origin
+	RemovePattern  Kind = "remove-pattern"   // Origin
+	Follow         Kind = "follow"           // SourceTopicID, Partitions, Settings
+	SkipTo         Kind = "skip-to"          // Partition, LeaderEpoch, Offset: the log begins again at Offset
+	RecordCaughtUp Kind = "record-caught-up" // Leadership, Text
+	Pause          Kind = "pause"
+	Resume         Kind = "resume"
+	Fail           Kind = "fail"    // Partition, LeaderEpoch, Text
+	Promote        Kind = "promote" // Leadership, LogStarts
+	ForcePromote   Kind = "force-promote"
+	RecordAborts   Kind = "record-aborts" // Leadership, Text
+	Finish         Kind = "finish"        // Leadership
 )
 
 // Change is one change of a mirror or pattern.
@@ -56,6 +57,8 @@ type Change struct {
 	Partition, LeaderEpoch int32  `json:",omitempty"`
 	Offset                 int64  `json:",omitempty"`
 	Text                   string `json:",omitempty"`
+	// LogStarts are the log start offsets of the source's partitions.
+	LogStarts []int64 `json:",omitempty"`
 	// Leadership is the result of [Leadership] when the sender checked the partitions. The controller refuses the
 	// change after an election, because the new leader's log may differ.
 	Leadership int64 `json:",omitempty"`

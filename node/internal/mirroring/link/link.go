@@ -23,6 +23,7 @@ const (
 	ClusterIDSetting = "mirror.source.cluster.id"
 	TopicIDSetting   = "mirror.source.topic.id"
 	CreatedSetting   = "mirror.created.ms"
+	CaughtUpSetting  = "mirror.caught.up"
 	FailureSetting   = "mirror.failure"
 	AbortedSetting   = "mirror.aborted.transactions"
 )
@@ -128,12 +129,6 @@ func (l *Link) AllowsOvertaken() bool {
 		return strings.EqualFold(strings.TrimSpace(value), "true")
 	}
 	return strings.HasSuffix(l.Name, "-repartition") && l.FollowsLogStart()
-}
-
-// CreatedMs returns when the mirror was created.
-func (l *Link) CreatedMs() int64 {
-	ms, _ := strconv.ParseInt(l.Get(CreatedSetting), 10, 64)
-	return ms
 }
 
 // Leadership returns a number that grows whenever the topic gains a partition or a leader epoch. It is 0 for nil.

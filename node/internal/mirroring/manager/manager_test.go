@@ -155,6 +155,9 @@ func TestPlannedPromotionKeepsOffsetsAndAcceptsAnEqualProducerID(t *testing.T) {
 	src.check(nil, src.produce(src.client, "d"))
 	src.check(src.admin.UpdatePartitions(t.Context(), 2, "t"))
 	src.commit("g", 4)
+	dst.await(mirror.Copying, 1, 4)
+	dst.expect("1=b", "2=c", "3=d")
+	src.deleteBelow(2)
 
 	if m := dst.repeat(request(mirror.Promote), mirror.Topic.Done); len(m.Partitions) != 2 || m.AbortedCount != 0 {
 		t.Errorf("promoted %+v", m)
@@ -164,7 +167,7 @@ func TestPlannedPromotionKeepsOffsetsAndAcceptsAnEqualProducerID(t *testing.T) {
 	}
 	src.check(nil, src.produce(src.client, "late"))
 	dst.check(nil, dst.produce(dst.client, "x", "y", "z"))
-	dst.expect("1=b", "2=c", "3=d", "4=x", "5=y", "6=z")
+	dst.expect("2=c", "3=d", "4=x", "5=y", "6=z")
 	old, _, _ := src.client.ProducerID(t.Context())
 	if id, _, _ := dst.client.ProducerID(t.Context()); id != old {
 		t.Errorf("the test needs equal producer IDs, and has %d and %d", old, id)

@@ -35,9 +35,9 @@ type attempt struct {
 	until   clock.Instant
 	waiting map[string]string
 
-	view    *plan.View
-	ends    map[string][]int64
-	reports reports
+	view         *plan.View
+	starts, ends map[string][]int64
+	reports      reports
 }
 
 // try moves the mirrors that would lose nothing to the state Promoting. It returns what each other one waits for.
@@ -52,7 +52,9 @@ func (p *promoter) try(t *task.T, links []*link.Link, until clock.Instant) map[s
 	a.hold(func(l *link.Link) string { return p.checkQuiet(a, l, began, t.Now()) })
 	var changes []link.Change
 	for _, l := range a.mirrors {
-		changes = append(changes, l.Change(link.Promote))
+		c := l.Change(link.Promote)
+		c.LogStarts = a.starts[l.Name]
+		changes = append(changes, c)
 	}
 	for i, err := range a.propose(t, changes, until) {
 		if err != nil {
@@ -148,12 +150,14 @@ func (a *attempt) compareEnds(t *task.T) {
 			routes = append(routes, route)
 		}
 	}
+	starts := a.source.Offsets(t, routes, source.LogStart, a.until)
 	ends, marks := a.source.Offsets(t, routes, source.LogEnd, a.until), a.source.Offsets(t, routes, source.HighWatermark, a.until)
 	failures := map[string]*plan.Failure{}
-	a.ends = map[string][]int64{}
+	a.starts, a.ends = map[string][]int64{}, map[string][]int64{}
 	for i, r := range routes {
+		a.starts[r.Topic] = append(a.starts[r.Topic], starts[i].Value)
 		a.ends[r.Topic] = append(a.ends[r.Topic], max(ends[i].Value, marks[i].Value))
-		failures[r.Topic] = cmp.Or(failures[r.Topic], marks[i].Failure, ends[i].Failure)
+		failures[r.Topic] = cmp.Or(failures[r.Topic], marks[i].Failure, ends[i].Failure, starts[i].Failure)
 	}
 	a.hold(func(l *link.Link) string {
 		return cmp.Or(detail(failures[l.Name]), plan.Behind(a.reports.partitions(l), a.ends[l.Name]))

@@ -69,6 +69,7 @@ func (f *topicFollower) followSome(t *task.T) (problems []mirror.Problem) {
 		f.next = 0
 	}
 	from, to := f.next, min(f.next+topicsPerPass, len(links))
+	f.recordCaughtUp(t, links[from:to])
 	v, failure := f.source.Metadata(t, link.Names(links[from:to]), until)
 	if failure != nil {
 		return []mirror.Problem{f.problem("settings", "", failure.Detail)}
@@ -85,6 +86,30 @@ func (f *topicFollower) followSome(t *task.T) (problems []mirror.Problem) {
 	}
 	f.next, f.byTopic = to, found
 	return problems
+}
+
+// recordCaughtUp stores when compacted mirrors were last caught up, eight times in each delete.retention.ms. A new
+// leader needs that time; see plan.Freshness.
+func (f *topicFollower) recordCaughtUp(t *task.T, links []*link.Link) {
+	links = filter(links, func(l *link.Link) bool {
+		old := l.CaughtUp()
+		// Without a copied delete.retention.ms, the source hides its settings and may be compacted.
+		return (strings.Contains(l.Get("cleanup.policy"), "compact") || l.Get("delete.retention.ms") == "") && t.UnixMilli()-old.AtMs > old.RetentionMs/8
+	})
+	if len(links) == 0 {
+		return
+	}
+	until := t.Now().Add(proposeMax)
+	all := f.gather(t, links, false, until)
+	var changes []link.Change
+	for _, l := range links {
+		oldest := slices.MinFunc(all.partitions(l), func(a, b mirror.Partition) int { return cmp.Compare(a.CaughtUpMs, b.CaughtUpMs) })
+		if c := l.Change(link.RecordCaughtUp); oldest.CaughtUpMs > l.CaughtUp().AtMs && allCopying(all.partitions(l)) {
+			c.Text = link.CaughtUp{AtMs: oldest.CaughtUpMs, RetentionMs: f.Config().Topic(l.Settings.Map()).DeleteRetentionMs}.Encode(l.Topic)
+			changes = append(changes, c)
+		}
+	}
+	f.propose(t, changes, until) // the next pass repeats a change that fails
 }
 
 // follow gives the mirrors the partition counts and settings of their sources, which v must identify. It returns

@@ -18,9 +18,9 @@ type Failed struct {
 // Name implements event.Event.
 func (Failed) Name() string { return "mirror-failed" }
 
-// Level is Info for an unreachable source, because each of its elections causes that for a moment.
+// Level is Info for the conditions that every election causes for a moment.
 func (e Failed) Level() event.Level {
-	if e.Failure.Condition == mirror.Unreachable {
+	if e.Failure.Condition == mirror.Unreachable || e.Failure.Condition == mirror.Offline {
 		return event.Info
 	}
 	return event.Warn

@@ -8,8 +8,10 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"seedlog/clock/task"
+	"seedlog/node/internal/mirroring/link"
 	"seedlog/node/internal/mirroring/plan"
 	"seedlog/node/internal/mirroring/source"
+	"seedlog/node/mirror"
 	"seedlog/node/peer"
 )
 
@@ -38,12 +40,13 @@ type fetcher struct {
 	requests int64
 	// currentMs is the time of the last request that was fully served. The source omits unchanged partitions from a
 	// response, so the partitions that are caught up lacked nothing at that time.
-	currentMs int64
-	leaving   map[*partition]*plan.Failure // the members to return to the Puller
+	currentMs  task.Int64
+	retentions map[string]int64             // the source's delete.retention.ms by topic, for one response
+	leaving    map[*partition]*plan.Failure // the members to return to the Puller
 }
 
 func newFetcher(u *Puller, key fetcherKey) *fetcher {
-	f := &fetcher{puller: u, key: key, leaving: map[*partition]*plan.Failure{}}
+	f := &fetcher{puller: u, key: key, retentions: map[string]int64{}, leaving: map[*partition]*plan.Failure{}}
 	f.wake.Init(u.env.RT, "pull.fetcher")
 	return f
 }
@@ -117,7 +120,7 @@ func (f *fetcher) releaseAll(t *task.T, failure *plan.Failure) {
 // endIdleness credits a partition for the time in which it was caught up, and reports whether it was.
 func (f *fetcher) endIdleness(p *partition) (was bool) {
 	if was, p.caughtUp = p.caughtUp, false; was {
-		p.freshness.Assume(f.currentMs)
+		p.observe(p.end, f.currentMs.Load())
 	}
 	return was
 }
@@ -133,7 +136,7 @@ type exchange struct {
 func (f *fetcher) fetch(t *task.T, client *peer.Client) {
 	env := &f.puller.env
 	req := f.session.request(&env.Source.MirrorSource, f.key.byID, env.Throttle.fetchBytes(env.Source.FetchMaxBytes))
-	x := exchange{sentMs: t.UnixMilli()}
+	x, sent := exchange{sentMs: t.UnixMilli()}, t.Now()
 	resp, err := client.Do(t, f.key.addr, peer.Ranged{Request: req, Min: fetchMin}, t.Now().Add(env.Source.FetchMaxWait+env.Source.RequestTimeout))
 	if err != nil {
 		f.releaseAll(t, source.Classify(err))
@@ -151,7 +154,10 @@ func (f *fetcher) fetch(t *task.T, client *peer.Client) {
 	bytes := f.applyAll(t, &x)
 	f.release(t)
 	if x.ThrottleMillis <= 0 {
-		f.currentMs = x.sentMs
+		f.currentMs.Store(x.sentMs)
+	}
+	if bytes == 0 && req.MaxWaitMillis > 0 {
+		t.Sleep(sent.Add(retryMin)) // a source that responds at once without usable records must not cause a busy loop
 	}
 	f.puller.bytes.Add(bytes)
 	env.Throttle.wait(t, bytes)
@@ -164,6 +170,7 @@ func (f *fetcher) fetch(t *task.T, client *peer.Client) {
 // applyAll handles each partition of a response, and returns the number of bytes appended.
 func (f *fetcher) applyAll(t *task.T, x *exchange) (bytes int64) {
 	f.requests++
+	clear(f.retentions)
 	hasRecords := func(r kmsg.FetchResponseTopicPartition) bool { return len(r.RecordBatches) > 0 }
 	x.empty = !slices.ContainsFunc(x.Topics, func(topic kmsg.FetchResponseTopic) bool { return slices.ContainsFunc(topic.Partitions, hasRecords) })
 	for _, topic := range x.Topics {
@@ -206,10 +213,50 @@ func (f *fetcher) apply(t *task.T, x *exchange, p *partition, r *kmsg.FetchRespo
 		failure = p.confirm(x.Version >= fetchComparesEpochs)
 	}
 	if failure == nil {
-		bytes, failure = p.copy(t, s.link, r, x.sentMs)
+		bytes, failure = f.copy(t, p, s.link, r, x.sentMs)
 	}
 	f.publish(t, p, r, failure == nil, bytes > 0 || idle || p.caughtUp)
 	return bytes, failure
+}
+
+// copy appends the batches of a response to a request of time sentMs, and returns their size.
+func (f *fetcher) copy(t *task.T, p *partition, l *link.Link, r *kmsg.FetchResponseTopicPartition, sentMs int64) (int, *plan.Failure) {
+	c, err := plan.Translate(r.RecordBatches, p.end, r.HighWatermark, p.epoch)
+	if err != nil {
+		return 0, plan.Failf(mirror.Unreadable, "%v", err)
+	}
+	p.observe(r.HighWatermark, sentMs)
+	if log := p.local.Log(); log.LogStartOffset() == p.end && len(log.OngoingTxns()) == 0 {
+		p.freshness.Assume(link.CaughtUp{AtMs: sentMs, RetentionMs: p.local.Settings().DeleteRetentionMs})
+	} else if c.Compacted {
+		if failure := f.checkGap(t, p, l); failure != nil {
+			return 0, failure
+		}
+	}
+	if len(c.Batches) > 0 {
+		if err := p.local.AppendCopied(t, c.Batches); err != nil {
+			return 0, localFailure(err)
+		}
+		p.end, p.sourceEpoch, p.windowUsed = c.End, c.SourceEpoch, p.windowUsed+int64(len(c.Batches))
+	}
+	p.caughtUp = p.end >= r.HighWatermark
+	return len(c.Batches), nil
+}
+
+// checkGap returns nil if the partition may copy across offsets that the source has compacted. It asks the source
+// for delete.retention.ms, because the mirror's own setting may be local, or outdated after an interruption.
+func (f *fetcher) checkGap(t *task.T, p *partition, l *link.Link) *plan.Failure {
+	nowMs := t.UnixMilli()
+	ms, known := f.retentions[p.topic]
+	if !known {
+		var failure *plan.Failure
+		if ms, failure = f.puller.env.Source.DeleteRetentionMs(t, p.route, p.local.Settings().DeleteRetentionMs); failure != nil {
+			return failure
+		}
+		f.retentions[p.topic] = ms
+	}
+	p.freshness.Assume(l.CaughtUp())
+	return p.freshness.CheckGap(nowMs, ms, l.AllowsOutdated(), len(p.local.Log().OngoingTxns()) > 0)
 }
 
 // publish stores the result of a fetch at the log end in p.shared.
@@ -218,7 +265,7 @@ func (f *fetcher) publish(t *task.T, p *partition, r *kmsg.FetchResponseTopicPar
 	f.puller.mu.Lock()
 	s := &p.shared
 	began := copied && !s.copying && (s.failure != nil || p.unconfirmed && !s.unconfirmed)
-	if s.sourceEnd = r.HighWatermark; copied {
+	if s.sourceEnd, s.caughtUpMs = r.HighWatermark, p.freshness.Last.AtMs; copied {
 		s.copying, s.failure, s.sourceStart, s.unconfirmed = !s.recalled, nil, r.LogStartOffset, p.unconfirmed
 	}
 	if copied && progressed {

@@ -5,8 +5,6 @@ import (
 	"errors"
 	"time"
 
-	"github.com/twmb/franz-go/pkg/kmsg"
-
 	"seedlog/clock"
 	"seedlog/clock/task"
 	"seedlog/node/internal/mirroring/link"
@@ -65,6 +63,7 @@ type sharedState struct {
 	copying, unconfirmed   bool
 	failure                *plan.Failure
 	sourceStart, sourceEnd int64
+	caughtUpMs             int64
 	progressAt             clock.Instant
 }
 
@@ -104,10 +103,13 @@ func (p *partition) outrunsFollowers() bool {
 	return p.windowUsed >= windowBytes
 }
 
-// lastBatch returns the mirror's last batch, or nil if that has no records on the local disk. It checks the CRC,
+// lastBatch returns the mirror's last batch, or nil if that is empty or deleted. It checks the CRC,
 // so that local damage is not taken for divergence.
 func (p *partition) lastBatch(t *task.T) ([]byte, *plan.Failure) {
 	b, err := p.local.Log().ReadInto(t, p.end-1, 1, storage.ToLogEnd, true, nil)
+	if errors.Is(err, storage.ErrNotLocal) && p.sourceEpoch < 0 { // with an epoch to compare, copying does not depend on the object store
+		b, err = p.lastRemoteBatch(t)
+	}
 	if errors.Is(err, storage.ErrOffsetOutOfRange) || errors.Is(err, storage.ErrNotLocal) || err == nil && len(b) == 0 {
 		return nil, nil
 	}
@@ -115,11 +117,34 @@ func (p *partition) lastBatch(t *task.T) ([]byte, *plan.Failure) {
 		return nil, localFailure(err)
 	}
 	h, _ := record.ParseHeader(b)
-	p.freshness.Assume(min(h.MaxTimestamp, t.UnixMilli())) // all that the mirror lacks was written after this batch
 	if h.Count == 0 {
 		return nil, nil
 	}
 	return b, nil
+}
+
+// lastRemoteBatch fails with replica.ErrRemotePending until the batch is downloaded.
+func (p *partition) lastRemoteBatch(t *task.T) ([]byte, error) {
+	var f storage.Fetched
+	defer f.Release()
+	if err := p.local.Log().Read(t, p.end-1, 1, storage.ToHighWatermark, true, &f); !errors.Is(err, storage.ErrNotLocal) {
+		return nil, cmp.Or(err, replica.ErrRemotePending)
+	}
+	if err := p.local.ReadRemote(t, p.end-1, 1, storage.ToHighWatermark, true, &f); err != nil {
+		return nil, err
+	}
+	var batch []byte
+	for _, r := range f.Ranges {
+		part := make([]byte, r.Len)
+		if n, err := r.ReadAt(t, part, 0); n < len(part) {
+			return nil, cmp.Or(err, record.ErrShort)
+		}
+		batch = append(batch, part...)
+	}
+	if len(batch) == 0 {
+		return nil, replica.ErrRemotePending
+	}
+	return batch, nil
 }
 
 // beginComparison prepares the check that the source's log still has the mirror's last batch. Comparing end offsets
@@ -186,28 +211,7 @@ func (p *partition) confirm(comparesEpochs bool) *plan.Failure {
 	return nil
 }
 
-// copy appends the batches of a response to a request of time sentMs, and returns their size.
-func (p *partition) copy(t *task.T, l *link.Link, r *kmsg.FetchResponseTopicPartition, sentMs int64) (int, *plan.Failure) {
-	c, err := plan.Translate(r.RecordBatches, p.end, r.HighWatermark, p.epoch)
-	if err != nil {
-		return 0, plan.Failf(mirror.Unreadable, "%v", err)
-	}
-	log := p.local.Log()
-	if log.LogStartOffset() == p.end && len(log.OngoingTxns()) == 0 {
-		p.freshness.Assume(sentMs)
-	} else if c.Compacted {
-		p.freshness.Assume(l.CreatedMs())
-		if f := p.freshness.CheckGap(t.UnixMilli(), p.local.Settings().DeleteRetentionMs, l.AllowsOutdated(), len(log.OngoingTxns()) > 0); f != nil {
-			return 0, f
-		}
-	}
-	if len(c.Batches) > 0 {
-		if err := p.local.AppendCopied(t, c.Batches); err != nil {
-			return 0, localFailure(err)
-		}
-		p.end, p.sourceEpoch, p.windowUsed = c.End, c.SourceEpoch, p.windowUsed+int64(len(c.Batches))
-	}
-	p.freshness.Observe(p.end, r.HighWatermark, sentMs)
-	p.caughtUp = p.end >= r.HighWatermark
-	return len(c.Batches), nil
+// observe records the source's high watermark at a time.
+func (p *partition) observe(sourceEnd, atMs int64) {
+	p.freshness.Observe(p.local.Log().HighWatermark(), sourceEnd, link.CaughtUp{AtMs: atMs, RetentionMs: p.local.Settings().DeleteRetentionMs})
 }

@@ -109,8 +109,11 @@ func (u *Puller) Describe(topic meta.UUID, out *mirror.Partition, now clock.Inst
 	if p := u.byKey[replica.Key{Topic: topic, Partition: out.Index}]; p != nil && p.epoch == out.LeaderEpoch && p.shared.active {
 		s = p.shared
 	}
+	if s.copying && out.HighWatermark >= s.sourceEnd {
+		s.caughtUpMs = max(s.caughtUpMs, s.fetcher.currentMs.Load())
+	}
 	u.mu.Unlock()
-	out.SourceEnd, out.Unconfirmed = s.sourceEnd, s.unconfirmed
+	out.SourceEnd, out.Unconfirmed, out.CaughtUpMs = s.sourceEnd, s.unconfirmed, s.caughtUpMs
 	switch {
 	case s.failure != nil:
 		out.Condition, out.Detail = s.failure.Condition, s.failure.Detail

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"maps"
 	"slices"
+	"strconv"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -102,6 +103,22 @@ func (c *Cluster) Settings(t *task.T, v *plan.View, topics []string, until clock
 		}
 	}
 	return out
+}
+
+// DeleteRetentionMs asks a partition's leader for delete.retention.ms. If the source does not reveal the setting,
+// it returns the given default.
+func (c *Cluster) DeleteRetentionMs(t *task.T, r plan.Route, dflt int64) (int64, *plan.Failure) {
+	const name = "delete.retention.ms"
+	resource := kmsg.DescribeConfigsRequestResource{ResourceType: kmsg.ConfigResourceTypeTopic, ResourceName: r.Topic, ConfigNames: []string{name}}
+	resp, f := c.do(t, r.Addr, &kmsg.DescribeConfigsRequest{Version: 4, Resources: []kmsg.DescribeConfigsRequestResource{resource}}, 0, clock.Never)
+	if f != nil || len(resp.(*kmsg.DescribeConfigsResponse).Resources) != 1 {
+		return 0, cmp.Or(f, omitted())
+	}
+	s := readSettings(&resp.(*kmsg.DescribeConfigsResponse).Resources[0])
+	if ms, err := strconv.ParseInt(s.Values[name], 10, 64); err == nil {
+		return ms, s.Failure
+	}
+	return dflt, s.Failure
 }
 
 func omitted() *plan.Failure {

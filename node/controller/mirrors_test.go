@@ -1,0 +1,94 @@
+package controller
+
+import (
+	"cmp"
+	"slices"
+	"testing"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"seedlog/node/internal/mirroring/link"
+	"seedlog/node/meta"
+	"seedlog/node/mirror"
+)
+
+func (w *world) changeMirror(c link.Change, want *kerr.Error) {
+	w.t.Helper()
+	resp := w.do(link.Request(1, w.state.image.Broker(1).Epoch, []link.Change{c}))
+	got := cmp.Or(link.ReadOutcome(resp.(*kmsg.AlterPartitionResponse), 1).Errors[0], &mirror.Error{})
+	if kerr.TypedErrorForCode(got.Code) != want {
+		w.t.Fatalf("%s: got %v, want %v", c.Kind, got, want)
+	}
+}
+
+// mirrorWorld returns a cluster with the mirror "t", and a function that returns the mirror's current Link.
+func mirrorWorld(t *testing.T) (*world, func() *link.Link) {
+	w := newWorld(t, nil)
+	w.start(2)
+	create := link.Change{Kind: link.Create, Topic: "t", Partitions: 1, Origin: mirror.Pattern{Source: "a", ReplicationFactor: 2}, Settings: map[string]string{"retention.ms": "5"}}
+	w.changeMirror(create, kerr.UnsupportedVersion)
+	for b := range w.state.image.Brokers() {
+		b.Features = meta.Levels(b.Features).WithMirrors()
+	}
+	w.changeMirror(create, nil)
+	return w, func() *link.Link { return link.Of(w.state.image, "t") }
+}
+
+func TestAPromotionIsFencedAndFinal(t *testing.T) {
+	w, current := mirrorWorld(t)
+	if code := w.tryRegister(3, 1, -1, "").ErrorCode; code != kerr.UnsupportedVersion.Code {
+		t.Errorf("a broker without mirrors registers with code %d", code)
+	}
+	checked, skip := current().Change(link.Promote), current().Change(link.SkipTo)
+	w.changeMirror(current().Change(link.Finish), kerr.InvalidRequest)
+	w.changeMirror(skip, nil)
+	w.changeMirror(skip, kerr.FencedLeaderEpoch)
+	w.changeMirror(checked, kerr.FencedLeaderEpoch)
+	checked = current().Change(link.Promote)
+	checked.LogStarts = []int64{7}
+	w.changeMirror(checked, nil)
+	w.changeMirror(current().Change(link.Resume), kerr.InvalidRequest)
+	w.changeMirror(current().Change(link.Finish), nil)
+	w.changeMirror(current().Change(link.Follow), kerr.InvalidRequest)
+	w.changeMirror(current().Change(link.ForcePromote), nil)
+	if p := w.partition("t"); current().State != mirror.Promoted || p.LeaderEpoch != 3 || p.Removals.DeletedBelow != 7 {
+		t.Errorf("the mirror is %s with %+v", current().State, p)
+	}
+	w.register(3, 1, -1, "")
+}
+
+func TestClientsCannotChangeAMirrorsState(t *testing.T) {
+	w, current := mirrorWorld(t)
+	alter := func(name, value string, want *kerr.Error) {
+		t.Helper()
+		c := kmsg.IncrementalAlterConfigsRequestResourceConfig{Name: name, Value: &value}
+		if value == "" {
+			c.Op = kmsg.IncrementalAlterConfigOpDelete
+		}
+		resp := w.do(&kmsg.IncrementalAlterConfigsRequest{Resources: []kmsg.IncrementalAlterConfigsRequestResource{
+			{ResourceType: kmsg.ConfigResourceTypeTopic, ResourceName: "t", Configs: []kmsg.IncrementalAlterConfigsRequestResourceConfig{c}},
+		}})
+		if got := kerr.TypedErrorForCode(resp.(*kmsg.IncrementalAlterConfigsResponse).Resources[0].ErrorCode); got != want {
+			t.Errorf("%s=%s: got %v, want %v", name, value, got, want)
+		}
+	}
+	before := current()
+	w.do(&kmsg.AlterConfigsRequest{Resources: []kmsg.AlterConfigsRequestResource{{ResourceType: kmsg.ConfigResourceTypeTopic, ResourceName: "t"}}})
+	w.do(&kmsg.CreatePartitionsRequest{Topics: []kmsg.CreatePartitionsRequestTopic{{Topic: "t", Count: 2}}})
+	if l := current(); !slices.Equal(l.Settings, before.Settings) || len(l.Partitions) != 1 {
+		t.Errorf("the mirror has %d partitions and %v", len(l.Partitions), l.Settings)
+	}
+	alter("mirror.state", "promoted", kerr.InvalidConfig)
+	alter("mirror.state", "", kerr.InvalidConfig)
+	alter("retention.ms", "6", kerr.InvalidConfig)
+	alter("mirror.local.configs", "retention.ms", nil)
+	alter("retention.ms", "6", nil)
+	w.changeMirror(current().Change(link.ForcePromote), nil)
+	w.changeMirror(current().Change(link.Finish), nil)
+	alter("mirror.state", "mirroring", kerr.InvalidConfig)
+	alter("mirror.state", "", nil)
+	if left := w.state.image.Config(meta.TopicResource, "t"); !slices.Equal(left, meta.Config{{Name: "retention.ms", Value: "6"}}) {
+		t.Errorf("the topic keeps %v", left)
+	}
+}
