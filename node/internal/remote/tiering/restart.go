@@ -7,8 +7,10 @@ import (
 
 	"seedlog/clock"
 	"seedlog/clock/task"
+	"seedlog/node/internal/mirroring/link"
 	"seedlog/node/internal/remote/remotelog"
 	"seedlog/node/internal/remote/tiering/plan"
+	"seedlog/node/mirror"
 	"seedlog/storage"
 	"seedlog/storage/destroy"
 	"seedlog/storage/producer"
@@ -242,6 +244,9 @@ func (p *Partition) adopt(t *task.T, v view, s *stored, last *remotelog.Index, o
 	}
 	if err := log.AdoptLogStart(t, destroy.RecordedStart{Offset: s.Start}); err != nil || last == nil || log.LogStartOffset() >= s.End {
 		return err
+	}
+	if state := link.StateOf(p.m.env.Image(), log.Topic()); state.ReadOnly() && state != mirror.Promoting {
+		return log.Flush(t) // a mirror's next offsets belong to its source, which also has the markers
 	}
 	for _, e := range log.Producers() {
 		if e.TxnFirstOffset == producer.None || e.TxnFirstOffset >= s.End {
