@@ -155,3 +155,29 @@ func TestFutureTimestampsDelayNeitherUploadsNorEviction(t *testing.T) {
 	c.set("local.retention.ms=50")
 	c.await("local retention", func() bool { return c.replica(1).Log().LocalStartOffset() == 1 })
 }
+
+func TestDeletedSegmentsStayWhileTheBackupKeepsDeletedRecords(t *testing.T) {
+	const keep = "remote.storage.backup.deleted.retention.ms"
+	c := newTiered(t, 1, map[string]string{"remote.storage.backup.records.enable": "true", "remote.log.sweep.interval.ms": "50"}, 1)
+	c.produce(30)
+	c.awaitEvicted(1)
+	keptUntilDue := func(before, after int) {
+		t.Helper()
+		c.restart(c.members[0], func() {})
+		lists := c.store.count("list")
+		c.await("sweeps", func() bool { return c.store.count("list") > lists+6 })
+		if got := len(c.store.keys(".log")); got != before {
+			t.Fatalf("%d of %d segments are kept", got, before)
+		}
+		c.setOnBrokers(keep, "1")
+		c.await("the deletion", func() bool { return len(c.store.keys(".log")) == after && len(c.store.keys(".deleted")) == 0 })
+		c.setOnBrokers(keep, "86400000")
+	}
+	c.deleteRecords(15)
+	keptUntilDue(4, 2)
+	adm := c.admin()
+	defer adm.Close()
+	_, err := adm.DeleteTopic(timeout(t), "t")
+	requireNoError(t, err)
+	keptUntilDue(2, 0)
+}

@@ -51,6 +51,9 @@ const (
 	SegmentObject  Kind = "log"
 	IndexObject    Kind = "index"
 	PageObject     Kind = "page"
+	// DeletionMark is an empty object. Its key states that the segments that begin below its base offset had left the
+	// manifest by the time Object.DeletedMs.
+	DeletionMark Kind = "deleted"
 )
 
 // ID identifies one attempt to change a manifest, and the objects that were written for it.
@@ -77,6 +80,9 @@ type Object struct {
 	ID   ID
 }
 
+// DeletedMs returns the time in the key of a DeletionMark.
+func (o Object) DeletedMs() int64 { return int64(o.ID.Attempt) }
+
 // Key is the key that was parsed.
 func (o Object) Key() string {
 	if o.Kind == ManifestObject {
@@ -98,7 +104,7 @@ func ParseKey(key string) (o Object, ok bool) {
 	copy(o.Topic[:], topic)
 	o.Generation, o.Partition, o.Kind = number(parts[2]), max(int32(number(parts[3])), 0), ManifestObject
 	name, kind, _ := strings.Cut(parts[4], ".")
-	if k, f := Kind(kind), strings.Split(name, "-"); len(f) == 5 && (k == SegmentObject || k == IndexObject || k == PageObject) {
+	if k, f := Kind(kind), strings.Split(name, "-"); len(f) == 5 && (k == SegmentObject || k == IndexObject || k == PageObject || k == DeletionMark) {
 		cluster, _ := strconv.ParseUint(f[3], 16, 32)
 		attempt, _ := strconv.ParseUint(f[4], 16, 64)
 		o.Kind, o.Base, o.ID = k, number(f[0]), ID{number(f[1]), number(f[2]), uint32(cluster), attempt}

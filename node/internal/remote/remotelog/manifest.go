@@ -35,7 +35,7 @@ func (e Entry) NewestMs() int64 {
 // GapAttempt is the ID.Attempt of a gap entry, which stands for lost offsets and holds no records.
 func GapAttempt(base int64) uint64 { return ^uint64(base) }
 
-// CopyAttempt is the ID.Attempt of an entry that holds intact batches of a damaged segment.
+// CopyAttempt is the ID.Attempt of an entry that a rebuild has derived from another segment, such as a damaged one.
 func CopyAttempt(base int64) uint64 { return 1<<63 | uint64(base) }
 
 // IsGap reports whether e stands for lost offsets.

@@ -61,7 +61,7 @@ func (p *Partition) maintain(t *task.T) clock.Instant {
 	c := &p.copier
 	v, ok := p.view()
 	if v != c.view {
-		interval := millis(p.m.config().SweepIntervalMs)
+		interval := p.m.keptSweepInterval()
 		*c = copierState{view: v, evictAt: c.evictAt, sweepAt: t.Now().Add(interval - time.Duration(p.m.random()%uint64(interval/2)))}
 	}
 	if !ok || v.Recovers {
@@ -281,6 +281,10 @@ func (p *Partition) commitPending(t *task.T, v view) error {
 		p.m.count(&p.m.totals.UploadBytes, e.Bytes)
 		p.m.env.Emit(Uploaded{p.id(), v.LeaderEpoch, e.Base, e.End, e.Bytes})
 	}
+	if len(x.unlisted) > 0 && p.m.keepMs() > 0 {
+		c.sweepAt = min(c.sweepAt, t.Now().Add(p.m.keptSweepInterval()))
+		return nil
+	}
 	if err = destroy.Check(x.base.Start, x.next.Start, destroy.RecordedStart{Offset: p.replica.Log().LogStartOffset()}); err == nil {
 		err = p.m.delete(t, x.unlisted)
 	}
@@ -317,15 +321,23 @@ func (p *Partition) commit(t *task.T, v view, x *change) error {
 // succeed, sweep schedules another manifest change, after which that write must fail.
 func (p *Partition) sweep(t *task.T, v view, s *stored) error {
 	var obsolete []string
+	var deleted []remotelog.Object
 	c, undecided, seen := &p.copier, false, p.m.env.Image().Offset
 	err := p.m.list(t, v.at.Prefix(), func(o remotelog.Object) error {
-		if s.Obsolete(o) && destroy.Check(o.Base, o.Base+1, p.sweepReason(s, o)) == nil {
+		if o.Kind == remotelog.DeletionMark || s.Obsolete(o) && destroy.Check(o.Base, o.Base+1, destroy.RecordedStart{Offset: s.Start}) == nil {
+			deleted = append(deleted, o)
+		} else if s.Obsolete(o) && destroy.Check(o.Base, o.Base+1, destroy.FailedUpload{Own: p.m.wrote(o.ID)}) == nil {
 			obsolete = append(obsolete, o.Key())
 		} else if o.ID.Sequence == s.ID.Sequence+1 { // an abandoned upload, or that of a leader with newer metadata
 			undecided = undecided || o.ID.MetadataOffset <= seen || o.ID.Cluster != remotelog.ClusterTag(p.m.env.ClusterID)
 		}
 		return p.checkNotOutdated(s, o)
 	})
+	if err != nil {
+		return err
+	}
+	released, keeps, err := p.m.release(t, v.at, deleted)
+	obsolete = append(obsolete, released...)
 	if err = cmp.Or(err, p.m.delete(t, obsolete)); err != nil {
 		return err
 	}
@@ -335,15 +347,10 @@ func (p *Partition) sweep(t *task.T, v view, s *stored) error {
 	if c.mayHaveGarbage, c.sweepAt = undecided, t.Now().Add(millis(p.m.config().SweepIntervalMs)); undecided {
 		c.pending = p.newChange(v, s)
 	}
-	return nil
-}
-
-// sweepReason returns why an object that the manifest s does not list may be deleted.
-func (p *Partition) sweepReason(s *stored, o remotelog.Object) destroy.Reason {
-	if o.Base < s.Start {
-		return destroy.RecordedStart{Offset: s.Start}
+	if keeps {
+		c.sweepAt = t.Now().Add(p.m.keptSweepInterval())
 	}
-	return destroy.FailedUpload{Own: p.m.wrote(o.ID)}
+	return nil
 }
 
 // evict removes the local segments that local retention no longer keeps, provided that they are uploaded.

@@ -34,6 +34,9 @@ type sweeper struct {
 
 	mu   task.Mutex // guards dead
 	dead []deadObjects
+
+	// kept lists the deleted topics whose objects stay for now; see kept.go. Only run uses it.
+	kept []keptTopic
 }
 
 // deadObjects identifies the objects of one generation of a topic, or of allGenerations. Topic IDs and generations
@@ -41,6 +44,12 @@ type sweeper struct {
 type deadObjects struct {
 	topic      meta.UUID
 	generation int64
+}
+
+// keptTopic is a topic that was deleted no later than deletedMs.
+type keptTopic struct {
+	id        meta.UUID
+	deletedMs int64
 }
 
 // reason returns why the objects may be deleted. The caller knows that the topic was in an earlier image.
@@ -131,7 +140,11 @@ func (s *sweeper) run(t *task.T) {
 		stuck.Set(s.m.env.Failures, SweepFailed{err}, err != nil)
 		if err == nil || t.Stopping() {
 			failures = 0
-			s.changed.Wait(t, seen, scanAt)
+			wakeAt := scanAt
+			if len(s.kept) > 0 {
+				wakeAt = min(wakeAt, t.Now().Add(s.m.keptSweepInterval()))
+			}
+			s.changed.Wait(t, seen, wakeAt)
 			continue
 		}
 		s.m.count(&s.m.totals.TaskErrors, 1)
@@ -189,6 +202,7 @@ func (s *sweeper) deleteDead(t *task.T) error {
 	dead := s.dead
 	s.dead = nil
 	s.mu.Unlock()
+	dead = s.dueOf(dead, t.UnixMilli())
 	for i, d := range dead {
 		if err := s.deleteAll(t, d); err != nil {
 			for _, d := range slices.Concat(dead[i+1:], dead[i:i+1]) {
@@ -198,6 +212,27 @@ func (s *sweeper) deleteDead(t *task.T) error {
 		}
 	}
 	return nil
+}
+
+// dueOf returns the objects to delete now, out of dead and s.kept. It leaves the other deleted topics in s.kept.
+func (s *sweeper) dueOf(dead []deadObjects, nowMs int64) (due []deadObjects) {
+	image, keepMs := s.m.env.Image(), s.m.keepMs()
+	for _, d := range dead {
+		if keepMs == 0 || d.generation != allGenerations && image.TopicByID(d.topic) != nil {
+			due = append(due, d)
+		} else if !slices.ContainsFunc(s.kept, func(k keptTopic) bool { return k.id == d.topic }) {
+			deletedMs, _ := image.TopicDeletedAt(d.topic)
+			s.kept = append(s.kept, keptTopic{d.topic, cmp.Or(deletedMs, nowMs)})
+		}
+	}
+	s.kept = slices.DeleteFunc(s.kept, func(k keptTopic) bool {
+		over := keepMs == 0 || nowMs-k.deletedMs >= keepMs
+		if over {
+			due = append(due, deadObjects{k.id, allGenerations})
+		}
+		return over
+	})
+	return due
 }
 
 // deleteAll deletes the manifests last, because they may be the only proof that this cluster wrote the generation.

@@ -1,0 +1,48 @@
+package tiering
+
+// This file keeps deleted segments in the store for remote.storage.backup.deleted.retention.ms, so that a restore
+// can return them. The manifest drops such segments at once, and a later sweep deletes their objects.
+
+import (
+	"time"
+
+	"seedlog/clock/task"
+	"seedlog/node/internal/remote/remotelog"
+	"seedlog/node/internal/remote/tiering/plan"
+)
+
+func (m *Manager) keepMs() int64 { return m.env.Config().Backup().KeepMs }
+
+// keptSweepInterval is the time between the sweeps of a partition that may have kept segments.
+func (m *Manager) keptSweepInterval() time.Duration {
+	ms := m.config().SweepIntervalMs
+	if keep := m.keepMs(); keep > 0 {
+		ms = min(ms, max(keep/4, 1))
+	}
+	return millis(ms)
+}
+
+// release returns the keys that a sweep may delete now, out of the objects below the log start and the deletion
+// marks. The result keeps is true if other objects have to stay.
+func (m *Manager) release(t *task.T, at remotelog.Location, objects []remotelog.Object) (keys []string, keeps bool, err error) {
+	var deleted, marks []remotelog.Object
+	for _, o := range objects {
+		switch {
+		case o.Kind != remotelog.DeletionMark:
+			deleted = append(deleted, o)
+		case m.wrote(o.ID):
+			marks = append(marks, o)
+		default: // a restore may have brought the marked segments back
+			keys = append(keys, o.Key())
+		}
+	}
+	due, unmarked := plan.Release(deleted, marks, m.keepMs(), t.UnixMilli())
+	for _, o := range due {
+		keys = append(keys, o.Key())
+	}
+	if unmarked > 0 {
+		id := remotelog.ID{MetadataOffset: m.env.Image().Offset, Cluster: remotelog.ClusterTag(m.env.ClusterID), Attempt: uint64(t.UnixMilli())}
+		err = m.create(t, at.Key(remotelog.DeletionMark, unmarked, id), nil)
+	}
+	return keys, len(keys) < len(objects), err
+}
