@@ -76,18 +76,27 @@ func (b *recordBackup) contents(c *cluster, spec *Spec) *catalog.Catalog {
 	return out
 }
 
+// extents returns a partition's extents, with those of deleted records if deleted is set. In the result, a stale
+// extent is one whose pack is missing.
+func (b *recordBackup) extents(from *catalog.Partition, deleted bool) (list []catalog.Extent) {
+	if deleted {
+		for _, d := range from.Deleted {
+			list = append(list, d.Extent)
+		}
+	}
+	list = append(list, from.Extents...)
+	for i := range list {
+		list[i].Stale = b.missing[list[i].Pack]
+	}
+	return list
+}
+
 // localLog returns the part of a partition's backup that lies above its remote log. The result is zero if the
 // partition needs no local log.
 func (b *recordBackup) localLog(p *partition, from catalog.Partition, deleted bool) (out catalog.Partition) {
-	extents := from.Extents
-	if out.Start = from.Start; deleted {
-		extents = nil
-		for _, d := range from.Deleted {
-			extents = append(extents, d.Extent)
-		}
-		if extents = append(extents, from.Extents...); len(extents) > 0 {
-			out.Start = min(out.Start, extents[0].Base)
-		}
+	extents := b.extents(&from, deleted)
+	if out.Start = from.Start; deleted && len(extents) > 0 {
+		out.Start = min(out.Start, extents[0].Base)
 	}
 	if m := &p.manifest; deleted && !m.Empty() || out.Start < m.Start {
 		out.Start = m.Start
@@ -95,7 +104,6 @@ func (b *recordBackup) localLog(p *partition, from catalog.Partition, deleted bo
 	next := max(out.Start, p.manifest.End)
 	for _, e := range extents {
 		if e.End > next {
-			e.Stale = b.missing[e.Pack]
 			out.Extents, next, p.epoch = append(out.Extents, e), e.End, max(p.epoch, e.LastEpoch)
 		}
 	}

@@ -34,6 +34,8 @@ type plan struct {
 	// describes the remote logs that those records continue.
 	Contents []byte         `json:"contents,omitempty"`
 	Prefixes []tieredPrefix `json:"prefixes,omitempty"`
+	// Manifests is set in a restore into another prefix.
+	Manifests []storedManifest `json:"manifests,omitempty"`
 	// Selection is the result of Spec.selection on the first node.
 	Selection string `json:"selection,omitempty"`
 }
@@ -69,7 +71,7 @@ func newPlan(t *task.T, spec *Spec, store objstore.Store, why purpose) (*plan, e
 	}
 	p := &plan{Stamp: bucket.Stamp{MetadataOffset: -1, WrittenMs: t.UnixMilli()}, Retention: c.retention, Selection: spec.selection()}
 	if why != checking {
-		if err := c.recoverLogs(t, spec, logs, why == previewing); err != nil {
+		if p.Manifests, err = (tieredRestore{spec, logs, b, store, why == previewing}).run(t, c); err != nil {
 			return nil, err
 		}
 	}

@@ -127,6 +127,11 @@ func Run(t *task.T, spec Spec) (*Report, error) {
 	if err != nil {
 		return nil, err
 	}
+	if owner.InstanceID == "" { // a cluster that has started may have deleted some of the manifests
+		if err := p.storeManifests(t, store); err != nil {
+			return nil, err
+		}
+	}
 	if err := p.replaceBackups(t, store, image); err != nil {
 		return nil, err
 	}

@@ -315,3 +315,25 @@ func TestARefusedObjectIsReportedAndKept(t *testing.T) {
 		}
 	}
 }
+
+func TestARehearsalCopiesTheTieredRecords(t *testing.T) {
+	w := newWorld(t, 1)
+	w.store.Watch(func(c simstore.Change) {
+		if !strings.HasPrefix(c.Key, "copy/") {
+			t.Errorf("%s was changed in the source", c.Key)
+		}
+	})
+	for node := int32(1); node <= 3; node++ {
+		w.start(node, func(tk *task.T, spec restore.Spec) {
+			spec.Source, spec.Objects = spec.Objects, objstore.WithPrefix(spec.Objects, "copy")
+			if _, err := restore.Run(tk, spec); err != nil {
+				t.Error(err)
+			}
+			spec.Source, spec.Verify = nil, true
+			if r, err := restore.Preview(tk, spec); err != nil || r.Partitions[0].End != 120 || len(r.Lost)+len(r.Unreadable) > 0 {
+				t.Errorf("the copy: %+v, %v", r, err)
+			}
+		})
+	}
+	w.finish()
+}

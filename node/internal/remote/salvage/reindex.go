@@ -66,6 +66,7 @@ func (b *builder) scan(key string, size int64, visit func(batch) bool) error {
 			return nil
 		})
 		if isLost(err) {
+			b.bad = append(b.bad, key)
 			b.notef("%s has no index, and is damaged from byte %d on.", key, pos)
 			return nil
 		} else if err != nil {
@@ -114,8 +115,10 @@ func (b *builder) finishIndexes() error {
 		}
 		var encoded []byte
 		p.Entry, encoded = p.index.Finish(p.ID, p.Base, p.End, p.UploadedMs)
-		if err := b.put(b.indexKey(p.Entry), encoded); err != nil {
-			return err
+		if b.Target == nil { // a copy gets its own index
+			if err := b.put(b.indexKey(p.Entry), encoded); err != nil {
+				return err
+			}
 		}
 		b.notef("Missing or damaged indexes are rebuilt from their segments.")
 	}
@@ -134,7 +137,9 @@ func (b *builder) isAborted(i int, txn producer.Txn) (bool, error) {
 			witness, err = b.neighbour(j, boundary)
 		}
 	}
-	if witness == nil {
+	if witness == nil && b.Cut != nil && b.pieces[i].End >= b.Cut.Offset {
+		return !b.Cut.Commits(txn.ProducerID, txn.FirstOffset), err
+	} else if witness == nil {
 		b.notef("The outcome of the transaction of producer %d at offset %d is lost, so it counts as aborted.", txn.ProducerID, txn.FirstOffset)
 		return true, err
 	}

@@ -1,6 +1,7 @@
 package salvage
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"slices"
@@ -30,6 +31,11 @@ func deadline(t *task.T, bytes int64) clock.Instant {
 	return t.Now().Add(bucket.RequestTimeout + time.Duration(bytes/slowBytesPerSecond)*time.Second)
 }
 
+// pause waits before the next attempt. It reports false if the task is stopping.
+func pause(t *task.T, failed int) bool {
+	return t.Sleep(t.Now().Add(retry.Backoff{Min: 50 * time.Millisecond, Max: 2 * time.Second}.After(failed)))
+}
+
 func isDamage(err error) bool {
 	return errors.Is(err, remotelog.ErrDamaged) || errors.Is(err, bucket.ErrDamaged)
 }
@@ -44,7 +50,6 @@ func Read(t *task.T, s objstore.Store, key string, read func() error) error {
 		all, err := objstore.ListAll(t, s, key, bucket.RequestTimeout)
 		return slices.ContainsFunc(all, func(o objstore.Info) bool { return o.Key == key }), err
 	}
-	backoff := retry.Backoff{Min: 50 * time.Millisecond, Max: 2 * time.Second}
 	var err error
 	for failed, damaged, denied := 0, 0, 0; failed < attempts && denied < verdicts && !t.Stopping(); {
 		switch err = read(); {
@@ -63,7 +68,7 @@ func Read(t *task.T, s objstore.Store, key string, read func() error) error {
 				return err
 			}
 		}
-		t.Sleep(t.Now().Add(backoff.After(failed)))
+		pause(t, failed)
 		failed++
 	}
 	if _, listErr := isListed(); listErr != nil {
@@ -110,7 +115,14 @@ func (b *builder) readRange(key string, pos, size int64, check func([]byte) erro
 		}
 		return check(data)
 	})
+	b.progress(size)
 	return data, err
+}
+
+func (b *builder) progress(bytes int64) {
+	if b.Progress != nil {
+		b.Progress(bytes)
+	}
 }
 
 // stat describes an object, which may be newer than the listing. The size of a missing object is -1.
@@ -123,7 +135,7 @@ func (b *builder) stat(key string) (info objstore.Info, err error) {
 		return err
 	})
 	if isLost(err) {
-		info, err = objstore.Info{Size: -1}, nil
+		info, err, b.bad = objstore.Info{Size: -1}, nil, append(b.bad, key)
 	}
 	if err == nil {
 		b.listed[key] = info
@@ -135,6 +147,23 @@ func (b *builder) put(key string, data []byte) error {
 	if b.DryRun {
 		return nil
 	}
-	_, err := b.Store.Put(b.t, key, objstore.Bytes(data), objstore.Condition{}, deadline(b.t, int64(len(data))))
+	for failed := 0; ; failed++ {
+		_, err := cmp.Or(b.Target, b.Store).Put(b.t, key, objstore.Bytes(data), objstore.Condition{}, deadline(b.t, int64(len(data))))
+		if err == nil || failed == attempts || errors.Is(err, objstore.ErrDenied) || !pause(b.t, failed) {
+			return err
+		}
+	}
+}
+
+// listTarget finds the objects that an earlier attempt has copied.
+func (b *builder) listTarget() error {
+	if b.Target == nil {
+		return nil
+	}
+	all, err := objstore.ListAll(b.t, b.Target, b.At.Prefix(), bucket.RequestTimeout)
+	b.copied = make(map[string]bool, len(all))
+	for _, info := range all {
+		b.copied[info.Key] = true
+	}
 	return err
 }

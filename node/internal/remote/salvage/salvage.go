@@ -19,6 +19,7 @@ import (
 	"seedlog/clock/task"
 	"seedlog/disk/objstore"
 	"seedlog/node/internal/remote/remotelog"
+	"seedlog/node/internal/remote/tiering/plan"
 )
 
 // Spec says which remote log to rebuild, and how.
@@ -33,8 +34,18 @@ type Spec struct {
 	Verify bool
 	// Suspect holds offsets whose objects are read even without Verify.
 	Suspect Range
-	// Deleted lowers the log start to the oldest segment that the store still has.
-	Deleted bool
+	// Target, if not nil, gets a verified copy of every segment. Store is then only read.
+	Target objstore.Store
+	// Workers is how many segments are copied at once. Progress, if not nil, is called with the size of each download.
+	Workers  int
+	Progress func(bytes int64)
+	// KeepFrom, if not nil, lowers the log start to that offset, as far as the store still has the deleted segments.
+	KeepFrom *int64
+	// Cut is nil if all transactions keep their outcomes.
+	Cut *Cut
+	// BackedUp holds offsets that the caller can append to the remote log from a backup. The manifest ends before lost
+	// offsets in that range, unless later segments reach beyond the range.
+	BackedUp Range
 	// DryRun writes no object. The resulting manifest must then not be committed.
 	DryRun bool
 	// Leader is nil unless the caller is a leader. The new manifest then covers the offsets that the leader has evicted.
@@ -56,6 +67,8 @@ type Result struct {
 	Version  objstore.Version
 	// Lost lists the offsets that consumers will skip.
 	Lost []Range
+	// Unreadable holds the keys of the objects that are missing, damaged or refused.
+	Unreadable []string
 	// Notes describes the other findings, in sentences for an operator.
 	Notes []string
 }
@@ -66,16 +79,17 @@ type builder struct {
 	t       *task.T
 	old     remotelog.Manifest // without the entries of lost pages
 	listed  map[string]objstore.Info
+	copied  map[string]bool    // the keys in Spec.Target
 	uploads []remotelog.Object // one for each ID of a segment or index, by base offset and then newest first
 
 	pieces []piece // the readable segments, in order
 	next   int64   // the offset after the last piece
 	end    int64   // the highest offset that the remote log is known to have reached
 	notes  []string
+	bad    []string // see Result.Unreadable
 }
 
-// Rebuild reads a remote log and returns its next manifest. If nothing is wrong and Spec.Leader is nil,
-// that manifest differs from the stored one only in its ID. The error is ErrUnreadable if the store refuses an
+// Rebuild reads a remote log and returns its next manifest. The error is ErrUnreadable if the store refuses an
 // object that Rebuild cannot do without.
 func Rebuild(t *task.T, spec Spec) (Result, error) {
 	b := &builder{Spec: spec, t: t, listed: map[string]objstore.Info{}}
@@ -84,24 +98,46 @@ func Rebuild(t *task.T, spec Spec) (Result, error) {
 		return Result{}, err
 	}
 	b.findUploads()
-	start := b.start()
-	if err := b.collect(start); err != nil {
-		return Result{}, err
-	}
-	if err := b.finishIndexes(); err != nil {
+	start, err := b.findPieces()
+	if err != nil {
 		return Result{}, err
 	}
 	r := Result{Manifest: b.old, Version: version}
 	r.Manifest.ID = b.ID
-	b.fitLocalLog()
 	same := slices.EqualFunc(b.pieces, b.old.Entries, func(p piece, e remotelog.Entry) bool { return p.Entry == e })
-	if !complete || !same || b.Leader != nil || start != b.old.Start || b.end != b.old.End {
+	if !complete || !same || b.Leader != nil || b.Target != nil || start != b.old.Start || b.end != b.old.End {
 		err = b.assemble(&r, start)
 	} else {
 		r.Manifest.ID.Sequence = max(spec.ID.Sequence, b.old.ID.Sequence+1)
 	}
-	r.Notes = b.notes
+	if b.Target != nil { // the objects that other nodes copy from a later state must not look like successors
+		r.Manifest.ID.Sequence += remotelog.RebuildStep
+	}
+	r.Notes, r.Unreadable = b.notes, b.bad
 	return r, err
+}
+
+// findPieces sets b.pieces and b.end for the new manifest, and returns its log start offset.
+func (b *builder) findPieces() (start int64, err error) {
+	start = b.start()
+	if err := b.collect(start); err != nil {
+		return 0, err
+	}
+	if b.Leader == nil { // this comes early, so that no segment is rewritten in vain
+		start = b.preferOtherCopies(start)
+	}
+	if err := cmp.Or(b.finishIndexes(), b.listTarget()); err != nil {
+		return 0, err
+	}
+	late, err := b.findLate()
+	if err != nil {
+		return 0, err
+	}
+	if err := b.rewriteAll(late); err != nil {
+		return 0, err
+	}
+	start, err = b.skipExpired(start)
+	return b.preferOtherCopies(start), err
 }
 
 // notef adds a note, unless an equal one exists.
@@ -116,17 +152,21 @@ func (b *builder) readOld() (version objstore.Version, complete bool, err error)
 	if b.old, version, err = ReadManifest(b.t, b.Store, b.At); err != nil {
 		return "", false, err
 	}
+	if version != "" && !b.old.Exists() {
+		b.bad = append(b.bad, b.At.ManifestKey())
+	}
 	var entries []remotelog.Entry
 	complete = true
 	for _, p := range b.old.Pages {
 		var page []remotelog.Entry
-		_, err := readAll(b.t, b.Store, b.At.Key(remotelog.PageObject, p.Base, p.ID), remotelog.MaxManifestBytes, func(data []byte) (err error) {
+		key := b.At.Key(remotelog.PageObject, p.Base, p.ID)
+		_, err := readAll(b.t, b.Store, key, remotelog.MaxManifestBytes, func(data []byte) (err error) {
 			page, err = remotelog.DecodePage(data, p)
 			return err
 		})
 		switch {
 		case isLost(err):
-			complete = false
+			complete, b.bad = false, append(b.bad, key)
 			b.notef("A page of the manifest is missing or damaged, and is rebuilt from the segments.")
 		case err != nil:
 			return "", false, err
@@ -141,7 +181,7 @@ func (b *builder) readOld() (version objstore.Version, complete bool, err error)
 
 // findUploads parses the listing, and chooses the sequence number of the objects that the builder writes.
 func (b *builder) findUploads() {
-	newest := max(b.ID.Sequence, b.old.ID.Sequence)
+	newest, committed := max(b.ID.Sequence, b.old.ID.Sequence), b.old.ID.Sequence
 	for _, info := range b.Objects {
 		o, ok := remotelog.ParseKey(info.Key)
 		b.listed[info.Key], newest = info, max(newest, o.ID.Sequence)
@@ -150,23 +190,23 @@ func (b *builder) findUploads() {
 		if ok && (o.Kind == remotelog.SegmentObject || o.Kind == remotelog.IndexObject) && !failed && o.ID.Attempt != remotelog.GapAttempt(o.Base) {
 			o.Kind = remotelog.SegmentObject
 			b.uploads = append(b.uploads, o)
+			if o.ID.Attempt != remotelog.CopyAttempt(o.Base) {
+				committed = max(committed, o.ID.Sequence)
+			}
 		}
 	}
-	slices.SortFunc(b.uploads, func(x, y remotelog.Object) int {
-		return cmp.Or(cmp.Compare(x.Base, y.Base), cmp.Compare(y.ID.Sequence, x.ID.Sequence), cmp.Compare(x.ID.Attempt, y.ID.Attempt))
-	})
-	b.uploads, b.ID.Sequence = slices.Compact(b.uploads), newest+remotelog.RebuildStep
-}
-
-// start returns the log start offset of the new manifest.
-func (b *builder) start() int64 {
-	switch {
-	case b.Leader != nil:
-		return max(b.Leader.Start, b.old.Start)
-	case b.Deleted && len(b.uploads) > 0 && b.uploads[0].Base < b.old.Start, b.old.End == 0 && len(b.uploads) > 0:
-		return b.uploads[0].Base
+	// An interrupted rebuild may have copied only a part of a segment, so its copies rank below the original.
+	rank := func(o remotelog.Object) int64 {
+		if o.ID.Sequence > committed {
+			return -o.ID.Sequence
+		}
+		return o.ID.Sequence
 	}
-	return b.old.Start
+	slices.SortFunc(b.uploads, func(x, y remotelog.Object) int {
+		return cmp.Or(cmp.Compare(x.Base, y.Base), cmp.Compare(rank(y), rank(x)), cmp.Compare(x.ID.Attempt, y.ID.Attempt))
+	})
+	// The random part keeps concurrent rebuilds from writing different objects under one key.
+	b.uploads, b.ID.Sequence = slices.Compact(b.uploads), newest+remotelog.RebuildStep+int64(b.ID.Attempt%(remotelog.RebuildStep/2))
 }
 
 // collect finds the readable segments that end above the log start offset.
@@ -180,8 +220,8 @@ func (b *builder) collect(start int64) error {
 			return err
 		}
 		if err := b.checkListed(e); errors.Is(err, ErrUnreadable) {
-			b.notef("Consumers stop at offsets %d to %d until the store serves them: %v.", e.Base, e.End-1, err)
-			b.pieces = append(slices.DeleteFunc(b.pieces, func(p piece) bool { return p.Base >= e.Base }), piece{Entry: e})
+			b.notef("Offsets %d to %d cannot be read: %v.", e.Base, e.End-1, err)
+			b.pieces, b.bad = append(b.pieces, piece{Entry: e}), append(b.bad, b.segmentKey(e))
 		} else if err != nil {
 			return err
 		}
@@ -191,6 +231,9 @@ func (b *builder) collect(start int64) error {
 		return err
 	}
 	b.pieces = slices.DeleteFunc(b.pieces, func(p piece) bool { return p.End <= start })
+	if slices.ContainsFunc(b.uploads, func(o remotelog.Object) bool { return plan.Outdates(o, &b.old, start) }) {
+		b.bad = append(b.bad, b.At.ManifestKey())
+	}
 	if !b.old.Exists() && len(b.uploads) > 0 {
 		b.notef("The manifest is missing or damaged, and is rebuilt from the segments. Deleted records of the first segment may return.")
 	} else if b.end > max(start, b.old.End) {
@@ -218,7 +261,7 @@ func (b *builder) adoptBelow(limit int64) error {
 		if p.End > b.next {
 			// A gap entry may cover this segment because an earlier rebuild found the segment damaged.
 			covering := b.old.From(p.Base)
-			if err := b.addIntact(p, b.Verify || len(covering) > 0 && covering[0].IsGap()); err != nil {
+			if err := b.add(p, b.Verify || len(covering) > 0 && covering[0].IsGap()); err != nil {
 				return err
 			}
 			b.next, b.end = p.End, max(b.end, p.End)
@@ -251,21 +294,6 @@ func (b *builder) choose(uploads []remotelog.Object, limit int64) (best piece, e
 		}
 	}
 	return best, nil
-}
-
-// fitLocalLog applies Spec.Leader.
-func (b *builder) fitLocalLog() {
-	if b.Leader == nil || b.Leader.End < b.end {
-		return
-	}
-	b.end = max(b.Leader.LocalStart, b.old.Start)
-	for i, p := range b.pieces {
-		if p.Base > b.end {
-			b.pieces = b.pieces[:i]
-			return
-		}
-		b.end = max(b.end, p.End)
-	}
 }
 
 // assemble fills r.Manifest with the pieces, and with gap entries for the offsets between them.

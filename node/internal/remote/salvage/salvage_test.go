@@ -8,6 +8,8 @@ import (
 
 	"seedlog/clock/task"
 	"seedlog/disk/objstore"
+	"seedlog/node/internal/remote/catalog"
+	"seedlog/node/internal/remote/rebuild"
 	"seedlog/node/internal/remote/remotelog"
 	"seedlog/node/internal/remote/salvage"
 	"seedlog/sim/sched"
@@ -30,10 +32,12 @@ func epochAt(offset int64) int32 { return int32(offset / 7) }
 type remoteLog struct {
 	*testing.T
 	*simstore.Store
-	task      *task.T
-	client    objstore.Store
-	manifest  remotelog.Manifest
-	manifests [][]byte // every version
+	task       *task.T
+	client     objstore.Store
+	manifest   remotelog.Manifest
+	manifests  [][]byte // every version
+	unreadable []string // from the last rebuild
+	prefix     string   // of the keys that get reads
 }
 
 func withLog(t *testing.T, fn func(l *remoteLog)) {
@@ -105,7 +109,7 @@ func indexKey(i int64) string {
 	return at.Key(remotelog.IndexObject, 4*i, remotelog.ID{Sequence: i + 1})
 }
 
-func (l *remoteLog) get(key string) []byte { b, _ := l.Object(key); return slices.Clone(b) }
+func (l *remoteLog) get(key string) []byte { b, _ := l.Object(l.prefix + key); return slices.Clone(b) }
 
 func (l *remoteLog) flip(key string, pos int) {
 	b := l.get(key)
@@ -119,7 +123,12 @@ func (l *remoteLog) rebuild(spec salvage.Spec) string {
 	spec.Objects, _ = objstore.ListAll(l.task, l.client, at.Prefix(), time.Minute)
 	result, err := salvage.Rebuild(l.task, spec)
 	l.check(err)
-	l.Set(at.ManifestKey(), result.Manifest.Encode())
+	if l.unreadable = result.Unreadable; spec.Target == nil {
+		l.Set(at.ManifestKey(), result.Manifest.Encode())
+	} else {
+		l.prefix = "copy/"
+		defer func() { l.prefix = "" }()
+	}
 	m, err := remotelog.DecodeManifest(result.Manifest.Encode(), at)
 	l.check(err)
 	l.check(m.AddPages(new(remotelog.Manifest), func(key string) ([]byte, error) { return l.get(key), nil }))
@@ -135,7 +144,9 @@ func (l *remoteLog) rebuild(spec salvage.Spec) string {
 			l.check(c.Check(data))
 			for it := record.NewBatches(data); it.Next() && it.Header().Count > 0; {
 				h, offset := it.Header(), it.Header().BaseOffset
-				if seen[offset] = script[offset]; !slices.Equal(it.Bytes(), l.batchAt(offset)) || m.EpochAt(offset) != epochAt(offset) {
+				if seen[offset] = script[offset]; script[offset] == 'C' && rebuild.AsAbort(h, it.Bytes()) == nil {
+					seen[offset] = 'A'
+				} else if !slices.Equal(it.Bytes(), l.batchAt(offset)) || m.EpochAt(offset) != epochAt(offset) {
 					l.Errorf("offset %d differs; the epochs are %v", offset, m.Epochs)
 				}
 				aborts := func(a index.Txn) bool {
@@ -148,7 +159,7 @@ func (l *remoteLog) rebuild(spec salvage.Spec) string {
 		}
 	}
 	for i := range m.End / 4 {
-		if o, _ := remotelog.ParseKey(segmentKey(i)); m.Obsolete(o) {
+		if o, _ := remotelog.ParseKey(segmentKey(i)); o.Base >= m.Start && m.Obsolete(o) {
 			l.Errorf("a sweep would delete %s", o.Key())
 		}
 	}
@@ -177,6 +188,7 @@ func TestEverythingReadableIsListed(t *testing.T) {
 		"first and last":     {remove(segmentKey(0), segmentKey(4)), "----acpppACpacpp----", false},
 		"markers and index":  {remove(segmentKey(2), indexKey(2), indexKey(1)), "ppacacpp----acppacpp", false},
 		"short segment":      {func(l *remoteLog) { l.Set(segmentKey(1), l.get(segmentKey(1))[:2*batchBytes+9]) }, "ppacac--pACpacppacpp", false},
+		"one batch left":     {func(l *remoteLog) { l.Set(segmentKey(2), l.get(segmentKey(2))[:batchBytes+9]) }, "ppacacppp---acppacpp", false},
 		"bit in index":       {func(l *remoteLog) { l.flip(indexKey(1), 50) }, script, true},
 		"bit in record":      {func(l *remoteLog) { l.flip(segmentKey(0), batchBytes+65) }, "p-" + script[2:], true},
 		"bit in base offset": {func(l *remoteLog) { l.flip(segmentKey(0), batchBytes+7) }, "p-" + script[2:], true},
@@ -193,6 +205,9 @@ func TestEverythingReadableIsListed(t *testing.T) {
 				withLog(t, func(l *remoteLog) {
 					c.damage(l)
 					damageManifest(l)
+					if got := l.rebuild(l.copying()); got != c.want || (len(l.unreadable) == 0) != (state == "current" && (name == "nothing" || name == "failed upload")) {
+						t.Errorf("the copy is %s, want %s; unreadable: %q", got, c.want, l.unreadable)
+					}
 					for range 2 { // an interrupted restore rebuilds the manifest again
 						if got := l.rebuild(salvage.Spec{Verify: c.needsVerify}); got != c.want {
 							t.Errorf("got %s, want %s", got, c.want)
@@ -236,8 +251,75 @@ func TestDeletedRecordsReturnOnlyOnRequest(t *testing.T) {
 			if r, err := salvage.Rebuild(l.task, salvage.Spec{Store: l.client, At: at, Objects: objects}); err != nil || r.Manifest.Start != start {
 				t.Errorf("the log starts at %d instead of %d: %v", r.Manifest.Start, start, err)
 			}
-			if got := l.rebuild(salvage.Spec{Deleted: true}); got != script {
+			if got := l.rebuild(salvage.Spec{KeepFrom: new(int64(0))}); got != script {
 				t.Errorf("log start %d: %s", start, got)
+			}
+		})
+	}
+}
+
+func (l *remoteLog) copying() salvage.Spec {
+	return salvage.Spec{Target: objstore.WithPrefix(l.client, "copy"), Workers: 2}
+}
+
+func TestARepeatedCopyWritesNothing(t *testing.T) {
+	withLog(t, func(l *remoteLog) {
+		l.rebuild(l.copying())
+		before := l.Counts(simstore.All).Puts
+		if got := l.rebuild(l.copying()); got != script || l.Counts(simstore.All).Puts != before {
+			t.Errorf("%s after %d more writes", got, l.Counts(simstore.All).Puts-before)
+		}
+	})
+}
+
+func TestSegmentsThatExpireDuringACopyAreNotLost(t *testing.T) {
+	withLog(t, func(l *remoteLog) {
+		spec := l.copying()
+		spec.Progress = func(int64) {
+			for _, key := range l.manifest.RaiseStart(12) {
+				l.Remove(key)
+			}
+			l.Set(at.ManifestKey(), l.manifest.Encode())
+		}
+		if got := l.rebuild(spec); got != "????????????"+script[12:] || len(l.unreadable) > 0 {
+			t.Errorf("%s; unreadable: %q", got, l.unreadable)
+		}
+	})
+}
+
+func TestTransactionsAfterTheCutAreAborted(t *testing.T) {
+	for _, c := range []struct {
+		cut   catalog.Cut
+		ended bool // the backup has a marker of "c" between the remote log and the cut
+		want  string
+	}{
+		{catalog.Cut{Offset: 6, Stable: 2}, false, "ppaaaapppAApaappaapp"},
+		{catalog.Cut{Offset: 6, Stable: 2, Committing: []int64{'c'}}, false, "ppacacpppACpaappaapp"},
+		{catalog.Cut{Offset: 11, Stable: 11}, false, "ppacacpppACpaappaapp"},
+		{catalog.Cut{Offset: 23, Stable: 12}, false, "ppacacpppACpaappaapp"},
+		{catalog.Cut{Offset: 23, Stable: 12}, true, script},
+	} {
+		withLog(t, func(l *remoteLog) {
+			cut := &salvage.Cut{Cut: c.cut, Ended: func(*task.T, int64) (map[int64]bool, error) { return map[int64]bool{'c': c.ended}, nil }}
+			for i, spec := range []salvage.Spec{l.copying(), {}, {}} {
+				spec.Cut = cut
+				before := l.Counts(simstore.All).Puts
+				if got := l.rebuild(spec); got != c.want || i == 2 && l.Counts(simstore.All).Puts > before {
+					t.Errorf("%+v, rebuild %d: got %s after %d writes", c, i, got, l.Counts(simstore.All).Puts-before)
+				}
+			}
+		})
+	}
+}
+
+func TestBackedUpOffsetsGetNoGap(t *testing.T) {
+	for backedUp, want := range map[salvage.Range]string{
+		{From: 8, To: 30}: script[:12], {From: 14, To: 30}: script[:12] + "--", {From: 8, To: 18}: script[:12] + "----acpp",
+	} {
+		withLog(t, func(l *remoteLog) {
+			l.Remove(segmentKey(3))
+			if got := l.rebuild(salvage.Spec{BackedUp: backedUp}); got != want {
+				t.Errorf("%v: got %s, want %s", backedUp, got, want)
 			}
 		})
 	}

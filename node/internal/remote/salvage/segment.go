@@ -1,8 +1,9 @@
 package salvage
 
 import (
-	"slices"
+	"errors"
 
+	"seedlog/disk/objstore"
 	"seedlog/node/internal/remote/remotelog"
 	"seedlog/storage/epoch"
 	"seedlog/storage/producer"
@@ -16,6 +17,8 @@ type piece struct {
 	index *remotelog.Index
 	// epochs are the leader epochs of the batches, or nil if the batches were not read.
 	epochs []epoch.Entry
+	// damaged is set if only some batches of the segment are intact.
+	damaged bool
 	// reindexed is set if the index was built from the batches. The field open then lists the transactions whose
 	// outcome that index still lacks.
 	reindexed bool
@@ -37,7 +40,7 @@ func (b *builder) checkListed(e remotelog.Entry) error {
 		return err
 	}
 	verify := b.Verify || e.Base < b.Suspect.To && b.Suspect.From < e.End
-	if !verify && e.End < b.old.End && segment.Size == e.Bytes && b.listed[b.indexKey(e)].Size == e.IndexBytes {
+	if !verify && b.Target == nil && e.End < b.old.End && segment.Size == e.Bytes && b.listed[b.indexKey(e)].Size == e.IndexBytes {
 		b.pieces = append(b.pieces, piece{Entry: e})
 		return nil
 	}
@@ -46,24 +49,27 @@ func (b *builder) checkListed(e remotelog.Entry) error {
 		return err
 	}
 	p.UploadedMs = e.UploadedMs
-	return b.addIntact(p, verify)
+	return b.add(p, verify)
 }
 
 // describe returns an upload with its index. If the stored index is lost, describe builds one for the batches below
 // the offset limit.
 func (b *builder) describe(o remotelog.Object, limit int64) (piece, error) {
 	e := remotelog.Entry{Base: o.Base, ID: o.ID}
-	p, err := b.readIndex(e)
+	p, err := b.readIndex(b.Store, e)
 	if isLost(err) {
+		if uploading := errors.Is(err, objstore.ErrNotExist) && o.ID.Sequence == b.old.ID.Sequence+1; !uploading {
+			b.bad = append(b.bad, b.indexKey(e))
+		}
 		return b.reindex(e, limit)
 	}
 	return p, err
 }
 
 // readIndex returns the piece that a stored index describes. It uses only the ID and the base offset of e.
-func (b *builder) readIndex(e remotelog.Entry) (p piece, err error) {
+func (b *builder) readIndex(s objstore.Store, e remotelog.Entry) (p piece, err error) {
 	p.index = new(remotelog.Index)
-	info, err := readAll(b.t, b.Store, b.indexKey(e), remotelog.MaxIndexBytes, func(data []byte) (err error) {
+	info, err := readAll(b.t, s, b.indexKey(e), remotelog.MaxIndexBytes, func(data []byte) (err error) {
 		*p.index, p.Entry, err = remotelog.DecodeUnlistedIndex(data, e.ID, e.Base)
 		return err
 	})
@@ -74,14 +80,14 @@ func (b *builder) readIndex(e remotelog.Entry) (p piece, err error) {
 // indexOf returns the index of a piece that was added.
 func (b *builder) indexOf(p piece) (_ *remotelog.Index, err error) {
 	if p.index == nil {
-		p, err = b.readIndex(p.Entry)
+		p, err = b.readIndex(b.Store, p.Entry)
 	}
 	return p.index, err
 }
 
-// addIntact adds p to the pieces or, if its segment is damaged, copies of its intact batches. It reads the segment
-// only if verify is set or the segment's size is wrong.
-func (b *builder) addIntact(p piece, verify bool) error {
+// add adds p to the pieces, unless its segment is missing. It looks for damage only if verify is set or the segment's
+// size is wrong.
+func (b *builder) add(p piece, verify bool) error {
 	if p.reindexed {
 		b.pieces = append(b.pieces, p)
 		return nil
@@ -92,7 +98,7 @@ func (b *builder) addIntact(p piece, verify bool) error {
 	}
 	if verify || segment.Size != p.Bytes {
 		if p.epochs, err = b.readEpochs(p.Entry, p.index.Chunks); isLost(err) {
-			return b.copyIntact(p)
+			p.damaged, b.bad = true, append(b.bad, b.segmentKey(p.Entry))
 		} else if err != nil {
 			return err
 		}
@@ -138,61 +144,6 @@ func (b *builder) addEpochs(m *remotelog.Manifest, p piece) error {
 		m.Epochs, m.LeaderEpoch = remotelog.WithEpoch(m.Epochs, e.Epoch, e.Start), max(m.LeaderEpoch, e.Epoch)
 	}
 	return nil
-}
-
-// copyIntact stores each run of intact batches of a damaged segment as a new segment, and adds those to the pieces.
-func (b *builder) copyIntact(damaged piece) error {
-	for _, c := range damaged.index.Chunks {
-		data, err := b.readRange(b.segmentKey(damaged.Entry), c.Pos, c.Bytes, c.Check)
-		runs := []run{{Range{c.Base, c.End}, slices.Collect(batches(data))}}
-		if isLost(err) {
-			runs = intactRuns(runs[0], &b.old)
-		} else if err != nil {
-			return err
-		}
-		for _, r := range runs {
-			index := &remotelog.Index{Aborted: damaged.index.Aborted}
-			if r.To == damaged.End {
-				index.Producers = damaged.index.Producers
-			}
-			p, err := b.store(r, index, remotelog.CopyAttempt(r.From), damaged.UploadedMs)
-			if err != nil {
-				return err
-			}
-			b.pieces = append(b.pieces, p)
-		}
-	}
-	return nil
-}
-
-// appendGap extends m to the offset end with a gap entry. The entry's segment holds one empty batch, as compaction
-// would leave, so that a consumer can pass a gap at the end of the log too.
-func (b *builder) appendGap(m *remotelog.Manifest, end, newestMs int64) error {
-	from := m.End
-	m.End = end
-	empty := record.AppendEmptyBatch(nil, record.Header{
-		BaseOffset: end - 1, LeaderEpoch: m.EpochAt(end - 1), MaxTimestamp: record.NoTimestamp,
-		ProducerID: record.NoProducerID, ProducerEpoch: record.NoProducerEpoch, BaseSequence: record.NoSequence,
-	})
-	p, err := b.store(run{Range{from, end}, slices.Collect(batches(empty))}, new(remotelog.Index), remotelog.GapAttempt(from), newestMs)
-	m.Entries = append(m.Entries, p.Entry)
-	return err
-}
-
-// store writes a run as a new segment. The given index must not have chunks yet.
-func (b *builder) store(r run, index *remotelog.Index, attempt uint64, uploadedMs int64) (piece, error) {
-	var data, encoded []byte
-	p, id := piece{index: index}, b.ID
-	for _, x := range r.batches {
-		data = append(data, x.raw...)
-		p.addBatch(x)
-	}
-	id.Attempt = attempt
-	p.Entry, encoded = index.Finish(id, r.From, r.To, uploadedMs)
-	if err := b.put(b.segmentKey(p.Entry), data); err != nil {
-		return p, err
-	}
-	return p, b.put(b.indexKey(p.Entry), encoded)
 }
 
 // addBatch adds the segment's next batch to the index and the epochs of p.

@@ -1,0 +1,161 @@
+package restore
+
+// This file restores the remote logs of tiered partitions, and makes them fit the backup of records.
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+
+	"seedlog/clock/task"
+	"seedlog/disk/objstore"
+	"seedlog/node/internal/remote/catalog"
+	"seedlog/node/internal/remote/rebuild"
+	"seedlog/node/internal/remote/records"
+	"seedlog/node/internal/remote/remotelog"
+	"seedlog/node/internal/remote/salvage"
+)
+
+// verifiedBytes is the size up to which a restore always reads and checks all tiered records. Above that size it
+// checks by default only that each object exists and has the right size.
+const verifiedBytes = 1 << 30
+
+// tieredRestore gives each tiered partition a manifest that lists all of its readable segments.
+type tieredRestore struct {
+	spec   *Spec
+	logs   *remoteLogs
+	backup *recordBackup
+	// store is the new cluster's store.
+	store  objstore.Store
+	dryRun bool
+}
+
+// storedManifest is a manifest of a restore into another prefix. Each node sees another state of the running source,
+// so the manifests are part of the plan, and are written only after the nodes have agreed on one plan.
+type storedManifest struct {
+	Key  string `json:"key"`
+	Data []byte `json:"data"`
+}
+
+// run restores the remote logs of c. In the old cluster's own prefix it replaces the manifests, after which no
+// in-flight write of that cluster can succeed. For another prefix it copies the segments, and returns the manifests.
+func (r tieredRestore) run(t *task.T, c *cluster) (manifests []storedManifest, err error) {
+	tiered := c.tieredPartitions()
+	total := r.logs.bytes(tiered)
+	how := salvage.Spec{Store: r.logs.store, ID: remotelog.ID{Attempt: r.spec.Rand.Uint64()}, DryRun: r.dryRun, Workers: parallelism / max(len(tiered), 1)}
+	if r.spec.Source != nil && !r.dryRun {
+		how.Target = r.store
+	} else if how.Verify = r.spec.Verify || total <= verifiedBytes; !how.Verify {
+		c.warnf("The tiered records exceed %d GiB, so only the sizes of their objects are checked. The flag --verify checks the contents.", verifiedBytes>>30)
+	}
+	var done task.Int64
+	if r.spec.Progress != nil && total > 0 && (how.Verify || how.Target != nil) {
+		how.Progress = func(bytes int64) { r.spec.Progress(min(done.Add(bytes), total), total) }
+	}
+	bad := make([][]string, len(tiered))
+	err = each(t, len(tiered), func(t *task.T, i int) (err error) {
+		bad[i], err = r.restore(t, tiered[i], how)
+		return err
+	})
+	if how.Progress != nil && err == nil {
+		how.Progress(total)
+	}
+	c.report.Unreadable = append(c.report.Unreadable, slices.Concat(bad...)...)
+	for _, p := range tiered {
+		if how.Target != nil && p.manifest.Exists() {
+			manifests = append(manifests, storedManifest{p.location().ManifestKey(), p.manifest.Encode()})
+		}
+	}
+	return manifests, err
+}
+
+// restore sets p.manifest, and returns the keys of the partition's unreadable objects.
+func (r tieredRestore) restore(t *task.T, p *partition, how salvage.Spec) (bad []string, err error) {
+	at, from := p.location(), new(catalog.Partition)
+	how.At, how.Objects = at, r.logs.objects[at]
+	how.ID.Cluster, how.ID.MetadataOffset = p.manifest.ID.Cluster, p.manifest.ID.MetadataOffset
+	if entry := p.topic.backup; entry != nil && int(p.index) < len(entry.Partitions) {
+		from = &entry.Partitions[p.index]
+		how.KeepFrom = &from.Start // the groups' offsets at the cut may point to records that were deleted after it
+		if entry.LostMs != 0 && from.TieredEnd <= from.Start {
+			p.manifest = remotelog.Manifest{} // the remote log holds the records that replaced the lost ones
+			return nil, nil
+		}
+	}
+	if r.spec.Deleted {
+		how.KeepFrom = new(int64(0))
+	}
+	extents := r.backup.extents(from, r.spec.Deleted && r.backup.KeepMs > 0)
+	if how.BackedUp = lastRun(extents); p.cut != nil {
+		how.Cut = &salvage.Cut{Cut: *p.cut, Ended: func(t *task.T, offset int64) (map[int64]bool, error) {
+			return r.markersIn(t, extents, salvage.Range{From: offset, To: p.cut.Offset})
+		}}
+	}
+	result, err := salvage.Rebuild(t, how)
+	switch refused := errors.Is(err, salvage.ErrUnreadable); {
+	case refused && r.spec.Source != nil:
+		p.manifest, p.notes = remotelog.Manifest{}, []string{fmt.Sprintf("The tiered records are not restored: %v.", err)}
+		return []string{at.Prefix()}, nil
+	case refused:
+		p.unreadable, p.notes = true, []string{fmt.Sprintf("The partition is left as it is, and may have no leader until the store serves its objects: %v.", err)}
+		return []string{at.Prefix()}, nil
+	case err != nil:
+		return nil, err
+	}
+	m := &result.Manifest
+	if m.TopicName = p.topic.name; m.Empty() && len(extents) > 0 && extents[0].Base < m.Start { // the backup still has the deleted records
+		m.Start, m.End, m.Epochs = extents[0].Base, extents[0].Base, nil
+	}
+	if p.manifest, p.lost, p.notes = *m, result.Lost, result.Notes; !r.dryRun && how.Target == nil {
+		data := objstore.Bytes(m.Encode())
+		_, err = r.store.Put(t, at.ManifestKey(), data, objstore.IfVersion(result.Version), records.Deadline(t, data.Size()))
+	}
+	return result.Unreadable, err
+}
+
+// lastRun returns the offsets that the last extents cover without a gap or a missing pack.
+func lastRun(extents []catalog.Extent) (r salvage.Range) {
+	for _, e := range extents {
+		if e.Stale {
+			r.From = e.End
+		} else if e.Base > r.To {
+			r.From = e.Base
+		}
+		r.To = max(r.To, e.End)
+	}
+	return r
+}
+
+// markersIn returns the producers that have a transaction marker at the given offsets of the extents.
+func (r tieredRestore) markersIn(t *task.T, extents []catalog.Extent, offsets salvage.Range) (map[int64]bool, error) {
+	extents = slices.DeleteFunc(slices.Clone(extents), func(e catalog.Extent) bool { return e.End <= offsets.From || e.Base >= offsets.To })
+	d, found := downloader{store: r.logs.store, contents: r.backup.Catalog, logs: [][]catalog.Extent{extents}}, map[int64]bool{}
+	for _, x := range rebuild.Schedule(d.logs) {
+		parts, err := d.fetch(t, &x, make([]byte, x.Bytes))
+		if err != nil {
+			return nil, err
+		}
+		for data := slices.Concat(parts...); len(data) > 0; {
+			h, batch, err := catalog.FirstBatch(data)
+			if err != nil {
+				return nil, err
+			}
+			if data = data[len(batch):]; h.IsControl() && offsets.From <= h.BaseOffset && h.BaseOffset < offsets.To {
+				found[h.ProducerID] = true
+			}
+		}
+	}
+	return found, nil
+}
+
+// storeManifests writes those of p.Manifests that no other node has written.
+func (p *plan) storeManifests(t *task.T, s objstore.Store) error {
+	return each(t, len(p.Manifests), func(t *task.T, i int) error {
+		data := objstore.Bytes(p.Manifests[i].Data)
+		_, err := s.Put(t, p.Manifests[i].Key, data, objstore.IfAbsent(), records.Deadline(t, data.Size()))
+		if errors.Is(err, objstore.ErrPrecondition) {
+			return nil
+		}
+		return err
+	})
+}
