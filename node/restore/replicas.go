@@ -125,7 +125,7 @@ func (w *replicaWriter) writeRecords(t *task.T, list []localReplica) error {
 	if err := d.run(t); err != nil {
 		return err
 	}
-	return each(t, len(list), func(t *task.T, i int) error {
+	err := each(t, len(list), func(t *task.T, i int) error {
 		if r := &list[i]; !r.mirror {
 			if err := d.writers[i].EndTransactions(t, r.topic.Partitions[r.index].LeaderEpoch, w.plan.WrittenMs); err != nil {
 				return err
@@ -133,4 +133,10 @@ func (w *replicaWriter) writeRecords(t *task.T, list []localReplica) error {
 		}
 		return d.writers[i].Finish(t)
 	})
+	for i, r := range list {
+		for _, x := range d.writers[i].Undecided() {
+			w.plan.Report.addUndecided(Lost{r.topic.Name, r.index, x.Start, x.End})
+		}
+	}
+	return err
 }

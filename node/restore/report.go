@@ -31,6 +31,9 @@ type Report struct {
 	Warnings   []string    `json:"warnings"`
 	// Lost lists the offsets whose objects are missing or damaged. Warnings describes them too.
 	Lost []Lost `json:"lostOffsets,omitempty"`
+	// Undecided lists the offsets of the transactions that were aborted because their markers may be among the lost
+	// offsets. Only Run finds them, and only in the replicas of its node.
+	Undecided []Lost `json:"undecidedTransactions,omitempty"`
 	// Unreadable lists the keys of objects that are missing or damaged.
 	Unreadable []string `json:"unreadableObjects,omitempty"`
 
@@ -142,6 +145,11 @@ func (r *Report) warnf(format string, args ...any) {
 func (r *Report) addLost(l Lost) {
 	r.Lost = append(r.Lost, l)
 	r.warnf("%s-%d lacks offsets %d to %d, whose objects are missing or damaged. Consumers skip them.", l.Topic, l.Partition, l.Start, l.End-1)
+}
+
+func (r *Report) addUndecided(l Lost) {
+	r.Undecided = append(r.Undecided, l)
+	r.warnf("%s-%d has a transaction within offsets %d to %d whose outcome is lost. It is aborted.", l.Topic, l.Partition, l.Start, l.End-1)
 }
 
 // lostOffsets lists the offsets that the local logs of a restore lack; see recordBackup.contents.

@@ -30,10 +30,17 @@ type Writer struct {
 	begun bool
 	// open maps the producer ID of each open transaction to the transaction's first offset.
 	open map[int64]int64
-	// lostEnd is the end of the last lost offsets. A transaction that began before that may have been aborted by a
-	// lost marker, so it must not commit.
-	lostEnd int64
+	// lostEnd is the end of the last lost offsets. A transaction that is still open from before that may have been
+	// aborted by a lost marker, so it must not commit.
+	lostEnd   int64
+	undecided []Range
 }
+
+// Range is the offsets [Start, End).
+type Range struct{ Start, End int64 }
+
+// Undecided returns the offsets of each transaction that was aborted because its marker may be among lost offsets.
+func (w *Writer) Undecided() []Range { return w.undecided }
 
 // NewWriter returns a writer for a partition. If tiered is not nil, the log continues that remote log.
 func NewWriter(t *task.T, log *storage.Log, p *catalog.Partition, tiered *storage.RemotePrefix) (*Writer, error) {
@@ -63,6 +70,9 @@ func Reset(t *task.T, log *storage.Log, offset int64) error {
 
 // Append adds the next extent, whose bytes the caller has verified.
 func (w *Writer) Append(t *task.T, e catalog.Extent, data []byte) error {
+	if h, _, err := catalog.FirstBatch(data); err == nil {
+		e.Base = min(e.Base, h.BaseOffset) // DeleteRecords can put the start of an extent inside a batch
+	}
 	if err := w.fill(t, e.Base, record.NoLeaderEpoch); err != nil {
 		return err
 	}
@@ -107,10 +117,17 @@ func (w *Writer) begin(t *task.T, firstBatch int64) error {
 	return Reset(t, w.log, min(w.start, firstBatch))
 }
 
-// fill marks the uncovered offsets below end as lost.
+// fill marks the uncovered offsets below end as lost. It uses the first of them to end the open transactions.
+// Otherwise a transaction whose marker is lost would merge with its producer's next one.
 func (w *Writer) fill(t *task.T, end int64, leaderEpoch int32) error {
 	if end <= w.covered {
 		return nil
+	}
+	if w.covered < w.cut.Offset { // above the cut, the outcome of a transaction does not depend on its marker
+		w.lostEnd = end
+	}
+	if err := w.appendMarkers(t, end, max(w.log.LatestEpoch(), 0), record.NoTimestamp); err != nil {
+		return err
 	}
 	w.covered, w.lostEnd = end, end
 	return w.pad(t, leaderEpoch)
@@ -142,10 +159,19 @@ func (w *Writer) settle(h *record.Header, batch []byte) (abort []byte) {
 		return nil
 	}
 	delete(w.open, h.ProducerID)
-	if !open || first >= w.lostEnd && (h.BaseOffset < w.cut.Offset || w.cut.Commits(h.ProducerID, first)) {
+	if !open || w.mayCommit(first, h.BaseOffset) && (h.BaseOffset < w.cut.Offset || w.cut.Commits(h.ProducerID, first)) {
 		return nil
 	}
 	return AsAbort(h, batch)
+}
+
+// mayCommit reports whether no marker can have been lost since a transaction began. If one can, mayCommit adds the
+// transaction's offsets to the result of Undecided.
+func (w *Writer) mayCommit(first, end int64) bool {
+	if first < min(w.lostEnd, w.cut.Offset) && end > w.start {
+		w.undecided = append(w.undecided, Range{max(first, w.start), end})
+	}
+	return first >= w.lostEnd
 }
 
 // AsAbort returns an abort marker with the offset and the producer of a commit marker. It returns nil for any
@@ -172,14 +198,20 @@ func AsAbort(h *record.Header, batch []byte) []byte {
 // EndTransactions appends a marker for each open transaction, because the restored cluster's coordinators know
 // none of them. It must follow the last extent.
 func (w *Writer) EndTransactions(t *task.T, leaderEpoch int32, nowMs int64) error {
+	return w.appendMarkers(t, math.MaxInt64, leaderEpoch, nowMs)
+}
+
+// appendMarkers ends as many open transactions as the offsets from w.covered to limit have room for.
+func (w *Writer) appendMarkers(t *task.T, limit int64, leaderEpoch int32, nowMs int64) error {
 	if err := w.pad(t, record.NoLeaderEpoch); err != nil {
 		return err
 	}
 	open := slices.DeleteFunc(w.log.Producers(), func(p producer.Entry) bool { return p.TxnFirstOffset == producer.None })
 	slices.SortFunc(open, func(a, b producer.Entry) int { return cmp.Compare(a.ProducerID, b.ProducerID) })
-	for _, p := range open {
+	for _, p := range open[:min(int64(len(open)), max(limit-w.log.LogEndOffset(), 0))] {
+		delete(w.open, p.ProducerID)
 		m := record.EndTxnMarker{Type: record.Abort, CoordinatorEpoch: max(p.CoordinatorEpoch, 0)}
-		if p.TxnFirstOffset >= w.lostEnd && w.cut.Commits(p.ProducerID, p.TxnFirstOffset) {
+		if w.mayCommit(p.TxnFirstOffset, w.covered) && w.cut.Commits(p.ProducerID, p.TxnFirstOffset) {
 			m.Type = record.Commit
 		}
 		marker := record.AppendEndTxnBatch(nil, p.ProducerID, p.Epoch, m, nowMs)
