@@ -103,6 +103,11 @@ const (
 	SettledTiers
 	Restores
 
+	// The backup of records.
+	RestoredRecords
+	RestoredOffsets
+	SettledBackups
+
 	// Partial failures.
 	Resumptions
 	ElectionCounts
@@ -229,7 +234,11 @@ var checks = [numChecks]struct {
 	SettledTiers: {"settled-tiers", AllRuns, "inspections of a healed cluster"},
 	Restores:     {"restores", ProfileRuns, "batches read from a restored node"},
 
-	Rollbacks:        {"rollbacks", ProfileRuns, "batches kept while the disks and the object store disagree"},
+	Rollbacks:       {"rollbacks", ProfileRuns, "batches kept while the disks and the object store disagree"},
+	RestoredRecords: {"restored-records", ProfileRuns, "sent records, for each restore from the backup"},
+	RestoredOffsets: {"restored-offsets", ProfileRuns, "group offsets, for each restore from the backup"},
+	SettledBackups:  {"settled-backups", AllRuns, "inspections of a healed cluster"},
+
 	QuorumRecoveries: {"quorum-recoveries", ProfileRuns, "batches read and folders kept after a recovery of the quorum"},
 
 	ShareState: {"share-state", AllRuns, "responses, stored changes and prunings"},

@@ -38,7 +38,7 @@ var profiles = []profile{
 	}},
 	{"dense-cleanup", "retention and compaction", []int{1, 1, 3}, h.Profile{
 		Always: features{h.Traffic, h.Cleanup},
-		Maybe:  features{h.Trimming, h.SiteFaults, h.Damage, h.LongIdle},
+		Maybe:  features{h.Trimming, h.SiteFaults, h.Damage, h.LongIdle, h.RecordBackup},
 		Faults: faults(crashes, files, leaders, []string{"interrupted-copy"}), Length: 8 * time.Second,
 	}},
 	{"dense-requests", "connections, fetch sessions, and slow or invalid requests", []int{1}, h.Profile{
@@ -53,7 +53,7 @@ var profiles = []profile{
 	}},
 	{"dense-transactions", "transactions", []int{1, 1, 1, 3}, h.Profile{
 		Always: features{h.Transactions},
-		Maybe:  features{h.Cleanup},
+		Maybe:  features{h.Cleanup, h.RecordBackup},
 		Faults: faults(coordinators, files), Length: 8 * time.Second,
 	}},
 	{"dense-classic-groups", "the classic group protocol and its offsets", []int{1, 1, 1, 1, 1, 3}, h.Profile{
@@ -78,7 +78,7 @@ var profiles = []profile{
 	}},
 	{"dense-elections", "elections after several replicas fail or lose data", []int{3, 4, 5}, h.Profile{
 		Always: features{h.Traffic},
-		Maybe:  features{h.Operators, h.Procedures, h.AdminModels},
+		Maybe:  features{h.Operators, h.Procedures, h.AdminModels, h.RecordBackup},
 		Faults: faults(crashes, losses, leaders, []string{"rolling-restart"}), Length: 8 * time.Second,
 	}},
 	{"dense-quorum", "the metadata quorum, its voters, snapshots and feature levels", []int{3, 3, 4, 5}, h.Profile{
@@ -93,7 +93,7 @@ var profiles = []profile{
 	}},
 	{"dense-tiering", "tiered storage", []int{1, 1, 3}, h.Profile{
 		Always: features{h.Traffic, h.Tiering},
-		Maybe:  features{h.Trimming, h.ReadModel, h.Transactions},
+		Maybe:  features{h.Trimming, h.ReadModel, h.Transactions, h.RecordBackup},
 		Faults: faults(crashes, stores, leaders), Length: 8 * time.Second,
 	}},
 	{"drills", "the time that a calm cluster takes to react to one failure", []int{3, 3, 4, 5}, h.Profile{

@@ -46,6 +46,7 @@ func All() []Workload {
 		new(autoJoin),
 		new(longIdle),          // late, because it expires data that the other checks need
 		setupOnly(moved.setup), // last, so that no replica moves while the other workloads prepare their topics
+		recordBackup{},         // after tiered, so that it chooses the backup interval
 		checkOnly(tiered.settle),
 		checkOnly(removeSetAside),
 		checkOnly(requireNothingStuck),

@@ -37,7 +37,7 @@ const (
 func Tiered() []Workload {
 	cleanups := new(cleanup)
 	tiered := &tiers{cleanup: cleanups}
-	return []Workload{cleanups, tiered, setupOnly(drawStandard), checkOnly(tiered.settle), checkOnly(requireNothingStuck)}
+	return []Workload{cleanups, tiered, setupOnly(drawStandard), recordBackup{}, checkOnly(tiered.settle), checkOnly(requireNothingStuck)}
 }
 
 func (w *tiers) draw(lo, hi int64) int64 { return harness.LogUniform(w.r.Tiers.Rand, lo, hi) }

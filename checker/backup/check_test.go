@@ -1,0 +1,96 @@
+package backup
+
+import (
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"seedlog/checker/contract"
+)
+
+var position = Position{"g", "in-0"}
+
+// example returns a history and a complete restore. A transaction turns the record "a" into "b" and "c", and a key
+// is written and deleted. The operations are one second apart.
+func example() (*History, *Restore) {
+	send := func(partition, txn string, r contract.Record) contract.Op {
+		return contract.Op{Kind: contract.Send, Partition: partition, Txn: txn, Record: r}
+	}
+	a := contract.Record{ID: "a"}
+	h := &History{Interval: time.Second, Keep: time.Hour, Topics: map[string]*Topic{}, Inputs: map[string]Input{"b": {position, a}}, Ops: []contract.Op{
+		send("in-0", "", a),
+		send("out-0", "t", contract.Record{ID: "b"}),
+		send("out-1", "t", contract.Record{ID: "c"}),
+		{Kind: contract.Commit, Group: "g", Partition: "in-0", Offset: 1, Txn: "t"},
+		{Kind: contract.CommitTxn, Txn: "t"},
+		send("table-0", "", contract.Record{ID: "value", Key: "k"}),
+		send("table-0", "", contract.Record{ID: "tombstone", Key: "k", Offset: 1, Tombstone: true}),
+	}}
+	r := &Restore{Read: Period{time.Minute, time.Minute}, Contents: Contents{map[string]Log{}, map[Position]int64{position: 1}}}
+	for i := range h.Ops {
+		op := &h.Ops[i]
+		if op.Call, op.Return, op.OK = time.Duration(i)*time.Second, time.Duration(i+1)*time.Second, true; op.Kind == contract.Send {
+			r.Logs[op.Partition] = Log{Range{0, op.Record.Offset + 1}, append(r.Logs[op.Partition].Records, op.Record)}
+		}
+	}
+	return h, r
+}
+
+func TestCheck(t *testing.T) {
+	calm := func(_ *History, r *Restore) { r.Calm = Period{0, time.Minute} }
+	noOffset := func(_ *History, r *Restore) { clear(r.Offsets) }
+	deleteTopic := func(h *History, _ *Restore) {
+		h.Topics["in"] = &Topic{DeleteCall: 20 * time.Second, DeleteReturn: 21 * time.Second}
+	}
+	undelete := func(_ *History, r *Restore) { r.Deleted = true }
+	type edits = []func(*History, *Restore)
+	for _, c := range []struct {
+		name, without string
+		edits         edits
+		want          string
+	}{
+		{"complete", "", edits{calm}, ""},
+		{"recent transaction is absent", "b c", edits{noOffset}, ""},
+		{"old transaction is absent", "b c", edits{noOffset, calm}, "was committed at"},
+		{"part of a transaction", "c", nil, "is missing, but"},
+		{"transaction without its offset", "", edits{noOffset}, "is restored without commit"},
+		{"offset without its transaction", "b c", nil, "skips offset 0"},
+		{"output without its input", "a", nil, "without its input"},
+		{"aborted transaction", "", edits{func(h *History, _ *Restore) { h.Ops[4].Kind = contract.AbortTxn }}, "never committed"},
+		{"moved record", "", edits{func(_ *History, r *Restore) { r.Logs["in-0"].Records[0].Offset++ }}, "did not have at that offset"},
+		{"expired tombstone", "value tombstone", edits{calm}, ""},
+		{"deleted key returns", "tombstone", edits{calm}, "was committed at"},
+		{"listed loss", "c", edits{func(_ *History, r *Restore) { r.Unreadable = map[string][]Range{"out-1": {{0, 1}}} }}, ""},
+		{"deleted topic returns", "", edits{calm, deleteTopic}, "topic was deleted"},
+		{"deleted topic is not recovered", "a", edits{calm, deleteTopic, undelete}, "was committed at"},
+		{"deleted topic has expired", "a", edits{calm, deleteTopic, undelete, func(h *History, _ *Restore) { h.Keep = time.Second }}, ""},
+	} {
+		h, r := example()
+		for name, log := range r.Logs {
+			log.Records = slices.DeleteFunc(log.Records, func(r contract.Record) bool { return slices.Contains(strings.Fields(c.without), r.ID) })
+			r.Logs[name] = log
+		}
+		for _, edit := range c.edits {
+			edit(h, r)
+		}
+		got := ""
+		for _, v := range Check(h, r).Violations {
+			got += v.Text + "\n"
+		}
+		if (got == "") != (c.want == "") || !strings.Contains(got, c.want) {
+			t.Errorf("%s: got the violations %q, want %q", c.name, got, c.want)
+		}
+	}
+}
+
+func TestCheckKept(t *testing.T) {
+	h, r := example()
+	r.Complete = time.Minute
+	if v := CheckKept(h, r, []Contents{{}, r.Contents}); !v.OK() {
+		t.Errorf("one version has all records, but got %v", v.Violations)
+	}
+	if v := CheckKept(h, r, []Contents{{}}); v.OK() {
+		t.Error("no version has any record, but got no violation")
+	}
+}

@@ -1,0 +1,79 @@
+package backup
+
+import (
+	"cmp"
+	"maps"
+	"slices"
+
+	"seedlog/checker"
+)
+
+// checkOffsets checks each group's restored offsets against the group's commits.
+func (j *judge) checkOffsets() {
+	for _, at := range slices.SortedFunc(maps.Keys(j.commits), func(a, b Position) int {
+		return cmp.Or(cmp.Compare(a.Group, b.Group), cmp.Compare(a.Partition, b.Partition))
+	}) {
+		if j.included(at.Partition) {
+			j.checkOffset(at)
+		}
+	}
+}
+
+func (j *judge) checkOffset(at Position) {
+	j.Count(checker.RestoredOffsets, 1)
+	offset, exists := j.r.Offsets[at]
+	// A restore lowers an offset to the end of the restored log.
+	origins := slices.DeleteFunc(slices.Clone(j.commits[at]), func(w *write) bool {
+		return !exists || !w.mayCount() || min(w.Offset, j.r.Logs[at.Partition].End) != offset
+	})
+	if exists && len(origins) == 0 {
+		j.Failf(checker.RestoreConsistent, at.Partition, "group %s has the offset %d, which no restored transaction or commit has set", at.Group, offset)
+		return
+	}
+	for _, w := range j.commits[at] {
+		switch {
+		case slices.ContainsFunc(origins, func(o *write) bool { return !o.OK || o.Return > w.Call }):
+			continue // the offset comes from w or from a commit that may be later
+		case w.txn != nil && w.txn.shown != nil:
+			j.Failf(checker.RestoreConsistent, at.Partition, "%v is restored without %v: the offset is %d", w.txn.shown, w, offset)
+		case j.due(w.committed()) != never:
+			j.Failf(checker.BackupComplete, at.Partition, "%v succeeded at %v, but the restored offset is %d", w, w.committed(), offset)
+		}
+	}
+}
+
+// checkPipelines checks that the output of transactions has its input, and that each group will process the input
+// of lost output again.
+func (j *judge) checkPipelines() {
+	// A pipeline may process one input several times. One of the resulting records in each partition is enough.
+	type result struct {
+		Input
+		partition string
+	}
+	present := map[result]bool{}
+	for _, w := range j.sends {
+		if in, derived := j.h.Inputs[w.Record.ID]; derived && w.mayCount() && !j.missing(w) {
+			present[result{in, w.Partition}] = true
+		}
+	}
+	for _, w := range j.sends {
+		in, derived := j.h.Inputs[w.Record.ID]
+		if !derived || !j.included(in.Partition) || !j.included(w.Partition) {
+			continue
+		}
+		switch source := j.byID[in.Record.ID]; {
+		case source == nil:
+		case w.restored && w.txn != nil && j.missing(source):
+			j.Failf(checker.RestoreConsistent, in.Partition, "%v is restored without its input, %v", w, source)
+		case w.committed() != never && !present[result{in, w.Partition}] && j.skips(in, source):
+			j.Failf(checker.RestoreConsistent, in.Partition, "group %s skips offset %d, but the output %v is lost", in.Group, in.Record.Offset, w)
+		}
+	}
+}
+
+// skips reports whether a restored group continues after an input record.
+func (j *judge) skips(in Input, source *write) bool {
+	// If the group has purged the record, the record must return, unless the pipeline before it will write it again.
+	purged := j.topic(in.Partition).Purged && in.Record.Offset < j.r.Logs[in.Partition].Start && j.due(source.committed()) != never
+	return purged && !j.unreadable(source) || in.Record.Offset < j.r.Offsets[in.Position]
+}

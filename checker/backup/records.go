@@ -1,0 +1,129 @@
+package backup
+
+import (
+	"cmp"
+	"slices"
+	"time"
+
+	"seedlog/checker"
+	"seedlog/checker/contract"
+)
+
+// checkOrigins checks that an application has committed each restored record of a partition, at the same offset.
+func (j *judge) checkOrigins(name string) {
+	for _, r := range j.r.Logs[name].Records {
+		switch w := j.byID[r.ID]; {
+		case !j.included(name):
+			j.Failf(checker.BackupComplete, name, "has the record %+v, although the topic opted out or was not selected", r)
+		case w == nil && j.removedFromBase(name, r):
+		case w == nil || w.Partition != name || !w.matches(r) || w.restored:
+			j.Failf(checker.BackupComplete, name, "has the record %+v, which the original cluster did not have at that offset", r)
+		case !w.mayCount():
+			j.Failf(checker.RestoreConsistent, name, "%v is restored, but its transaction was never committed", w)
+		default:
+			if w.restored, w.Record.Offset = true, r.Offset; w.txn != nil {
+				w.txn.shown = w
+			}
+		}
+	}
+}
+
+// removedFromBase reports whether r is an older record that deletion or compaction may have removed before
+// History.Base was read.
+func (j *judge) removedFromBase(name string, r contract.Record) bool {
+	if w := j.beforeBase[r.ID]; w == nil || w.Partition != name {
+		return false
+	}
+	base, exists := j.h.Base.Logs[name]
+	return !exists || r.Offset < base.Start || r.Key != "" && (r.Tombstone || len(j.r.Unreadable[name]) > 0 ||
+		slices.ContainsFunc(j.r.Logs[name].Records, func(o contract.Record) bool { return o.Key == r.Key && o.Offset > r.Offset }))
+}
+
+// checkDeletions checks that deleted topics and records return only on request.
+func (j *judge) checkDeletions(name string) {
+	if j.r.Deleted || !j.included(name) {
+		return
+	}
+	if at := j.topic(name).DeleteReturn; at > j.h.Base.Since && j.dueInCalm(at) != never && len(j.r.Topics) == 0 {
+		j.Failf(checker.BackupComplete, name, "is restored, although its topic was deleted at %v", at)
+	}
+	for _, op := range j.deletes[name] {
+		if start := j.r.Logs[name].Start; op.OK && j.dueInCalm(op.Return) != never && start < op.Offset {
+			j.Failf(checker.BackupComplete, name, "starts at %d, although the records below %d were deleted at %v", start, op.Offset, op.Return)
+		}
+	}
+}
+
+// findIncompleteTransactions sets transaction.lacking. The records of an incomplete transaction cannot explain
+// the compaction of other records, so one such transaction may reveal another.
+func (j *judge) findIncompleteTransactions() {
+	for found := true; found; {
+		found = false
+		for _, w := range j.sends {
+			if w.txn != nil && w.mayCount() && j.missing(w) {
+				w.txn.lacking, found = w, true
+			}
+		}
+	}
+}
+
+// checkSend checks that the restore has a record if it must.
+func (j *judge) checkSend(w *write) {
+	switch j.Count(checker.RestoredRecords, 1); {
+	case !j.missing(w):
+	case w.txn != nil && w.txn.shown != nil:
+		j.Failf(checker.RestoreConsistent, w.Partition, "%v is missing, but %v is restored", w, w.txn.shown)
+	case j.due(w.committed()) != never:
+		j.Failf(checker.BackupComplete, w.Partition, "%v was committed at %v, but is missing from the restored offsets %v", w, w.committed(), j.r.Logs[w.Partition].Range)
+	case w.txn == nil && w.OK && w.Record.Key == "" && j.r.Logs[w.Partition].contains(w.Record.Offset):
+		j.Failf(checker.BackupComplete, w.Partition, "%v is missing between other restored records", w)
+	}
+}
+
+// missing reports whether the restore lacks a record, although the record was neither deleted, compacted nor
+// listed as unreadable.
+func (j *judge) missing(w *write) bool {
+	return !w.restored && j.included(w.Partition) && !j.unreadable(w) && !j.deleted(w) && !j.compacted(w)
+}
+
+func (j *judge) unreadable(w *write) bool {
+	mayHold := func(r Range) bool { return w.Record.Offset < 0 || r.contains(w.Record.Offset) }
+	transactional := cmp.Or(j.beforeBase[w.Record.ID], w).txn != nil
+	return slices.ContainsFunc(j.r.Unreadable[w.Partition], mayHold) || transactional && slices.ContainsFunc(j.r.Undecided[w.Partition], mayHold)
+}
+
+// deleted reports whether a deletion allows the restore to lack a record.
+func (j *judge) deleted(w *write) bool {
+	at := j.deletableAt(w)
+	recoverable := j.r.Deleted && j.due(w.committed()) <= at && j.r.Read.To+j.h.Skew < at+j.h.Keep
+	return at <= j.r.Read.To && !recoverable
+}
+
+// deletableAt returns the earliest time at which the cluster may have deleted a record, or never.
+func (j *judge) deletableAt(w *write) time.Duration {
+	topic := j.topic(w.Partition)
+	at := cmp.Or(topic.DeleteCall, never)
+	if topic.Retention > 0 {
+		at = min(at, w.Call+topic.Retention-j.h.Skew)
+	}
+	for _, op := range j.deletes[w.Partition] {
+		if op.Offset > w.Record.Offset {
+			return min(at, op.Call)
+		}
+	}
+	return at
+}
+
+// compacted reports whether compaction explains the absence of a record. Either the restore has a later record
+// with the same key, or a tombstone has expired together with all earlier records of the key.
+func (j *judge) compacted(w *write) bool {
+	same := j.byKey[key{w.Partition, w.Record.Key}]
+	keyRestored := slices.ContainsFunc(same, func(o *write) bool { return o.restored })
+	return slices.ContainsFunc(same, func(o *write) bool {
+		if o.Record.Offset >= 0 && o.Record.Offset < w.Record.Offset {
+			return false
+		}
+		expired := o.Record.Tombstone && !keyRestored && o.Record.Offset < j.r.Logs[w.Partition].End
+		return o.restored || j.unreadable(o) || expired && o.mayCount()
+	})
+}

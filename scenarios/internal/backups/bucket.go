@@ -1,0 +1,81 @@
+package backups
+
+import (
+	"math/rand/v2"
+	"slices"
+
+	"seedlog/checker"
+	"seedlog/clock"
+	"seedlog/clock/task"
+	"seedlog/disk/objstore"
+	"seedlog/scenarios/internal/harness"
+	"seedlog/sim/simstore"
+)
+
+// The keys of the backup's objects; see docs/formats/backup.md.
+const (
+	catalogKey = "records/catalog"
+	packPrefix = "records/packs/"
+)
+
+// copyBucket makes the objects of one store equal to those of another, and returns the changed store.
+func copyBucket(to, from *simstore.Store) *simstore.Store {
+	for _, key := range to.Keys("") {
+		to.Remove(key)
+	}
+	for _, key := range from.Keys("") {
+		object, _ := from.Object(key)
+		to.Set(key, object)
+	}
+	return to
+}
+
+// damageBucket removes or truncates a few packs, and sometimes the first copy of the catalog. If flip is set, it may
+// change one bit of an object instead. It returns the keys of the affected objects.
+func damageBucket(store *simstore.Store, rng *rand.Rand, flip bool) []string {
+	keys := store.Keys(packPrefix)
+	rng.Shuffle(len(keys), func(i, j int) { keys[i], keys[j] = keys[j], keys[i] })
+	if keys = keys[:min(len(keys), 1+rng.IntN(3))]; rng.IntN(3) == 0 && len(store.Keys(catalogKey)) > 1 {
+		keys = append(keys, catalogKey)
+	}
+	for _, key := range keys {
+		switch object, _ := store.Object(key); {
+		case len(object) == 0 || rng.IntN(3) == 0:
+			store.Remove(key)
+		case flip && rng.IntN(2) == 0:
+			object = slices.Clone(object)
+			object[rng.IntN(len(object))] ^= 1 << rng.IntN(8)
+			store.Set(key, object)
+		default:
+			store.Set(key, object[:rng.IntN(len(object))])
+		}
+	}
+	return keys
+}
+
+// setRestoreFaults replaces a machine's store faults by rare ones, which a restore must overcome by retrying.
+func setRestoreFaults(store *simstore.Store, machine string, rng *rand.Rand) {
+	faulty := rng.IntN(3) == 0
+	for _, f := range simstore.Faults() {
+		oneIn := 1 << 30 // 0 would leave the faults of all machines in force
+		if faulty && rng.IntN(6) == 0 && f != simstore.ExpiredCredentials {
+			oneIn = 32
+		}
+		store.SetFault(machine, f, oneIn)
+	}
+}
+
+// readOnly is the source of a rehearsal. An attempt to change it fails the run.
+type readOnly struct {
+	objstore.Store
+	r *harness.Run
+}
+
+func (s readOnly) Put(t *task.T, key string, _ objstore.Source, _ objstore.Condition, until clock.Instant) (objstore.Version, error) {
+	return "", s.Delete(t, key, until)
+}
+
+func (s readOnly) Delete(_ *task.T, key string, _ clock.Instant) error {
+	s.r.Failf(checker.BackupComplete, key, "a rehearsal tries to change its source")
+	return objstore.ErrDenied
+}

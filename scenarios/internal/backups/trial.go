@@ -1,0 +1,132 @@
+package backups
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"seedlog/checker"
+	"seedlog/checker/backup"
+	"seedlog/node/config"
+	"seedlog/node/quorum"
+	"seedlog/node/restore"
+	"seedlog/sim/sched"
+	"seedlog/sim/simdisk"
+	"seedlog/sim/simstore"
+)
+
+const dataDir = "/data"
+
+// trial is a restore to a spare machine, which leaves the cluster and its bucket alone.
+type trial struct {
+	cmd *command
+	result
+}
+
+// newSpare adds a machine with an empty store, and returns the command that rehearses a restore there.
+func (s *Scenario) newSpare() *command {
+	w := s.r.World
+	m := w.AddMachine(fmt.Sprint("spare", len(w.Machines())), simdisk.Config{}, sched.ClockParams{})
+	m.Store = simstore.New(w.Sched)
+	cfg, _, err := config.Parse(map[string]string{
+		"node.id": "1", "log.dirs": dataDir, "process.roles": "broker,controller", "controller.listener.names": "CONTROLLER",
+		"listeners": fmt.Sprintf("PLAINTEXT://%s,CONTROLLER://%s:9093", m.Addr(), m.Name), "controller.quorum.voters": "1@" + m.Name + ":9093",
+		"offsets.topic.replication.factor": "1", "offsets.topic.num.partitions": "1", "log.index.size.max.bytes": "1024",
+		"remote.log.storage.system.enable": "true",
+	})
+	if err != nil {
+		panic(err) // the settings are constants
+	}
+	return &command{machine: m, source: w.Store, spec: restore.Spec{Config: cfg, Brokers: []int32{1}, Format: quorum.FormatSpec{
+		LogDirs: cfg.LogDirs, MetadataLogDir: cfg.MetadataLogDir, NodeID: 1, ClusterID: m.Name, Voters: quorum.NoVoters,
+	}}}
+}
+
+// startTrial starts a random kind of restore. It either rehearses from the live bucket, or uses a copy of the
+// bucket, which may be damaged.
+func (s *Scenario) startTrial() {
+	w, c := s.r.World, s.newSpare()
+	x := &trial{c, result{Restore: s.expectation(), base: s.base, name: c.machine.Name}}
+	if s.rng.IntN(3) > 0 {
+		if c.source = copyBucket(simstore.New(w.Sched), w.Store); s.rng.IntN(4) == 0 {
+			x.damaged, x.name = true, fmt.Sprint(x.name, " damaged=", damageBucket(c.source, s.rng, true))
+			w.Probe("restore-damaged")
+		}
+	}
+	setRestoreFaults(c.source, c.machine.Name, s.rng)
+	if c.source != w.Store && s.rng.IntN(2) == 0 {
+		c.machine.Store, c.source = c.source, nil
+	}
+	c.spec.Verify = s.rng.IntN(4) == 0
+	c.choose = func(preview *restore.Report) {
+		if c.spec.From = preview.From; c.source != nil {
+			s.chooseOptions(x, preview)
+		}
+	}
+	s.r.NoteFault(c.machine.Name, "a restore begins")
+	s.trials = append(s.trials, x)
+	s.start(c)
+}
+
+// chooseOptions draws the options that only a rehearsal has.
+func (s *Scenario) chooseOptions(x *trial, preview *restore.Report) {
+	spec := &x.cmd.spec
+	if spec.Deleted = s.rng.IntN(2) == 0; spec.Deleted {
+		x.damaged = x.damaged || s.struck && s.disaster.needsSweep // the brokers cannot upload deleted records again
+		s.r.World.Probe("restore-deleted")
+	}
+	if s.rng.IntN(4) == 0 {
+		for _, p := range preview.Partitions {
+			if p.Partition == 0 && !strings.HasPrefix(p.Topic, "__") && (x.cmd.source != s.r.World.Store || s.keep == long) && s.rng.IntN(2) == 0 {
+				spec.Topics = append(spec.Topics, p.Topic)
+			}
+		}
+	}
+	if len(preview.Times) > 0 && !s.struck && x.cmd.source != s.r.World.Store && s.rng.IntN(3) == 0 && spec.Topics == nil {
+		spec.AtMs = preview.Times[s.rng.IntN(len(preview.Times))]
+		if x.Calm, x.Complete = (backup.Period{}), 0; !s.tiered {
+			x.Read.To = s.timeOf(spec.AtMs)
+		}
+		s.r.World.Probe("restore-earlier")
+	}
+	x.Topics, x.Deleted = spec.Topics, spec.Deleted
+	x.name += fmt.Sprintf(" rehearsal topics=%v deleted=%v at=%d", spec.Topics, spec.Deleted, spec.AtMs)
+}
+
+// awaitTrials waits for the rehearsals that read the live bucket.
+func (s *Scenario) awaitTrials() bool {
+	return !slices.ContainsFunc(s.trials, func(x *trial) bool { return x.cmd.source == s.r.World.Store && !s.finish(x.cmd) })
+}
+
+func (s *Scenario) checkTrials() {
+	for _, x := range s.trials {
+		if x.Contents = s.inspect(x.cmd); !s.ok() {
+			return
+		}
+		if x.report = x.cmd.report; x.cmd.source == s.r.World.Store {
+			// The cluster keeps replaced objects only for a while, so a slow rehearsal may find some of them gone.
+			x.Read.To = x.cmd.ended
+			x.damaged = x.damaged || x.Read.To-x.Read.From > max(s.keep, s.interval)
+		}
+		s.judge(&x.result)
+	}
+}
+
+// inspect waits for the restore to a spare machine, starts the node and reads its contents.
+func (s *Scenario) inspect(c *command) (contents backup.Contents) {
+	m := c.machine
+	if !s.ok() || !s.finish(c) {
+		return contents
+	}
+	m.PowerLoss() // a finished restore must be durable
+	m.Store.CalmDown()
+	process := m.Boot(c.spec.Config)
+	defer m.Kill()
+	if !s.r.World.Run(m.Ready, time.Minute) {
+		_, err := process.Ended()
+		s.r.Failf(checker.BackupComplete, m.Name, "the restored node does not start: %v", err)
+		return contents
+	}
+	return s.read(m)
+}
