@@ -3,8 +3,6 @@ package link
 import (
 	"fmt"
 	"strconv"
-
-	"seedlog/node/meta"
 )
 
 // CaughtUp is a time at which a mirror was empty, or had committed all of its source's records. The source keeps
@@ -15,27 +13,29 @@ type CaughtUp struct {
 	RetentionMs int64
 }
 
-// Encode returns the value of CaughtUpSetting for a topic. A new topic may be nil.
-func (c CaughtUp) Encode(t *meta.Topic) string {
-	return fmt.Sprintf("%d:%d:%d", c.AtMs, c.RetentionMs, uncleanEpochs(t))
+// Encode returns the value of CaughtUpSetting for a mirror. l is nil for a mirror that is being created.
+func (c CaughtUp) Encode(l *Link) string {
+	return fmt.Sprintf("%d:%d:%s", c.AtMs, c.RetentionMs, l.history())
 }
 
-// CaughtUp returns the recorded time. After an unclean election it returns the time of the mirror's creation
-// instead, because the elected replica may have been behind for any length of time.
+// CaughtUp returns the recorded time. After an unclean election or a restore from a backup, it returns the time of
+// the mirror's creation instead, because the log may then be of any age.
 func (l *Link) CaughtUp() (c CaughtUp) {
-	var unclean int64
-	if _, err := fmt.Sscanf(l.Get(CaughtUpSetting), "%d:%d:%d", &c.AtMs, &c.RetentionMs, &unclean); err != nil || unclean != uncleanEpochs(l.Topic) {
+	var history string
+	if _, err := fmt.Sscanf(l.Get(CaughtUpSetting), "%d:%d:%s", &c.AtMs, &c.RetentionMs, &history); err != nil || history != l.history() {
 		c.AtMs, _ = strconv.ParseInt(l.Get(CreatedSetting), 10, 64)
 	}
 	return c
 }
 
-func uncleanEpochs(t *meta.Topic) (sum int64) {
-	if t == nil {
-		return 0
+// history returns a text that changes with each unclean election and each restore.
+func (l *Link) history() string {
+	if l == nil {
+		return "0"
 	}
-	for _, p := range t.Partitions {
-		sum += int64(p.UncleanEpoch)
+	var unclean int64
+	for _, p := range l.Partitions {
+		unclean += int64(p.UncleanEpoch)
 	}
-	return sum
+	return strconv.FormatInt(unclean, 10) + l.restoreID
 }

@@ -62,6 +62,8 @@ type Link struct {
 	Settings meta.Config
 	State    mirror.State
 	Source   string
+
+	restoreID string // see meta.Image.RestoreID
 }
 
 // StateOf returns the state of a mirror, or "" if the topic is not a mirror.
@@ -76,7 +78,7 @@ func Of(image *meta.Image, topic string) *Link {
 	if state == "" || image.Topic(topic) == nil {
 		return nil
 	}
-	l := &Link{Topic: image.Topic(topic), Settings: image.Config(meta.TopicResource, topic), State: state}
+	l := &Link{Topic: image.Topic(topic), Settings: image.Config(meta.TopicResource, topic), State: state, restoreID: image.RestoreID()}
 	l.Source = l.Get(SourceSetting)
 	return l
 }

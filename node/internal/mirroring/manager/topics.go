@@ -105,7 +105,7 @@ func (f *topicFollower) recordCaughtUp(t *task.T, links []*link.Link) {
 	for _, l := range links {
 		oldest := slices.MinFunc(all.partitions(l), func(a, b mirror.Partition) int { return cmp.Compare(a.CaughtUpMs, b.CaughtUpMs) })
 		if c := l.Change(link.RecordCaughtUp); oldest.CaughtUpMs > l.CaughtUp().AtMs && allCopying(all.partitions(l)) {
-			c.Text = link.CaughtUp{AtMs: oldest.CaughtUpMs, RetentionMs: f.Config().Topic(l.Settings.Map()).DeleteRetentionMs}.Encode(l.Topic)
+			c.Text = link.CaughtUp{AtMs: oldest.CaughtUpMs, RetentionMs: f.Config().Topic(l.Settings.Map()).DeleteRetentionMs}.Encode(l)
 			changes = append(changes, c)
 		}
 	}
