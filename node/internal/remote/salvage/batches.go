@@ -44,8 +44,8 @@ type run struct {
 }
 
 // intactRuns returns the trustworthy parts of a chunk whose checksum is wrong. A batch's CRC covers neither its base
-// offset nor its leader epoch. The base offset must therefore fit a neighbour or an end of the chunk. Unless other
-// damage explains the checksum, the epoch must be that of the manifest m or of a neighbour.
+// offset nor its leader epoch. Unless damage elsewhere explains the checksum, the base offset must therefore fit a
+// neighbour or an end of the chunk, and the epoch must be that of the manifest m or of a neighbour.
 func intactRuns(chunk run, chunkBytes int64, m *remotelog.Manifest) (runs []run) {
 	all, next, damagedBytes := chunk.batches, chunk.From, chunkBytes
 	for _, x := range all {
@@ -55,7 +55,8 @@ func intactRuns(chunk run, chunkBytes int64, m *remotelog.Manifest) (runs []run)
 	}
 	for i, x := range all {
 		follows, precedes := i > 0, i+1 < len(all)
-		placed := x.BaseOffset == next || x.NextOffset() == chunk.To || precedes && x.NextOffset() == all[i+1].BaseOffset
+		placed := damagedBytes > 0 && (!follows || all[i-1].intact) ||
+			x.BaseOffset == next || x.NextOffset() == chunk.To || precedes && x.NextOffset() == all[i+1].BaseOffset
 		epochFits := damagedBytes > 0 || x.LeaderEpoch == m.EpochAt(x.LastOffset()) ||
 			follows && x.LeaderEpoch == all[i-1].LeaderEpoch || precedes && x.LeaderEpoch == all[i+1].LeaderEpoch
 		if !x.intact || !placed || !epochFits || x.NextOffset() <= next || follows && x.BaseOffset < next || x.NextOffset() > chunk.To {
