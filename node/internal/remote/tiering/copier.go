@@ -163,7 +163,7 @@ func (p *Partition) applyRetention(t *task.T, v view, s *stored) (plan.Log, erro
 	recorded := max(l.Start, s.Start)
 	if recorded >= s.End {
 		// Partition.checkManifest has established that any offsets between here and the local log were deleted.
-		recorded = max(recorded, s.readAtLocalStart)
+		recorded = max(recorded, l.LocalStart)
 	}
 	start := max(recorded, plan.LogStart(&s.Manifest, l, p.retention(), t.UnixMilli()))
 	if start == l.Start {

@@ -61,3 +61,20 @@ func TestBackoffDoublesUpToItsLimit(t *testing.T) {
 		t.Errorf("with the largest jitter of 0.2: %d", got)
 	}
 }
+
+func TestAnEmptyManifestRaisesNoLogStart(t *testing.T) {
+	l := Log{LocalStart: 10, HighWatermark: 15, End: 15, Segments: []Segment{{Base: 10, End: 15, Size: 5}}}
+	if got := LogStart(new(remotelog.Manifest), l, Limits{-1, -1}, nowMs); got != 0 {
+		t.Errorf("the log starts at %d", got)
+	}
+}
+
+// The manifest says that the offsets below 50 were deleted, and the local log has other records there.
+func TestADeletionDoesNotApplyToReusedOffsets(t *testing.T) {
+	m := &remotelog.Manifest{LeaderEpoch: 3, Start: 50, End: 50}
+	for epoch, want := range map[int32]bool{3: true, 4: false} {
+		if l := (Log{End: 60, EpochAt: func(int64) int32 { return epoch }}); Continues(m, l) != want {
+			t.Errorf("with local epoch %d: want %v", epoch, want)
+		}
+	}
+}
