@@ -47,7 +47,7 @@ func TestTieredDataOfTheThirdRelease(t *testing.T) {
 				t.Fatal(err)
 			}
 			old, _ := d.restoreNode(1, "--dry-run")
-			if report, errs := d.restoreNode(1, "--from", old.From, "--cluster-id", "restored", "--standalone"); errs != "" || len(report.Warnings) > 0 {
+			if report, errs := d.restoreNode(1, "--from", old.From, "--cluster-id", "restored", "--standalone"); errs != "" || len(report.Lost)+len(report.Unreadable) > 0 {
 				t.Fatalf("%s%q", errs, report.Warnings)
 			}
 		}

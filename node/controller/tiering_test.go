@@ -36,7 +36,7 @@ func TestTieredTopicsAndNodesWithoutTieringExcludeEachOther(t *testing.T) {
 	if got := w.alterOps(meta.TopicResource, "t", "set remote.storage.enable=true"); got.ErrorCode != kerr.InvalidConfig.Code || !strings.HasPrefix(*got.ErrorMessage, "Node 2 ") {
 		t.Errorf("altering a topic: %+v", got)
 	}
-	if got := w.do(createRequest("u", 1, 1, "remote.storage.enable", "true")).(*kmsg.CreateTopicsResponse).Topics[0]; got.ErrorCode != kerr.InvalidConfig.Code {
+	if got := w.do(createRequest("u", 1, 1, "remote.storage.enable=true")).(*kmsg.CreateTopicsResponse).Topics[0]; got.ErrorCode != kerr.InvalidConfig.Code {
 		t.Errorf("creating a topic: %+v", got)
 	}
 	w.registerTiering(2)
@@ -190,7 +190,9 @@ func TestTheMetadataRemembersTheLatestDeletionsOfTieredTopics(t *testing.T) {
 	w := tieringWorld(t)
 	var ids []meta.UUID
 	for range 1010 {
-		w.do(createRequest("u", 1, 1, "remote.storage.enable", "true"))
+		if got := w.do(createRequest("u", 1, 1, "remote.storage.enable=true")).(*kmsg.CreateTopicsResponse).Topics[0]; got.ErrorCode != 0 {
+			t.Fatal(*got.ErrorMessage)
+		}
 		ids = append(ids, w.state.image.Topic("u").ID)
 		w.do(&kmsg.DeleteTopicsRequest{TopicNames: []string{"u"}})
 		if _, ok := w.state.image.TopicDeletedAt(ids[len(ids)-1]); !ok {
