@@ -12,6 +12,7 @@ from pathlib import Path
 import bench_backup
 import bench_disk
 import bench_kafka
+import bench_mirror
 import bench_partitions
 import bench_recovery
 import bench_report
@@ -55,11 +56,16 @@ COMPARISONS = {
     }),
 }
 WORKLOADS = [name for part in COMPARISONS.values() for name in part.workloads]
-PARTITIONS = {"partitions-replicated": (bench_partitions.replicated, 10_000), "partitions-single": (bench_partitions.single, 100_000)}
+PARTITIONS = {
+    "partitions-replicated": (bench_partitions.replicated, 10_000),
+    "partitions-single": (bench_partitions.single, 100_000),
+    "partitions-mirrored": (bench_mirror.idle, 5_000),
+}
 
 
 def parser() -> argparse.ArgumentParser:
     names = [f"  {name}: {', '.join(part.workloads)}" for name, part in COMPARISONS.items()]
+    names.append("  mirror: beside MirrorMaker 2, and not by default")
     epilog = "\n".join(["parts and their workloads:", *names, f"  {', '.join([*PARTITIONS, *bench_backup.WORKLOADS])}: Seedlog only, and not by default"])
     p = argparse.ArgumentParser(prog="bench", description=__doc__, epilog=epilog, formatter_class=argparse.RawDescriptionHelpFormatter)
     p.add_argument("names", nargs="*", metavar="NAME", help="parts or workloads to run (default: the whole comparison)")
@@ -67,7 +73,7 @@ def parser() -> argparse.ArgumentParser:
     p.add_argument("--warm-up", type=float, default=90, metavar="SECONDS", help="longest warm-up of Kafka for each workload (default 90)")
     p.add_argument("--recovery-gb", type=float, default=4.5, metavar="GB", help="data in active segments at kill -9 (default 4.5)")
     p.add_argument("--catch-up-gb", type=float, default=1, metavar="GB", help="data that an empty follower copies (default 1)")
-    p.add_argument("--partitions", type=int, help="idle partitions (default 10,000 on three nodes and 100,000 on one)")
+    p.add_argument("--partitions", type=int, help="idle partitions (default 10,000 on three nodes, 100,000 on one, and 5,000 mirrored)")
     p.add_argument("--memory-dir", default="/dev/shm", help="tmpfs with 4 GiB free (default /dev/shm)")
     p.add_argument("--dir", default="/var/tmp", help="directory on disk with 6 GB free (default /var/tmp)")
     p.add_argument("--json", type=Path, metavar="FILE", help="save each result in FILE, beside the other workloads that it has")
@@ -85,7 +91,7 @@ def arguments() -> tuple[argparse.Namespace, dict[str, list[Row]]]:
     """Also returns the results of earlier runs, by workload."""
     p = parser()
     args = p.parse_intermixed_args()
-    if unknown := set(args.names) - {*COMPARISONS, *WORKLOADS, *PARTITIONS, *bench_backup.WORKLOADS}:
+    if unknown := set(args.names) - {*COMPARISONS, *WORKLOADS, *PARTITIONS, *bench_backup.WORKLOADS, "mirror"}:
         p.error(f"unknown names {sorted(unknown)}; --help lists them")
     if args.rounds < 1 or min(args.recovery_gb, args.catch_up_gb) <= 0:
         p.error("--rounds, --recovery-gb and --catch-up-gb must be positive")
@@ -135,6 +141,15 @@ def backup_costs(args: argparse.Namespace, name: str) -> None:
             print(f"| {what} | {result} |", flush=True)
 
 
+def mirror(args: argparse.Namespace) -> None:
+    need("seedlog", "go/load")
+    options = bench_kafka.Options(args.rounds, args.warm_up, args.recovery_gb, args.catch_up_gb)
+    with tempfile.TemporaryDirectory(prefix="seedlog-bench-", dir=args.memory_dir) as directory:
+        print("", bench_report.HEADER[0].replace("Kafka", "MirrorMaker 2 and Kafka"), bench_report.HEADER[1], sep="\n")
+        for row in bench_mirror.compare(Path(directory), options):
+            print(row.markdown(), flush=True)
+
+
 def main() -> None:
     args, results = arguments()
     signal.signal(signal.SIGTERM, signal.default_int_handler)  # unwind, so that brokers are stopped
@@ -145,6 +160,8 @@ def main() -> None:
         print(bench_report.table(rows), end="", flush=True)
     if args.write_docs:
         bench_report.write_docs(rows)
+    if "mirror" in args.names:
+        mirror(args)
     for name in args.names:
         if name in PARTITIONS:
             idle_partitions(args, name)

@@ -9,7 +9,7 @@ from pathlib import Path
 
 from background import until
 from nodes import TIMEOUT, Node, running_cluster
-from world import WORK, Broker, Kafka, production_java, run
+from world import CLUSTER_ID, WORK, Broker, Kafka, production_java, run
 
 
 class BenchNode(Node):
@@ -116,7 +116,7 @@ class Cluster:
 
 
 @contextmanager
-def start(directory: Path, binary: Path | None, size: int, extra: Iterable[str] = ()) -> Iterator[Cluster]:
+def start(directory: Path, binary: Path | None, size: int, extra: Iterable[str] = (), cluster_id: str = CLUSTER_ID) -> Iterator[Cluster]:
     """Starts Seedlog, or Kafka if binary is None. Apart from replication, prompt deletion and extra, all settings are the defaults."""
     settings = [
         f"offsets.topic.replication.factor={size}",
@@ -128,5 +128,5 @@ def start(directory: Path, binary: Path | None, size: int, extra: Iterable[str] 
         *([] if binary else ["log.initial.task.delay.ms=0"]),
         *extra,
     ]
-    with running_cluster([BenchNode(directory, i + 1, binary) for i in range(size)], settings) as nodes:
+    with running_cluster([BenchNode(directory, i + 1, binary) for i in range(size)], settings, cluster_id=cluster_id) as nodes:
         yield Cluster(nodes)

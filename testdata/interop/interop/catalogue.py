@@ -13,6 +13,7 @@ import franz_tests
 import gaps
 import groups
 import migration
+import mirroring
 import monitoring
 import security
 import share_groups
@@ -52,5 +53,6 @@ CASES = [
     Case("migration", migration.kafka_case, ["java"]),
     Case("migration-handover", migration.handover_case, ["java"]),
     Case("migration-refusals", migration.refusal_case, ["java"]),
+    Case("mirroring", mirroring.case, ["java", "kcat", "python/confluent-kafka"]),
     Case("rolling-upgrade", migration.release_case, ["java", *(f"release/{commit}" for commit in migration.RELEASES)]),
 ]

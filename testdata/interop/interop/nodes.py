@@ -18,6 +18,7 @@ from world import (
 )
 
 TIMEOUT = 300
+SOURCE_CLUSTER_ID = "c291cmNlLW9mLW1pcnJvcg"  # a cluster refuses to mirror a source that has its own ID
 
 
 class Node(Server):
@@ -47,7 +48,7 @@ class Node(Server):
 
 
 @contextmanager
-def running_cluster(nodes: list[Node], settings: Iterable[str], dynamic: bool = False) -> Iterator[list[Node]]:
+def running_cluster(nodes: list[Node], settings: Iterable[str], dynamic: bool = False, cluster_id: str = CLUSTER_ID) -> Iterator[list[Node]]:
     """Formats the nodes with their program's default features, and starts them."""
     quorum, flags = ["controller.quorum.voters=" + ",".join(f"{n.id}@{n.controller}" for n in nodes)], []
     if dynamic:
@@ -57,7 +58,7 @@ def running_cluster(nodes: list[Node], settings: Iterable[str], dynamic: bool = 
         for n in nodes:
             write_properties(n, [f"node.id={n.id}", *quorum, *settings])
             tool = [str(n.binary), "storage"] if n.binary else java("kafka.tools.StorageTool")
-            run([*tool, "format", "-t", CLUSTER_ID, "--config", n.properties, *flags])
+            run([*tool, "format", "-t", cluster_id, "--config", n.properties, *flags])
             n.spawn()
             running.callback(n.kill)
         for n in nodes:

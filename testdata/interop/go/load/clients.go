@@ -7,7 +7,6 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"seedlog-interop/gen"
@@ -20,14 +19,7 @@ func (o *options) producer(opts ...kgo.Opt) *kgo.Client {
 // tail measures the end-to-end latency from a producer to a consumer. It spreads the records over the
 // partitions round-robin.
 func tail(o *options) result {
-	producer := o.producer()
-	var ends kadm.ListedOffsets
-	retry(func() (err error) {
-		if ends, err = kadm.NewClient(producer).ListEndOffsets(o.ctx, o.topic); err != nil {
-			return err
-		}
-		return ends.Error()
-	})
+	producer, ends := o.atSource().producer(), o.endOffsets(o.client())
 	consumer, began := o.client(kgo.ConsumePartitions(ends.KOffsets())), time.Now()
 	defer consumer.Close() // ends its fetch session
 	sent := 0

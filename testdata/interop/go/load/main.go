@@ -11,6 +11,7 @@
 //	load failover [flags]   kills -victim and waits for the next acknowledgement on -partition
 //	load resume   [flags]   waits until each partition of a starting broker has acknowledged a record
 //	load reassign [flags]   moves the topic to -replicas and waits until they are in sync
+//	load copy     [flags]   continues the suspended -victim and waits until it has copied the topic from -source
 //
 // The first four do not encode or decode records during the round, so that the broker is the
 // bottleneck. The topic must exist.
@@ -35,6 +36,7 @@ import (
 type options struct {
 	ctx                     context.Context
 	brokers, topic, codec   string
+	source                  string
 	pids, replicas, dir     string
 	connections, inFlight   int
 	batchBytes, recordBytes int
@@ -72,14 +74,15 @@ func must[V any](v V, err error) V {
 func main() {
 	workloads := map[string]func(*options) result{
 		"produce": produce, "consume": consume, "commit": commit, "share": share, "tail": tail, "trickle": trickle,
-		"failover": failover, "resume": resume, "reassign": reassign, "sustain": sustain, "append": appendFiles,
+		"failover": failover, "resume": resume, "reassign": reassign, "sustain": sustain, "append": appendFiles, "copy": copyBacklog,
 	}
 	if len(os.Args) < 2 || workloads[os.Args[1]] == nil {
-		gen.Fatal(fmt.Errorf("usage: load produce|consume|commit|share|tail|failover|resume|reassign|sustain|trickle|append [flags]"))
+		gen.Fatal(fmt.Errorf("usage: load produce|consume|commit|share|tail|failover|resume|reassign|sustain|trickle|append|copy [flags]"))
 	}
 	o := options{ctx: context.Background()}
 	f := flag.NewFlagSet(os.Args[1], flag.ExitOnError)
 	f.StringVar(&o.brokers, "brokers", "", "bootstrap servers")
+	f.StringVar(&o.source, "source", "", "bootstrap servers of the cluster that -brokers mirrors; tail produces there")
 	f.StringVar(&o.topic, "topic", "", "topic")
 	f.StringVar(&o.pids, "pids", "", "broker processes whose CPU time is measured, separated by commas")
 	f.StringVar(&o.replicas, "replicas", "", "broker ids for reassign, separated by commas")
@@ -94,7 +97,7 @@ func main() {
 	f.DurationVar(&o.duration, "duration", 2*time.Second, "length of the round")
 	f.IntVar(&o.partitions, "partitions", 1, "partitions of the topic")
 	f.IntVar(&o.partition, "partition", 0, "partition that failover writes to")
-	f.IntVar(&o.victim, "victim", 0, "process that failover kills")
+	f.IntVar(&o.victim, "victim", 0, "process that failover kills, or that copy continues")
 	f.Parse(os.Args[2:])
 	gen.Fatal(json.NewEncoder(os.Stdout).Encode(workloads[os.Args[1]](&o)))
 }
