@@ -157,20 +157,27 @@ func (m *Manager) Stats() mirror.Stats {
 	return stats
 }
 
-// Failures implements stuck.Probe.
+// Failures implements stuck.Probe. It runs often, so it skips the mirrors that are caught up. If the log of such a
+// mirror fails, the replica manager's probe reports that.
 func (m *Manager) Failures(yield func(event.Event) bool) {
-	stats, failures := m.Stats(), slices.Clone(*m.finisher.delays.Load())
-	for _, topic := range stats.Topics {
-		for _, p := range topic.Partitions {
-			if topic.State == mirror.Failed && p.Index == 0 { // one broker reports for the whole topic
-				p.Condition, p.Detail = mirror.Diverged, topic.Failure
+	behind, failures := map[meta.UUID]bool{}, slices.Clone(*m.finisher.delays.Load())
+	for _, s := range m.sources {
+		s.puller.MarkBehind(behind)
+	}
+	for _, l := range *m.links.Load() {
+		if !l.State.ReadOnly() || !behind[l.ID] && m.source(l.Source) != nil {
+			continue
+		}
+		for _, p := range m.describeLed(l) {
+			if l.State == mirror.Failed && p.Index == 0 { // one broker reports for the whole topic
+				p.Condition, p.Detail = mirror.Diverged, l.Get(link.FailureSetting)
 			}
 			if p.Condition.Failing() {
-				failures = append(failures, pull.Failed{Topic: topic.Name, Partition: p.Index, Failure: plan.Failure{Condition: p.Condition, Detail: p.Detail}})
+				failures = append(failures, pull.Failed{Topic: l.Name, Partition: p.Index, Failure: plan.Failure{Condition: p.Condition, Detail: p.Detail}})
 			}
 		}
 	}
-	for _, p := range stats.Problems {
+	for _, p := range m.problems() {
 		if !p.Notice {
 			failures = append(failures, syncFailed(p))
 		}

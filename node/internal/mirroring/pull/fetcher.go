@@ -264,6 +264,7 @@ func (f *fetcher) publish(t *task.T, p *partition, r *kmsg.FetchResponseTopicPar
 	now := t.Now()
 	f.puller.mu.Lock()
 	s := &p.shared
+	s.copiedEnd = p.end
 	began := copied && !s.copying && (s.failure != nil || p.unconfirmed && !s.unconfirmed)
 	if s.sourceEnd, s.caughtUpMs = r.HighWatermark, p.freshness.Last.AtMs; copied {
 		s.copying, s.failure, s.sourceStart, s.unconfirmed = !s.recalled, nil, r.LogStartOffset, p.unconfirmed

@@ -63,6 +63,7 @@ type sharedState struct {
 	copying, unconfirmed   bool
 	failure                *plan.Failure
 	sourceStart, sourceEnd int64
+	copiedEnd              int64 // the log end when sourceEnd was received
 	caughtUpMs             int64
 	progressAt             clock.Instant
 }

@@ -102,6 +102,17 @@ func (u *Puller) SetMirrors(links []*link.Link, now clock.Instant) {
 	}
 }
 
+// MarkBehind adds each topic with a partition that lags or is not copying to the set. It reads no log.
+func (u *Puller) MarkBehind(topics map[meta.UUID]bool) {
+	u.mu.Lock()
+	defer u.mu.Unlock()
+	for _, p := range u.all {
+		if s := &p.shared; !s.copying || s.copiedEnd < s.sourceEnd {
+			topics[p.key.Topic] = true
+		}
+	}
+}
+
 // Describe fills in the Condition of a partition that is being mirrored, and what is known about its source.
 func (u *Puller) Describe(topic meta.UUID, out *mirror.Partition, now clock.Instant) {
 	u.mu.Lock()
@@ -195,8 +206,10 @@ func (u *Puller) review(t *task.T, running []*partition) {
 	if f != nil {
 		return // the fetchers report their own failures
 	}
-	for _, p := range running {
-		f := v.Identifies(u.state(p).link)
+	for i, p := range running {
+		if i == 0 || running[i-1].key.Topic != p.key.Topic {
+			f = v.Identifies(u.state(p).link)
+		}
 		changed := f != nil && f.Condition == mirror.Recreated
 		if f == nil {
 			route, _ := v.Route(p.topic, p.key.Partition)
