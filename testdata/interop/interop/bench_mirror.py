@@ -24,7 +24,7 @@ IDLE_TOPIC_PARTITIONS = 10
 
 
 class MirrorMaker(Node):
-    """MirrorMaker 2 in dedicated mode. Its batches and socket buffers are enlarged, because the defaults are slow."""
+    """MirrorMaker 2 in dedicated mode. Its batches and socket buffers are enlarged for throughput."""
 
     def __init__(self, directory: Path, source: Cluster, target: Cluster, topic: str) -> None:
         super().__init__(directory, 1, None)

@@ -81,6 +81,7 @@ def observe(r: Run, cluster: Cluster, source: Broker, prometheus: Prometheus) ->
     alerts = [f'ALERTS{{alertname="Seedlog{name}",alertstate="firing"}}' for name in ("NodeDown", "UnderReplicatedPartitions")]
     r.check("a killed node fires alerts", lambda: prometheus.wait_for(*alerts))
     r.check("a killed source raises an alert", lambda: prometheus.wait_for('ALERTS{alertname="SeedlogMirrorFailing",source="old"}'))
+    r.check("its mirror counts as stuck", lambda: prometheus.wait_for('seedlog_stuck_seconds{kind="mirror-failed"} > 0'))
 
 
 def case(r: Run) -> None:
