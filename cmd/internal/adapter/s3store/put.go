@@ -6,6 +6,7 @@ import (
 	"encoding/base64"
 	"errors"
 	"io"
+	"sync"
 
 	"github.com/minio/minio-go/v7"
 
@@ -23,19 +24,37 @@ func (s *Store) Put(t *task.T, key string, body objstore.Source, cond objstore.C
 	if err := objstore.CheckPut(key, body, cond); err != nil {
 		return "", err
 	}
+	if data, ok := body.(objstore.Bytes); ok {
+		r, sum := &memoryReader{rest: data}, md5.Sum(data)
+		defer r.detach()
+		return s.send(t, key, payload{body.Size(), sum[:], func(context.Context) io.Reader { return r }, nil}, cond, until)
+	}
 	u := newUpload(t, body)
 	sum, err := u.checksum(until)
 	if err != nil {
 		return "", err
 	}
+	open := func(ctx context.Context) io.Reader { return &uploadReader{ctx: ctx, u: u} }
+	return s.send(t, key, payload{u.size, sum, open, u.fill}, cond, until)
+}
+
+// payload is the body of a PUT request.
+type payload struct {
+	size int64
+	md5  []byte
+	open func(context.Context) io.Reader
+	step func() error // see Store.call
+}
+
+func (s *Store) send(t *task.T, key string, p payload, cond objstore.Condition, until clock.Instant) (version objstore.Version, err error) {
 	opts := minio.PutObjectOptions{DisableContentSha256: true, ServerSideEncryption: s.encryption}
 	if cond.Absent {
 		opts.SetMatchETagExcept("*")
 	} else if cond.Match != "" {
 		opts.SetMatchETag(string(cond.Match))
 	}
-	err = s.call(t, until, u.fill, func(ctx context.Context, c *minio.Core) error {
-		info, err := c.PutObject(ctx, s.bucket, key, &uploadReader{ctx: ctx, u: u}, u.size, sum, "", opts)
+	err = s.call(t, until, p.step, func(ctx context.Context, c *minio.Core) error {
+		info, err := c.PutObject(ctx, s.bucket, key, p.open(ctx), p.size, base64.StdEncoding.EncodeToString(p.md5), "", opts)
 		if version = objstore.Version(info.ETag); err != nil {
 			return err
 		}
@@ -45,6 +64,30 @@ func (s *Store) Put(t *task.T, key string, body objstore.Source, cond objstore.C
 		return "", objstore.ErrPrecondition
 	}
 	return version, err
+}
+
+// memoryReader lets the HTTP client read a body that is in memory, without the copies that an upload makes.
+type memoryReader struct {
+	mu   sync.Mutex
+	rest []byte
+}
+
+func (r *memoryReader) Read(p []byte) (int, error) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if len(r.rest) == 0 {
+		return 0, io.EOF
+	}
+	n := copy(p, r.rest)
+	r.rest = r.rest[n:]
+	return n, nil
+}
+
+// detach ends the access to the caller's memory. The HTTP client may go on reading after a request has failed.
+func (r *memoryReader) detach() {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.rest = nil
 }
 
 // upload passes the body of a Put in chunks from the calling task to the HTTP client's goroutine. It is needed
@@ -65,20 +108,20 @@ func newUpload(t *task.T, body objstore.Source) *upload {
 	return u
 }
 
-func (u *upload) checksum(until clock.Instant) (string, error) {
+func (u *upload) checksum(until clock.Instant) ([]byte, error) {
 	hash, buf := md5.New(), <-u.free
 	for off := int64(0); off < u.size; off += chunkBytes {
 		p := buf[:min(u.size-off, chunkBytes)]
 		if err := expired(u.t, until); err != nil {
-			return "", err
+			return nil, err
 		}
 		if err := objstore.ReadFull(u.t, u.body, p, off); err != nil {
-			return "", err
+			return nil, err
 		}
 		hash.Write(p)
 	}
 	u.free <- buf
-	return base64.StdEncoding.EncodeToString(hash.Sum(nil)), nil
+	return hash.Sum(nil), nil
 }
 
 // fill reads the next chunk if a buffer is free. It runs in the task.

@@ -71,6 +71,21 @@ func TestConformance(t *testing.T) {
 	})
 }
 
+// The conformance suite uploads objstore.Bytes, which Put does not pass through chunks.
+func TestABodyThatIsNotInMemoryArrivesWhole(t *testing.T) {
+	fake := &fakeS3{objects: make(map[string][]byte)}
+	s, data := open(t, serve(t, fake.ServeHTTP)), make(objstore.Bytes, 3*chunkBytes+1)
+	rand.Read(data)
+	run(func(tk *task.T) {
+		if _, err := s.Put(tk, "k", struct{ objstore.Source }{data}, objstore.Condition{}, clock.Never); err != nil {
+			t.Error(err)
+		}
+		if got, _, err := objstore.ReadAll(tk, s, "k", data.Size(), clock.Never); string(got) != string(data) {
+			t.Errorf("read %d bytes that differ from the %d written: %v", len(got), len(data), err)
+		}
+	})
+}
+
 // everyCall returns the errors of a Put, a Get, a Delete and a List.
 func everyCall(t *task.T, s *Store, timeout time.Duration) []error {
 	_, putErr := s.Put(t, "k", objstore.Bytes("x"), objstore.IfAbsent(), t.Now().Add(timeout))

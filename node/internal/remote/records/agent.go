@@ -31,6 +31,8 @@ type Agent struct {
 	reply   response
 	sampler *sampler
 	copier  *copier // nil until the cut reaches stepCopy
+	// buffers is the memory that the copier of the last stored cut has left for the next copier.
+	buffers [packBuffers][]byte
 }
 
 // storedCut is the newest cut that is known to be in the store.
@@ -103,13 +105,17 @@ func (a *Agent) advance(t *task.T, req *request) (resp response) {
 	case stepResume:
 		resp.samples = a.sampler.resume(t)
 	case stepCopy:
-		a.copier = startCopier(t, a.env, req, &a.uploaded)
+		a.copier = startCopier(t, a.env, req, &a.uploaded, a.buffers)
+		clear(a.buffers[:])
 	case stepStored:
 		stored := &storedCut{a.sampler.began, make(map[plan.Key]int64, len(a.sampler.led))}
 		for _, p := range a.sampler.led {
 			stored.ends[p.Key] = p.Cut.Offset
 		}
 		a.stored.Store(stored)
+		if clear(a.buffers[:]); a.copier != nil && a.copier.done.IsSet() {
+			a.buffers = a.copier.buffers
+		}
 		a.sampler, a.copier = nil, nil
 	}
 	return resp

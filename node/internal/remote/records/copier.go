@@ -15,14 +15,16 @@ import (
 type copier struct {
 	tasks *task.Group
 	done  task.Event
-	reply response // may be read once done is set
+	// reply and buffers may be read once done is set.
+	reply   response
+	buffers [packBuffers][]byte
 }
 
-func startCopier(t *task.T, env *Env, req *request, uploaded *task.Int64) *copier {
+func startCopier(t *task.T, env *Env, req *request, uploaded *task.Int64, buffers [packBuffers][]byte) *copier {
 	c, until := &copier{tasks: env.Tasks.Sub("backup copy")}, t.Now().Add(millis(req.limitMs))
 	c.done.Init(t.Runtime(), "records.copier")
 	c.tasks.Go("backup copy", func(t *task.T) {
-		out := newPacker(t, env, req.packs, uploaded)
+		out := newPacker(t, env, req.packs, uploaded, buffers)
 		c.reply.results = make([]plan.Result, len(req.jobs))
 		for i, job := range req.jobs {
 			r, err := env.Replicas.Partition(replica.Key(job.Key))
@@ -34,6 +36,7 @@ func startCopier(t *task.T, env *Env, req *request, uploaded *task.Int64) *copie
 			}
 		}
 		c.reply.packs = keepUploaded(c.reply.results, out.finish(t))
+		c.buffers = out.release()
 		c.done.Set()
 		c.tasks.Stop()
 	})

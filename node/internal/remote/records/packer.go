@@ -18,6 +18,9 @@ const (
 	putAttempts = 3
 	// smallPackBytes is the size up to which a pack's buffer grows gradually, as suits a quiet broker.
 	smallPackBytes = 1 << 20
+	// readBytes is the size of one read from a log. It is small enough that the batches are still in the CPU's cache
+	// when their checksums are computed.
+	readBytes = 256 << 10
 )
 
 // packer collects batches into packs, and uploads each full pack in the background. One task uses it.
@@ -40,14 +43,16 @@ type upload struct {
 	err  error
 }
 
-func newPacker(t *task.T, env *Env, name catalog.PackName, uploaded *task.Int64) *packer {
+// newPacker returns a packer that reuses the given buffers, which come from [packer.release].
+func newPacker(t *task.T, env *Env, name catalog.PackName, uploaded *task.Int64, buffers [packBuffers][]byte) *packer {
 	p := &packer{
 		env: env, name: name, limit: int(packBytes(t.Runtime())), uploaded: uploaded,
 		free: task.NewQueue[[]byte](t.Runtime(), "records.packer", packBuffers), uploads: t.Group().Sub("backup uploads"),
 	}
 	p.failure.Init(t.Runtime(), nil)
-	for range packBuffers - 1 {
-		p.free.TryPush(nil)
+	p.buf = buffers[0]
+	for _, buf := range buffers[1:] {
+		p.free.TryPush(buf)
 	}
 	return p
 }
@@ -55,10 +60,10 @@ func newPacker(t *task.T, env *Env, name catalog.PackName, uploaded *task.Int64)
 // openID returns the ID of the open pack. A packer numbers its packs from 1.
 func (p *packer) openID() int64 { return int64(len(p.sealed)) + 1 }
 
-// spare returns the unused memory of the open pack, and how many more bytes the pack should take. Batches that
+// spare returns the unused memory of the open pack, and how many bytes to read next. Batches that
 // are read into that memory need no further copy.
 func (p *packer) spare() ([]byte, int32) {
-	return p.buf[len(p.buf):], int32(min(p.limit-len(p.buf), max(cap(p.buf)-len(p.buf), smallPackBytes)))
+	return p.buf[len(p.buf):], int32(min(p.limit-len(p.buf), readBytes))
 }
 
 // add appends batches to the open pack.
@@ -106,6 +111,18 @@ func (p *packer) finish(t *task.T) []*upload {
 	p.uploads.Wait(t)
 	p.uploads.Stop()
 	return p.sealed
+}
+
+// release returns the buffers for the next packer, after finish has returned. It returns none unless a pack was
+// full, so that only a busy broker holds on to this memory.
+func (p *packer) release() (buffers [packBuffers][]byte) {
+	if len(p.sealed) > 1 {
+		for i := range buffers {
+			buffers[i], _ = p.free.TryPop()
+		}
+		slices.SortStableFunc(buffers[:], func(a, b []byte) int { return cap(b) - cap(a) })
+	}
+	return buffers
 }
 
 func putPack(t *task.T, s objstore.Store, key string, body []byte) error {
