@@ -78,7 +78,7 @@ func (c *Rollback) Verify(r *harness.Run) {
 	var steps []func() error
 	switch c.rng.IntN(6) {
 	case 0, 1:
-		kind, steps = "older-bucket", []func() error{d.start, d.work, d.requireReports, d.repair, d.readAll}
+		kind, steps = "older-bucket", []func() error{d.start, d.workLosingUploads, d.requireReports, d.repair, d.readAll}
 		c.ageBucket(&state.bucket)
 	case 2, 3:
 		kind, steps = "restore-from-older-bucket", []func() error{d.restore, d.start, d.readAll, d.work, d.readAll}
@@ -154,6 +154,18 @@ func (d *rollbackDrill) start() error {
 func (d *rollbackDrill) work() error {
 	pause := func() error { d.world.Run(nil, harness.LogUniform(d.rng, 3*time.Second, 10*time.Second)); return nil }
 	return runSteps(pause, d.writeSome, pause, d.start, pause, d.requireHeld)
+}
+
+// workLosingUploads is like work, but the store loses some segments as soon as they are uploaded.
+func (d *rollbackDrill) workLosingUploads() error {
+	losing := true
+	defer func() { losing = false }()
+	d.world.Store.Watch(func(c simstore.Change) {
+		if _, kind, ok := remote.ParseKey(c.Key); losing && c.Created && ok && kind == remote.SegmentKind && d.rng.IntN(3) == 0 {
+			d.world.Store.Remove(c.Key)
+		}
+	})
+	return d.work()
 }
 
 // repair follows the manual's procedure for a store that has lost objects.
