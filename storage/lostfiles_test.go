@@ -292,3 +292,30 @@ func TestEachLostFileOfKafkasLogIsRebuilt(t *testing.T) {
 		})
 	}
 }
+
+// A shutdown on a full disk leaves the summaries of deleted segments in place.
+func TestADeletedSegmentIsNotMissedAfterBothCheckpointsAreLost(t *testing.T) {
+	const summaries = "/data/logs/t-0/segment-summaries"
+	m, cfg := newMachine(t, 1), Config{SegmentBytes: 1000, Delete: true, RetentionMs: -1, RetentionBytes: -1}
+	m.boot(func(t *task.T, env Env) {
+		l := must(openDir(t, env, "/data/logs").Create(t, "t", [16]byte{1}, 0, cfg))
+		for range 3 {
+			must(l.Append(t, 1, batchOf(2, 300, t.UnixMilli(), nil), Client))
+		}
+		l.SetHighWatermark(6)
+		check(l.Dir().CloseClean(t, 1))
+	})
+	unpruned, _ := m.d.ReadFile(summaries)
+	m.boot(func(t *task.T, env Env) {
+		l := loadTiered(t, env, cfg)
+		must(l.DeleteRecords(t, 2))
+		check(l.Dir().CloseClean(t, 1))
+	})
+	m.d.WriteFile(summaries, unpruned)
+	m.d.RemoveFile("/data/logs/log-start-offset-checkpoint")
+	m.d.RemoveFile("/data/logs/t-0/leader-epoch-checkpoint")
+	m.boot(func(t *task.T, env Env) {
+		l := loadTiered(t, env, cfg)
+		expectThat(l.LogStartOffset() == 2 && l.LogEndOffset() == 6, l)
+	})
+}

@@ -29,10 +29,11 @@ type Epochs struct {
 	// NoCopy is set for the metadata log.
 	NoCopy bool
 
-	files     generations
-	copied    bool // the folder has an intact copy
-	stored    epoch.Cache
-	truncated []epoch.Entry // epochs that the log has lost from its end, oldest loss first
+	files       generations
+	copied      bool // the folder has an intact copy
+	stored      epoch.Cache
+	truncated   []epoch.Entry // epochs that the log has lost from its end, oldest loss first
+	formerStart int64         // see FormerStart
 }
 
 // Read returns the stored epochs. The "found" result is false if the checkpoint is missing or damaged, even if
@@ -47,12 +48,20 @@ func (e *Epochs) Read(t *task.T, infos []disk.Info) (c epoch.Cache, found, rewri
 		}
 	}
 	b, intact, err := e.files.read(t, infos)
-	if e.copied = found && intact && e.decode(b); !e.copied {
+	intact, e.formerStart = intact && e.decode(b), 0
+	if first, ok := e.stored.Earliest(); ok && intact && !found {
+		e.formerStart = first.Start
+	}
+	if e.copied = found && intact; !e.copied {
 		e.stored, e.truncated = c.Clone(), nil
 		return c, found, len(e.files.numbers) > 0, err
 	}
 	return e.stored.Clone(), true, len(e.files.numbers) > 1 || !slices.Equal(c.Entries(), e.stored.Entries()), nil
 }
+
+// FormerStart returns the first offset of the epochs in the copy, if Read found only the copy and not the
+// checkpoint. Otherwise it returns 0.
+func (e *Epochs) FormerStart() int64 { return e.formerStart }
 
 // Write durably replaces the stored epochs.
 func (e *Epochs) Write(t *task.T, c *epoch.Cache) error {

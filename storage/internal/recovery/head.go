@@ -52,6 +52,10 @@ func (p *loading) missingHead() []int64 {
 		return bases // the epochs also cover the remote log
 	case hasEpochs && earliest.Start > 0 && p.StartsLost:
 		return nil
+	case p.StartsLost && p.Folder.Epochs.FormerStart() >= max(first.Base-1, 1):
+		// The copy of the epochs proves that the log start was raised. The summaries may still list the deleted
+		// segments, because a shutdown cannot rewrite that file on a full disk.
+		return nil
 	case len(bases) > 0 && (p.summariesCurrent() || slices.Contains(p.orphans, bases[0])):
 		return bases
 	}
