@@ -142,6 +142,14 @@ func (c *Coordinator) backUp(t *task.T, owner catalog.Owner) error {
 		if err := c.followMetadata(t, last, owner); err != nil {
 			return err
 		}
+		// No coordinator could ever delete the packs of a series that the store does not know. So a new series is
+		// stored before its first upload.
+		if k.planner.Catalog.Series != k.storedSeries {
+			k.planner.UndoRewrites()
+			if err := k.commit(t); err != nil {
+				return err
+			}
+		}
 		c.copyUpTo(t, last)
 	}
 	incomplete := last.err
@@ -200,7 +208,8 @@ func describeTopics(image *meta.Image, cfg *config.Config) (list []plan.Topic) {
 		s := cfg.Topic(overrides)
 		t := plan.Topic{
 			ID: topic.ID, Name: topic.Name, Partitions: len(topic.Partitions), Replicas: int32(len(first.Replicas) - len(first.RemovingReplicas)),
-			Retention: catalog.Retention{Ms: s.RetentionMs, Bytes: s.RetentionBytes, Deletes: s.CleanupDelete}, OptedOut: config.OptsOutOfBackup(overrides),
+			Retention: catalog.Retention{Ms: s.RetentionMs, Bytes: s.RetentionBytes, Deletes: s.CleanupDelete},
+			Compacted: s.CleanupCompact, OptedOut: config.OptsOutOfBackup(overrides),
 		}
 		for _, name := range slices.Sorted(maps.Keys(overrides)) {
 			t.Settings = append(t.Settings, catalog.Setting{Name: name, Value: overrides[name]})

@@ -32,6 +32,8 @@ type keeper struct {
 	sweepAt clock.Instant
 	// checks is the last result of bucket.Guard.Checks, which changes when objects may have been lost.
 	checks int64
+	// storedSeries is the Series of the last catalog that was read or written, or 0.
+	storedSeries uint64
 }
 
 // digest identifies the contents of a catalog, apart from its times and sequence number.
@@ -85,7 +87,7 @@ func (k *keeper) adopt(t *task.T, found Catalogs) {
 		if c == nil {
 			c = new(catalog.Catalog)
 		}
-		if found.Newest == nil || found.FromCopy || len(found.Damaged) > 0 {
+		if k.storedSeries = c.Series; found.Newest == nil || found.FromCopy || len(found.Damaged) > 0 {
 			c.Series = k.env.random()
 		} else {
 			_, k.stored, _ = encode(c) // on an error, commit encodes the catalog again and reports it
@@ -122,7 +124,7 @@ func (k *keeper) commit(t *task.T) error {
 	if err != nil {
 		return err
 	}
-	*k.planner.Catalog, k.version = next, version
+	*k.planner.Catalog, k.version, k.storedSeries = next, version, next.Series
 	k.env.Events.Emit(catalogStored{next.Sequence, int64(len(data))})
 	if _, err := putCatalog(t, k.store, next.CopyName().Key(), data, objstore.Condition{}); err != nil {
 		return err

@@ -19,6 +19,8 @@ type Planner struct {
 
 	// current maps a topic ID to the position of its current entry in Catalog.Topics. Follow rebuilds it.
 	current map[[16]byte]int
+	// compacted tells, by topic ID, whether a topic is compacted. Follow rebuilds it.
+	compacted map[[16]byte]bool
 	// compared holds, for each partition, the leader epoch in which the log was found to match the backup.
 	compared map[Key]int32
 	// outdated holds the partitions that must be copied again from their start; see [Outdated].
@@ -29,7 +31,10 @@ type Planner struct {
 
 // New returns a planner that continues from c.
 func New(c *catalog.Catalog, limits Limits) *Planner {
-	return &Planner{Catalog: c, limits: limits, compared: map[Key]int32{}, outdated: map[Key]bool{}, undo: map[Key]catalog.Partition{}}
+	return &Planner{
+		Catalog: c, limits: limits, compacted: map[[16]byte]bool{},
+		compared: map[Key]int32{}, outdated: map[Key]bool{}, undo: map[Key]catalog.Partition{},
+	}
 }
 
 // partition returns the current backup of a partition, or nil if the partition is not backed up.
@@ -202,14 +207,19 @@ func (p *Planner) Settle(samples []Sample, offsetsTopic [16]byte, nowMs int64) {
 	clear(p.undo)
 }
 
-// Finish prepares the catalog for being stored. It undoes the rewrites that no Settle has followed, because
-// compaction may have removed records from them that a restore to the older cut needs. It also applies the
-// passage of time to deleted records and unused packs.
+// Finish prepares the catalog for being stored. It calls UndoRewrites, and applies the passage of time to deleted
+// records and unused packs.
 func (p *Planner) Finish(nowMs int64) {
+	p.UndoRewrites()
+	p.expire(nowMs)
+}
+
+// UndoRewrites undoes the rewrites that no Settle has followed. They must not be stored, because compaction may have
+// removed records from them that a restore to the older cut needs.
+func (p *Planner) UndoRewrites() {
 	for k := range p.undo { //order: each key changes only its own partition
 		p.revert(k)
 	}
-	p.expire(nowMs)
 }
 
 // revert undoes all changes to a partition from its first rewrite after the last Settle onward.

@@ -104,6 +104,19 @@ func TestAShorterLogDoesNotEraseTheBackup(t *testing.T) {
 	}
 }
 
+func TestACompactedLogIsCopiedAgainAfterItLosesRecords(t *testing.T) {
+	c := newCluster(0, 1000)
+	c.topics[0].Compacted = true
+	c.backUp(10, 0)
+	c.backUp(10, 0)
+	c.samples[0].LeaderEpoch, c.samples[0].Cut.Offset = 1, 10
+	c.Apply(c.jobs(), []Result{{Outcome: Diverged, Epochs: []epoch.Entry{{}}, LogEnd: 10}}, nil, c.nowMs)
+	c.Apply(c.jobs(), []Result{{Outcome: Copied}}, nil, c.nowMs) // the leader confirms the first extent
+	if jobs := c.jobs(); len(jobs) != 1 || !jobs[0].Rewrite || jobs[0].From != 0 || jobs[0].To != 10 {
+		t.Errorf("got the jobs %+v, want a rewrite of the offsets 0 to 9", jobs)
+	}
+}
+
 func TestOnlyPacksOfFailedUploadsAreAdopted(t *testing.T) {
 	c := &catalog.Catalog{Series: 1, Sequence: 5}
 	failed := catalog.PackName{Series: 1, Sequence: 5}
