@@ -120,7 +120,11 @@ func bucketRecords(list []catalog.Record) []bucket.Record {
 }
 
 // offsets returns the group offsets of the cut. Without a cut, it returns the result of readOffsets.
-func (b *recordBackup) offsets(t *task.T, s objstore.Store, warnf func(string, ...any)) (offsets, shares []group.CommittedOffset, err error) {
+func (b *recordBackup) offsets(t *task.T, spec *Spec, s objstore.Store, warnf func(string, ...any)) (offsets, shares []group.CommittedOffset, err error) {
+	if b.CutMs == 0 && spec.AtMs != 0 { // readOffsets would return offsets that are newer than the records
+		warnf("The backup of that time has no consistent cut, so no group offsets are restored.")
+		return nil, nil, nil
+	}
 	if b.CutMs == 0 {
 		return readOffsets(t, s, warnf)
 	}

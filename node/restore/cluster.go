@@ -79,6 +79,12 @@ type partition struct {
 
 func (p *partition) end() int64 { return max(p.manifest.End, p.local.End()) }
 
+// deletedAfterCut reports whether an offset was in the log at the cut, but tiered storage has removed it since.
+func (p *partition) deletedAfterCut(offset int64) bool {
+	entry := p.topic.backup
+	return p.cut != nil && entry != nil && int(p.index) < len(entry.Partitions) && entry.Partitions[p.index].Start <= offset && offset < p.manifest.Start
+}
+
 func (t *topic) tiered() bool {
 	return strings.EqualFold(strings.TrimSpace(t.settings[enableSetting]), "true")
 }
@@ -303,6 +309,10 @@ func (c *cluster) keepOffsets(offsets []group.CommittedOffset) (kept []group.Com
 			continue // the offset may belong to an earlier topic with this name
 		}
 		p := t.partitions[o.Key.Partition]
+		if offset := o.Offset.Offset; p.deletedAfterCut(offset) {
+			c.warnf("Group %q skips offsets %d to %d of %s-%d, which were deleted after the last consistent cut. Its output for them may be lost.",
+				o.Key.Group, offset, p.manifest.Start-1, t.name, p.index)
+		}
 		if end := p.end(); o.Offset.Offset > end && !p.unreadable {
 			c.report.Rewound = append(c.report.Rewound, Rewound{o.Key.Group, t.name, o.Key.Partition, o.Offset.Offset, end})
 			o.Offset.Offset = end

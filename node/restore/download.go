@@ -162,6 +162,9 @@ func (b *recordBackup) verify(t *task.T, spec *Spec, s objstore.Store, contents 
 	for _, extents := range d.logs[restored:] {
 		keys = appendStaleKeys(keys, contents, extents)
 	}
+	if keys, err = stillNeeded(t, s, keys); err != nil {
+		return nil, err
+	}
 	for _, name := range b.found.Copies {
 		err := withRetries(t, func() error { _, _, err := records.ReadCatalog(t, s, name.Key()); return err })
 		if errors.Is(err, catalog.ErrDamaged) || errors.Is(err, objstore.ErrDenied) {
@@ -171,6 +174,28 @@ func (b *recordBackup) verify(t *task.T, spec *Spec, s objstore.Store, contents 
 		}
 	}
 	return keys, nil
+}
+
+// stillNeeded returns those of the given packs in which the newest catalog has extents. A running cluster deletes
+// the others, so their absence is no damage.
+func stillNeeded(t *task.T, s objstore.Store, keys []string) ([]string, error) {
+	if len(keys) == 0 {
+		return nil, nil
+	}
+	var found records.Catalogs
+	if err := withRetries(t, func() (err error) { found, err = records.ReadCatalogs(t, s); return err }); err != nil || found.Newest == nil {
+		return keys, err
+	}
+	needed := map[string]bool{}
+	for _, p := range found.Newest.Partitions {
+		for _, e := range p.Extents {
+			needed[packKey(found.Newest, e.Pack)] = true
+		}
+		for _, e := range p.Deleted {
+			needed[packKey(found.Newest, e.Pack)] = true
+		}
+	}
+	return slices.DeleteFunc(keys, func(key string) bool { return !needed[key] }), nil
 }
 
 // appendStaleKeys appends the keys of the packs of the stale extents.

@@ -65,7 +65,7 @@ func newPlan(t *task.T, spec *Spec, store objstore.Store, why purpose) (*plan, e
 	if err != nil {
 		return nil, err
 	}
-	offsets, shares, err := b.offsets(t, source, c.warnf)
+	offsets, shares, err := b.offsets(t, spec, source, c.warnf)
 	if err != nil {
 		return nil, err
 	}

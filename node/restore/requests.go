@@ -17,6 +17,9 @@ const (
 	attempts     = 8
 	firstBackoff = 50 * time.Millisecond
 	lastBackoff  = 3200 * time.Millisecond
+	// freeRaces is how many conditional writes may fail without counting as attempts. Nodes that are restored at the
+	// same time replace the same objects, and only one of them wins each race.
+	freeRaces = 32
 	// parallelism is how many objects are read or written at once.
 	parallelism = 16
 )
@@ -33,10 +36,13 @@ func withRetries(t *task.T, fn func() error) error {
 		objstore.ErrNotReady, bucket.ErrDamaged, remotelog.ErrDamaged,
 	}
 	backoff := retry.Backoff{Min: firstBackoff, Max: lastBackoff}
-	for attempt := 1; ; attempt++ {
+	for attempt, races := 1, 0; ; attempt++ {
 		err := fn()
+		if errors.Is(err, objstore.ErrPrecondition) && races < freeRaces {
+			races++
+		}
 		again := !errors.As(err, new(final)) && slices.ContainsFunc(passing, func(e error) bool { return errors.Is(err, e) })
-		if !again || attempt == attempts || !t.Sleep(t.Now().Add(backoff.After(attempt-1))) {
+		if !again || attempt-races == attempts || !t.Sleep(t.Now().Add(backoff.After(attempt-1))) {
 			return err
 		}
 	}

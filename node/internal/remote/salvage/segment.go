@@ -58,7 +58,9 @@ func (b *builder) describe(o remotelog.Object, limit int64) (piece, error) {
 	e := remotelog.Entry{Base: o.Base, ID: o.ID}
 	p, err := b.readIndex(b.Store, e)
 	if isLost(err) {
-		if uploading := errors.Is(err, objstore.ErrNotExist) && o.ID.Sequence == b.old.ID.Sequence+1; !uploading {
+		// An upload lacks its index while it runs, and for good if a deletion of its records has overtaken it.
+		unfinished := o.ID.Sequence == b.old.ID.Sequence+1 || o.Base < b.old.Start && (len(b.old.Entries) == 0 || b.old.Entries[0].ID != o.ID)
+		if !unfinished || !errors.Is(err, objstore.ErrNotExist) {
 			b.bad = append(b.bad, b.indexKey(e))
 		}
 		return b.reindex(e, limit)

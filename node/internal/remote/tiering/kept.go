@@ -11,7 +11,15 @@ import (
 	"seedlog/node/internal/remote/tiering/plan"
 )
 
-func (m *Manager) keepMs() int64 { return m.env.Config().Backup().KeepMs }
+// keepMs returns how long deleted segments stay. With the backup of records, that is at least two backup intervals,
+// because the group offsets of the last cut may still point into those segments.
+func (m *Manager) keepMs() int64 {
+	cfg := m.env.Config()
+	if backup := cfg.Backup(); backup.Enabled {
+		return max(backup.KeepMs, 2*cfg.ObjectStore().BackupIntervalMs)
+	}
+	return 0
+}
 
 // keptSweepInterval is the time between the sweeps of a partition that may have kept segments.
 func (m *Manager) keptSweepInterval() time.Duration {
