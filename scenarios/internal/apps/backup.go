@@ -26,6 +26,8 @@ type BackedUp struct {
 	topics map[string]*backup.Topic
 	inputs map[string]backup.Input
 	roles  []role
+	// owned lists the topics that the applications create themselves.
+	owned []*client.Topic
 	// kills has a function for each started application, which cuts the power of its machine.
 	kills []func()
 }
@@ -112,6 +114,7 @@ func (b *BackedUp) ownTopic(p *process, t *task.T) {
 	if client.Create(t, &p.env, topic, configs) != nil {
 		return
 	}
+	b.owned = append(b.owned, topic)
 	b.Write(t, &p.env, topic)
 	for !p.round(t) && !p.oneIn(20) {
 	}
@@ -121,6 +124,17 @@ func (b *BackedUp) ownTopic(p *process, t *task.T) {
 		facts.DeleteReturn = b.history.Now()
 		c.Close()
 	}
+}
+
+// OriginalName returns the name by which the history knows a restored topic. A restore names a new topic after its ID
+// if the bucket holds only the topic's first tiered segment.
+func (b *BackedUp) OriginalName(restored string) string {
+	for _, topic := range b.owned {
+		if restored == fmt.Sprintf("restored-%x", topic.ID) {
+			return topic.Name
+		}
+	}
+	return restored
 }
 
 // Write sends some records to the first partition of a topic, and waits for their acknowledgements.

@@ -60,7 +60,7 @@ func (s *Scenario) read(spare *sim.Machine) backup.Contents {
 		for _, topic := range listTopics(t, e) {
 			for i := range topic.Partitions {
 				p = libclient.Partition{Topic: topic, Index: i}
-				contents.Logs[p.String()] = readLog(t, c, p, s.replicaAddr(spare, p))
+				contents.Logs[s.nameOf(topic.Name, i)] = readLog(t, c, p, s.replicaAddr(spare, p))
 				for _, group := range groups[p.String()] {
 					if at, ok := c.Committed(t, group, p); ok && at.Offset >= 0 {
 						contents.Offsets[backup.Position{Group: group, Partition: p.String()}] = at.Offset
@@ -98,6 +98,8 @@ type result struct {
 	report *restore.Report
 	// damaged means that objects of the backup may have been missing or damaged.
 	damaged bool
+	// expiring means that the running cluster may have removed the objects of deleted records during the restore.
+	expiring bool
 }
 
 // timeOf converts a broker's timestamp to the latest simulated time that it can stand for.
@@ -105,10 +107,15 @@ func (s *Scenario) timeOf(unixMilli int64) time.Duration {
 	return time.Duration(unixMilli+1-s.r.World.Sched.Config().EpochMs) * time.Millisecond
 }
 
-func byPartition(list []restore.Lost) map[string][]backup.Range {
+// nameOf returns the name that a restored partition has in the history.
+func (s *Scenario) nameOf(topic string, partition int32) string {
+	return fmt.Sprintf("%s-%d", s.apps.OriginalName(topic), partition)
+}
+
+func (s *Scenario) byPartition(list []restore.Lost) map[string][]backup.Range {
 	ranges := map[string][]backup.Range{}
 	for _, l := range list {
-		name := fmt.Sprintf("%s-%d", l.Topic, l.Partition)
+		name := s.nameOf(l.Topic, l.Partition)
 		ranges[name] = append(ranges[name], backup.Range{Start: l.Start, End: l.End})
 	}
 	return ranges
@@ -117,16 +124,16 @@ func byPartition(list []restore.Lost) map[string][]backup.Range {
 // judge compares the restored contents with the restore's report and with the applications' history.
 func (s *Scenario) judge(x *result) {
 	if x.damaged || x.Deleted { // a marker may have been deleted before it had a backup
-		x.Undecided = byPartition(x.report.Undecided)
+		x.Undecided = s.byPartition(x.report.Undecided)
 	}
 	if x.damaged {
-		x.Unreadable = byPartition(x.report.Lost)
+		x.Unreadable = s.byPartition(x.report.Lost)
 	}
 	x.Complete = max(x.Complete, s.timeOf(x.report.CutMs-1)-libclient.ClockSkew)
 	var v checker.Verdict
 	x.Logs = maps.Clone(x.Logs)
 	for _, p := range x.report.Partitions {
-		name := fmt.Sprintf("%s-%d", p.Topic, p.Partition)
+		name := s.nameOf(p.Topic, p.Partition)
 		log, exists := x.Logs[name]
 		if n := len(log.Records); !exists || log.End < p.End || n > 0 && log.Records[n-1].Offset >= p.End {
 			v.Failf(checker.BackupComplete, name, "is reported with the offsets [%d, %d), but has %v", p.Start, p.End, log.Range)
@@ -135,7 +142,7 @@ func (s *Scenario) judge(x *result) {
 		x.Logs[name] = log
 	}
 	v.Merge(backup.Check(s.history(x.base), &x.Restore))
-	if !x.damaged && len(x.report.Unreadable) > 0 {
+	if !x.damaged && !x.expiring && len(x.report.Unreadable) > 0 {
 		v.Failf(checker.BackupComplete, "restore", "cannot read %v, although nobody else has changed the bucket", x.report.Unreadable)
 	}
 	if !v.OK() {

@@ -60,6 +60,7 @@ func (s *Scenario) startTrial() {
 	}
 	c.spec.Verify = s.rng.IntN(4) == 0
 	c.choose = func(preview *restore.Report) {
+		s.checkDryRun(x, preview)
 		if c.spec.From = preview.From; c.source != nil {
 			s.chooseOptions(x, preview)
 		}
@@ -67,6 +68,16 @@ func (s *Scenario) startTrial() {
 	s.r.NoteFault(c.machine.Name, "a restore begins")
 	s.trials = append(s.trials, x)
 	s.start(c)
+}
+
+// checkDryRun checks that a dry run, which may verify all objects, finds no damage in an intact backup.
+func (s *Scenario) checkDryRun(x *trial, preview *restore.Report) {
+	// A running cluster keeps replaced packs for at least two intervals, and deleted tiered segments for s.keep.
+	took := s.now() - x.Read.From
+	overtaken := x.cmd.source == s.r.World.Store && took > s.keep && (s.tiered || took > s.interval)
+	if len(preview.Unreadable) > 0 && !x.damaged && !overtaken && !(s.struck && s.disaster.needsSweep) {
+		s.r.Failf(checker.BackupComplete, x.name, "a dry run cannot read %v, although nobody else has changed the bucket", preview.Unreadable)
+	}
 }
 
 // chooseOptions draws the options that only a rehearsal has.
@@ -78,7 +89,7 @@ func (s *Scenario) chooseOptions(x *trial, preview *restore.Report) {
 	}
 	if s.rng.IntN(4) == 0 {
 		for _, p := range preview.Partitions {
-			if p.Partition == 0 && !strings.HasPrefix(p.Topic, "__") && (x.cmd.source != s.r.World.Store || s.keep == long) && s.rng.IntN(2) == 0 {
+			if p.Partition == 0 && !strings.HasPrefix(p.Topic, "restored-") && (x.cmd.source != s.r.World.Store || s.keep == long) && s.rng.IntN(2) == 0 {
 				spec.Topics = append(spec.Topics, p.Topic)
 			}
 		}
@@ -107,6 +118,7 @@ func (s *Scenario) checkTrials() {
 		if x.report = x.cmd.report; x.cmd.source == s.r.World.Store {
 			// The cluster keeps replaced objects only for a while, so a slow rehearsal may find some of them gone.
 			x.Read.To = x.cmd.ended
+			x.expiring = s.keep < long && (x.Deleted || s.tiered)
 			x.damaged = x.damaged || x.Read.To-x.Read.From > max(s.keep, s.interval)
 		}
 		s.judge(&x.result)
