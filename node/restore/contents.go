@@ -34,7 +34,7 @@ func mirrors(settings map[string]string) bool {
 // assignCuts gives each partition the cut after which its transactions are aborted, if it has one.
 func (b *recordBackup) assignCuts(c *cluster, spec *Spec) {
 	for _, t := range c.sorted() {
-		if b.CutMs == 0 || spec.PartialTransactions || mirrors(t.settings) || t.backup == nil && b.existedAtCut(t) {
+		if b.CutMs == 0 && spec.AtMs == 0 || spec.PartialTransactions || mirrors(t.settings) || t.backup == nil && b.existedAtCut(t) {
 			continue
 		}
 		for i, p := range t.partitions {
