@@ -9,7 +9,8 @@ import (
 // name of the topic setting with which a topic opts out.
 const BackupRecords = "remote.storage.backup.records.enable"
 
-const backupKeep = "remote.storage.backup.deleted.retention.ms"
+// BackupKeep is the name of the broker setting for [Backup].KeepMs.
+const BackupKeep = "remote.storage.backup.deleted.retention.ms"
 
 // Backup holds the settings of the continuous backup of records.
 type Backup struct {
@@ -20,7 +21,7 @@ type Backup struct {
 
 func backupDefs() []*Def {
 	return []*Def{
-		def(backupKeep, Long, "86400000", "How long the backup of records keeps deleted topics and records, in milliseconds; 0 keeps none.").atLeast(0).dynamic(ClusterWide),
+		def(BackupKeep, Long, "86400000", "How long the backup of records keeps deleted topics and records, in milliseconds; 0 keeps none.").atLeast(0).dynamic(ClusterWide),
 		def(BackupRecords, Boolean, "false", "Whether the committed records of all topics are backed up to the object store.").dynamic(ClusterWide),
 	}
 }
@@ -30,7 +31,7 @@ func (c *Config) Backup() Backup {
 	if !c.flag(BackupRecords) {
 		return Backup{}
 	}
-	return Backup{Enabled: true, KeepMs: c.millis(backupKeep)}
+	return Backup{Enabled: true, KeepMs: c.millis(BackupKeep)}
 }
 
 // CheckBackup returns an error if the given broker settings enable the backup of records, although

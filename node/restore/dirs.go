@@ -16,10 +16,6 @@ import (
 	"seedlog/storage/checkpoint"
 )
 
-// progressFile exists in each log directory from when a restore starts writing until it has finished. It
-// holds the new cluster's ID.
-const progressFile = "restore-in-progress"
-
 // nodeDirs are the directories of the node that is restored.
 type nodeDirs struct {
 	// formatting is true if an interrupted restore had already written the logs and begun to format the
@@ -39,7 +35,7 @@ func inspectDirs(t *task.T, spec *Spec) (*nodeDirs, error) {
 	if err != nil {
 		return nil, err
 	}
-	begun, err := readProgress(t, spec.Disk, path.Join(paths[0], progressFile))
+	begun, err := readProgress(t, spec.Disk, path.Join(paths[0], bucket.RestoreFile))
 	if err != nil {
 		return nil, err
 	}
@@ -47,7 +43,7 @@ func inspectDirs(t *task.T, spec *Spec) (*nodeDirs, error) {
 		return nil, fmt.Errorf("%s holds an interrupted restore as cluster %q: use that cluster ID, or empty the directory", f.LogDirs[0], begun)
 	}
 	for _, dir := range paths {
-		own, err := readProgress(t, spec.Disk, path.Join(dir, progressFile))
+		own, err := readProgress(t, spec.Disk, path.Join(dir, bucket.RestoreFile))
 		id, formatted := found.IDs[dir]
 		switch {
 		case found.Unreadable[dir] != nil:
@@ -87,7 +83,7 @@ func checkEmpty(t *task.T, d disk.Disk, dir string, all []string, begun bool) er
 	names, err := quorum.Contents(t, d, dir)
 	for _, name := range names {
 		nested := slices.ContainsFunc(all, func(other string) bool { return strings.HasPrefix(other+"/", path.Join(dir, name)+"/") })
-		own := name == progressFile+".tmp" || begun && strings.TrimSuffix(name, ".tmp") == bucket.MarkerFile
+		own := name == bucket.RestoreFile+".tmp" || begun && strings.TrimSuffix(name, ".tmp") == bucket.MarkerFile
 		if !nested && !own {
 			return fmt.Errorf("%s contains %q; restore into empty directories", dir, name)
 		}
@@ -103,7 +99,7 @@ func (d *nodeDirs) write(t *task.T, w *replicaWriter) error {
 	format.IgnoreFormatted = true
 	if !d.formatting {
 		for _, dir := range format.LogDirs {
-			if err := create(t, spec.Disk, path.Join(dir, progressFile), format.ClusterID); err != nil {
+			if err := create(t, spec.Disk, path.Join(dir, bucket.RestoreFile), format.ClusterID); err != nil {
 				return err
 			}
 		}
@@ -119,7 +115,7 @@ func (d *nodeDirs) write(t *task.T, w *replicaWriter) error {
 	}
 	// The first directory's file goes last, because inspectDirs recognizes an interrupted restore by that file.
 	for _, dir := range slices.Backward(format.LogDirs) {
-		if err := checkpoint.Remove(t, spec.Disk, path.Join(dir, progressFile)); err != nil && !errors.Is(err, disk.ErrNotExist) {
+		if err := checkpoint.Remove(t, spec.Disk, path.Join(dir, bucket.RestoreFile)); err != nil && !errors.Is(err, disk.ErrNotExist) {
 			return err
 		}
 	}

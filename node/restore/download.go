@@ -1,7 +1,6 @@
 package restore
 
 import (
-	"errors"
 	"fmt"
 	"slices"
 
@@ -10,7 +9,6 @@ import (
 	"seedlog/disk/objstore"
 	"seedlog/node/internal/remote/catalog"
 	"seedlog/node/internal/remote/rebuild"
-	"seedlog/node/internal/remote/records"
 	"seedlog/node/internal/remote/remotelog"
 	"seedlog/node/internal/remote/salvage"
 	"seedlog/node/internal/remote/tiering"
@@ -30,6 +28,10 @@ type downloader struct {
 	written []task.Int64
 	failed  task.Int64
 	changed task.Signal // raised after written or failed has changed
+
+	mu task.Mutex // guards splits
+	// splits holds the parts of each damaged extent; see rebuild.Split.
+	splits map[rebuild.Item][]catalog.Extent
 }
 
 func (d *downloader) run(t *task.T) error {
@@ -37,6 +39,8 @@ func (d *downloader) run(t *task.T) error {
 	for _, x := range downloads {
 		total += x.Bytes
 	}
+	d.mu.Init(t.Runtime(), "restore.splits")
+	d.splits = map[rebuild.Item][]catalog.Extent{}
 	d.written = make([]task.Int64, len(d.logs))
 	d.changed.Init(t.Runtime(), "restore.downloader")
 	buffers := task.NewQueue[[]byte](t.Runtime(), "restore.buffers", parallelism)
@@ -48,7 +52,13 @@ func (d *downloader) run(t *task.T) error {
 		buf = slices.Grow(buf[:0], int(x.Bytes))[:x.Bytes]
 		defer buffers.TryPush(buf)
 		defer d.changed.Raise()
-		parts, err := d.fetch(t, x, buf)
+		parts, damaged, err := d.fetch(t, x, buf)
+		for i, data := range damaged {
+			if parts[i] == nil && data != nil {
+				parts[i] = data
+				d.split(x.Items[i], data)
+			}
+		}
 		if err == nil && d.writers != nil {
 			err = d.write(t, x, parts)
 		}
@@ -63,11 +73,41 @@ func (d *downloader) run(t *task.T) error {
 	})
 }
 
-// fetch reads a download into buf, and returns the bytes of each of its items.
-func (d *downloader) fetch(t *task.T, x *rebuild.Download, buf []byte) ([][]byte, error) {
-	parts := make([][]byte, len(x.Items))
+// split finds the intact batches in the bytes of a damaged extent.
+func (d *downloader) split(it rebuild.Item, data []byte) {
+	minEpoch := int32(0)
+	if it.Extent > 0 {
+		minEpoch = d.logs[it.Log][it.Extent-1].LastEpoch
+	}
+	parts := rebuild.Split(d.logs[it.Log][it.Extent], data, minEpoch)
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	d.splits[it] = parts
+}
+
+// partsOf returns the parts of a damaged extent, or else the extent itself.
+func (d *downloader) partsOf(it rebuild.Item) []catalog.Extent {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	if parts, ok := d.splits[it]; ok {
+		return parts
+	}
+	return d.logs[it.Log][it.Extent : it.Extent+1]
+}
+
+// result returns a log's extents after run, with each damaged one replaced by its parts.
+func (d *downloader) result(log int) (extents []catalog.Extent) {
+	for i := range d.logs[log] {
+		extents = append(extents, d.partsOf(rebuild.Item{Log: log, Extent: i})...)
+	}
+	return extents
+}
+
+// fetch reads a download into buf. For each item it returns the verified bytes in parts. If there are none, it
+// returns in damaged whatever bytes it could read.
+func (d *downloader) fetch(t *task.T, x *rebuild.Download, buf []byte) (parts, damaged [][]byte, err error) {
+	parts, damaged = make([][]byte, len(x.Items)), make([][]byte, len(x.Items))
 	extent := func(i int) *catalog.Extent { return &d.logs[x.Items[i].Log][x.Items[i].Extent] }
-	var err error
 	if key := packKey(d.contents, x.Pack); key != "" && !extent(0).Stale {
 		err = salvage.Read(t, d.store, key, func() error {
 			n, err := tiering.ReadRange(t, d.store, key, x.Pos, buf)
@@ -80,7 +120,7 @@ func (d *downloader) fetch(t *task.T, x *rebuild.Download, buf []byte) ([][]byte
 				if to := from + int(e.Bytes); parts[i] == nil && to <= n && catalog.UpdateCRC(0, buf[from:to]) == e.CRC {
 					parts[i] = buf[from:to]
 				} else if parts[i] == nil {
-					err = fmt.Errorf("%s: %w", key, remotelog.ErrDamaged)
+					damaged[i], err = buf[min(from, n):min(to, n)], fmt.Errorf("%s: %w", key, remotelog.ErrDamaged)
 				}
 			}
 			if err != nil {
@@ -90,14 +130,14 @@ func (d *downloader) fetch(t *task.T, x *rebuild.Download, buf []byte) ([][]byte
 		})
 	}
 	if err != nil && !unreadable(err) {
-		return nil, err
+		return nil, nil, err
 	}
 	for i := range parts {
 		if e := extent(i); parts[i] == nil && e.Bytes > 0 {
 			e.Stale = true
 		}
 	}
-	return parts, nil
+	return parts, damaged, nil
 }
 
 // write passes each item of a download to its writer, after the earlier extents of the same log.
@@ -110,13 +150,15 @@ func (d *downloader) write(t *task.T, x *rebuild.Download, parts [][]byte) (err 
 				return objstore.ErrTimeout
 			}
 		}
-		if e := d.logs[it.Log][it.Extent]; e.Stale {
-			err = d.writers[it.Log].Skip(t, e)
-		} else {
-			err = d.writers[it.Log].Append(t, e, parts[i])
-		}
-		if err != nil {
-			return err
+		for _, e := range d.partsOf(it) {
+			if e.Stale {
+				err = d.writers[it.Log].Skip(t, e)
+			} else {
+				err = d.writers[it.Log].Append(t, e, parts[i][e.Pos-d.logs[it.Log][it.Extent].Pos:][:e.Bytes])
+			}
+			if err != nil {
+				return err
+			}
 		}
 		d.written[it.Log].Add(1)
 	}
@@ -129,81 +171,4 @@ func packKey(c *catalog.Catalog, id int64) string {
 		return c.Packs[i].Name.Key()
 	}
 	return ""
-}
-
-// verify reads all extents of contents, and marks the unreadable ones as stale. If the whole backup is being checked,
-// verify also reads the deleted records and the earlier catalogs, and returns the keys of those that are unreadable.
-func (b *recordBackup) verify(t *task.T, spec *Spec, s objstore.Store, contents *catalog.Catalog) (keys []string, err error) {
-	d := downloader{store: s, contents: contents, progress: spec.Progress}
-	for _, p := range contents.Partitions {
-		d.logs = append(d.logs, p.Extents)
-	}
-	if len(spec.Topics) > 0 || spec.AtMs != 0 {
-		return nil, d.run(t)
-	}
-	restored := len(d.logs)
-	for entry, p := range b.Partitions {
-		var kept []catalog.Extent
-		for _, x := range p.Deleted {
-			kept = append(kept, x.Extent)
-		}
-		if !entry.Current() {
-			// A stale extent of such an entry was unreadable before, and no broker can upload it again.
-			kept = slices.DeleteFunc(append(kept, p.Extents...), func(e catalog.Extent) bool { return e.Stale })
-		}
-		for i := range kept {
-			kept[i].Stale = b.missing[kept[i].Pack]
-		}
-		d.logs = append(d.logs, kept)
-	}
-	if err := d.run(t); err != nil {
-		return nil, err
-	}
-	for _, extents := range d.logs[restored:] {
-		keys = appendStaleKeys(keys, contents, extents)
-	}
-	if keys, err = stillNeeded(t, s, keys); err != nil {
-		return nil, err
-	}
-	for _, name := range b.found.Copies {
-		err := withRetries(t, func() error { _, _, err := records.ReadCatalog(t, s, name.Key()); return err })
-		if errors.Is(err, catalog.ErrDamaged) || errors.Is(err, objstore.ErrDenied) {
-			keys = append(keys, name.Key())
-		} else if err != nil && !errors.Is(err, objstore.ErrNotExist) { // a running cluster deletes old catalogs
-			return nil, err
-		}
-	}
-	return keys, nil
-}
-
-// stillNeeded returns those of the given packs in which the newest catalog has extents. A running cluster deletes
-// the others, so their absence is no damage.
-func stillNeeded(t *task.T, s objstore.Store, keys []string) ([]string, error) {
-	if len(keys) == 0 {
-		return nil, nil
-	}
-	var found records.Catalogs
-	if err := withRetries(t, func() (err error) { found, err = records.ReadCatalogs(t, s); return err }); err != nil || found.Newest == nil {
-		return keys, err
-	}
-	needed := map[string]bool{}
-	for _, p := range found.Newest.Partitions {
-		for _, e := range p.Extents {
-			needed[packKey(found.Newest, e.Pack)] = true
-		}
-		for _, e := range p.Deleted {
-			needed[packKey(found.Newest, e.Pack)] = true
-		}
-	}
-	return slices.DeleteFunc(keys, func(key string) bool { return !needed[key] }), nil
-}
-
-// appendStaleKeys appends the keys of the packs of the stale extents.
-func appendStaleKeys(keys []string, c *catalog.Catalog, extents []catalog.Extent) []string {
-	for _, e := range extents {
-		if e.Stale && e.Pack != 0 {
-			keys = append(keys, packKey(c, e.Pack))
-		}
-	}
-	return keys
 }

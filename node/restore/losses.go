@@ -10,6 +10,7 @@ import (
 	"seedlog/node/internal/remote/bucket"
 	"seedlog/node/internal/remote/catalog"
 	"seedlog/node/internal/remote/records"
+	"seedlog/node/internal/remote/salvage"
 )
 
 // losses is the object at bucket.LossesKey.
@@ -49,10 +50,12 @@ func (w *replicaWriter) agreeOnLosses(t *task.T) error {
 	return bucket.Write(t, w.store, bucket.LossesKey, all, version)
 }
 
-// keepUnread lists the unreadable extents as lost records in the catalog that the new cluster continues. Their packs
-// may become readable again, and the new cluster would otherwise replace them with its own empty batches.
-func (w *replicaWriter) keepUnread(t *task.T) error {
-	if w.spec.Source != nil || len(lostOffsets(w.contents)) == 0 {
+// keepUnrestored lists what the restore left out as lost records, in the catalog that the new cluster continues. That
+// cluster would otherwise replace it with its own logs. It concerns unreadable extents, whose packs may become
+// readable again, and transactions that committed after the cut.
+func (w *replicaWriter) keepUnrestored(t *task.T, replicas []localReplica) error {
+	replicas = slices.DeleteFunc(slices.Clone(replicas), func(r localReplica) bool { return r.firstAborted >= r.from.End() && len(lostRanges(r.from)) == 0 })
+	if w.spec.Source != nil || len(replicas) == 0 {
 		return nil
 	}
 	found, err := records.ReadCatalogs(t, w.store)
@@ -60,15 +63,21 @@ func (w *replicaWriter) keepUnread(t *task.T) error {
 	if err != nil || c == nil || c.Owner.RestoreID == w.plan.RestoreID { // in the last case, the new cluster has begun its own backups
 		return err
 	}
-	for _, entry := range w.contents.Topics {
-		at := slices.IndexFunc(c.Topics, func(x catalog.Topic) bool { return x.ID == entry.ID && x.Current() })
-		for i, p := range entry.Partitions {
-			unread := slices.DeleteFunc(slices.Clone(p.Extents), func(e catalog.Extent) bool { return !e.Stale || e.Pack == 0 })
-			if len(unread) == 0 || at < 0 || i >= len(c.Topics[at].Partitions) {
-				continue
+	for _, r := range replicas {
+		at := slices.IndexFunc(c.Topics, func(x catalog.Topic) bool { return x.ID == r.topic.ID && x.Current() })
+		if at < 0 || int(r.index) >= len(c.Topics[at].Partitions) {
+			continue
+		}
+		p, lost := &c.Topics[at].Partitions[r.index], lostRanges(r.from)
+		var kept []catalog.Extent
+		for _, e := range p.Extents {
+			if e.Stale = slices.ContainsFunc(lost, func(l salvage.Range) bool { return l.From < e.End && e.Base < l.To }); e.Stale || e.End > r.firstAborted {
+				kept = append(kept, e)
 			}
-			c.KeepLost(c.Topics[at], i, unread, w.plan.WrittenMs)
-			markStale(&c.Topics[at].Partitions[i], unread[0].Base)
+		}
+		if len(kept) > 0 {
+			markStale(p, kept[0].Base)
+			c.KeepLost(c.Topics[at], int(r.index), kept, w.plan.WrittenMs)
 		}
 	}
 	return found.Replace(t, w.store)

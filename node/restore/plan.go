@@ -102,7 +102,7 @@ func newPlan(t *task.T, spec *Spec, store objstore.Store, why purpose) (*plan, e
 		return nil, err
 	}
 	p.Offsets, p.Shares = backup.OffsetRecords(c.keepOffsets(offsets)), backup.OffsetRecords(c.keepOffsets(shares))
-	for _, r := range c.records() {
+	for _, r := range append(c.records(), c.keepBackupSettings(b, spec)...) {
 		p.Metadata = append(p.Metadata, bucket.Record{Value: meta.AppendRecord(nil, r)})
 	}
 	p.Report = c.finishReport()
@@ -143,6 +143,7 @@ func (p *plan) contents() (*catalog.Catalog, error) {
 }
 
 // selection describes the options on which all nodes of a restore must agree. It is empty if none is set.
+// It omits the value of AtMs, because an age such as "--at 90m" gives each node a later time than the one before.
 func (s *Spec) selection() string {
 	if s.Source == nil && !s.PartialTransactions {
 		return ""
@@ -151,8 +152,8 @@ func (s *Spec) selection() string {
 	if s.Source != nil {
 		source = s.From
 	}
-	return fmt.Sprintf("source=%s topics=%s deleted=%t at=%d partial-transactions=%t",
-		source, strings.Join(slices.Sorted(slices.Values(s.Topics)), ","), s.Deleted, s.AtMs, s.PartialTransactions)
+	return fmt.Sprintf("source=%s topics=%s deleted=%t at=%t partial-transactions=%t",
+		source, strings.Join(slices.Sorted(slices.Values(s.Topics)), ","), s.Deleted, s.AtMs != 0, s.PartialTransactions)
 }
 
 // readOffsets returns all backed-up committed offsets, and separately the start offsets of share groups.
@@ -250,6 +251,9 @@ func (p *plan) check(spec *Spec) (*meta.Image, error) {
 	problems := []error{image.CheckFeatures(spec.Config.Features)}
 	if own := spec.selection(); own != p.Selection {
 		problems = append(problems, fmt.Errorf("this restore began with the options [%s], not [%s]: use the same flags on every node", p.Selection, own))
+	}
+	if spec.AtMs != 0 && spec.AtMs < p.Report.BackupMs {
+		problems = append(problems, errors.New("this restore began with a later --at: use the same flags on every node"))
 	}
 	if !spec.Config.Authorizer.Enabled {
 		problems = append(problems, image.CheckNoACLs())

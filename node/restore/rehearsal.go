@@ -24,7 +24,7 @@ func readOnly(s objstore.Store) objstore.Store {
 // claimEmpty is takeOver for a restore into another prefix. It makes the new cluster the owner of spec.Objects,
 // which must be empty unless another node of this restore has claimed it.
 func claimEmpty(t *task.T, spec *Spec) (owner bucket.Owner, err error) {
-	source, _, _, err := currentOwner(t, spec.Source, spec.From)
+	source, err := sourceOwner(t, spec.Source, spec.From)
 	switch id := spec.Format.ClusterID; {
 	case err != nil:
 		return owner, final{fmt.Errorf("the source: %w", err)}

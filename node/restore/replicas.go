@@ -36,6 +36,8 @@ type localReplica struct {
 	dir    *storage.Dir
 	config storage.Config
 	mirror bool
+	// firstAborted is the result of rebuild.Writer.FirstAborted, once the replica is written.
+	firstAborted int64
 }
 
 func (w *replicaWriter) write(t *task.T) (err error) {
@@ -59,11 +61,12 @@ func (w *replicaWriter) write(t *task.T) (err error) {
 		err = writeOffsets(t, dirs[0], w.spec.Config.NodeID, w.plan, w.image)
 	}
 	if err == nil && len(w.contents.Topics) > 0 {
-		if err = w.writeRecords(t, w.localReplicas(dirs)); err == nil {
+		list := w.localReplicas(dirs)
+		if err = w.writeRecords(t, list); err == nil {
 			err = withRetries(t, func() error { return w.agreeOnLosses(t) })
 		}
 		if err == nil {
-			err = withRetries(t, func() error { return w.keepUnread(t) })
+			err = withRetries(t, func() error { return w.keepUnrestored(t, list) })
 		}
 	}
 	for _, dir := range dirs {
@@ -93,7 +96,7 @@ func (w *replicaWriter) localReplicas(dirs []*storage.Dir) (list []localReplica)
 			}
 			emptiest := slices.Index(used, slices.Min(used))
 			used[emptiest] += 1 + extentBytes(from)
-			list = append(list, localReplica{topic, i, from, prefixes[replica.Key{Topic: entry.ID, Partition: i}], dirs[emptiest], logConfig, mirrors(overrides)})
+			list = append(list, localReplica{topic, i, from, prefixes[replica.Key{Topic: entry.ID, Partition: i}], dirs[emptiest], logConfig, mirrors(overrides), 0})
 		}
 	}
 	return list
@@ -126,7 +129,8 @@ func (w *replicaWriter) writeRecords(t *task.T, list []localReplica) error {
 		return err
 	}
 	err := each(t, len(list), func(t *task.T, i int) error {
-		if r := &list[i]; !r.mirror {
+		r := &list[i]
+		if r.from.Extents, r.firstAborted = d.result(i), d.writers[i].FirstAborted(); !r.mirror {
 			if err := d.writers[i].EndTransactions(t, r.topic.Partitions[r.index].LeaderEpoch, w.plan.WrittenMs); err != nil {
 				return err
 			}

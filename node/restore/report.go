@@ -175,6 +175,9 @@ func (r *Report) addBackup(b *recordBackup, spec *Spec) {
 		r.Unreadable = append(r.Unreadable, key)
 		r.warnf("The catalog %s cannot be read.", key)
 	}
+	if b.newerPacks > 0 && !b.exists() {
+		r.Unreadable = append(r.Unreadable, catalog.LatestKey)
+	}
 	if b.newerPacks > 0 && spec.AtMs == 0 {
 		r.warnf("%d objects below %s are newer than any readable catalog, so their records are not restored. If the bucket is a copy, complete it first.",
 			b.newerPacks, catalog.PackPrefix)

@@ -69,7 +69,7 @@ type Spec struct {
 // Preview returns what Run would restore, and writes nothing. It does not use Disk, Format, From and Join.
 func Preview(t *task.T, spec Spec) (*Report, error) {
 	source := cmp.Or(spec.Source, spec.Objects)
-	owner, _, _, err := currentOwner(t, source, spec.From)
+	owner, err := sourceOwner(t, source, spec.From)
 	if err != nil {
 		return nil, err
 	}

@@ -2,6 +2,7 @@ package restore
 
 import (
 	"strconv"
+	"strings"
 
 	"seedlog/node/config"
 	"seedlog/node/internal/remote/bucket"
@@ -24,18 +25,23 @@ func (c *cluster) keepRetention(old *bucket.Retention, node *config.Config) {
 	if old.Deletes {
 		policy = "delete"
 	}
+	if old.Compacts {
+		policy = strings.TrimSuffix("compact,"+policy, ",")
+	}
 	for _, s := range []struct {
 		name, value string
 		differs     bool
 	}{
 		{"retention.ms", strconv.FormatInt(old.Ms, 10), old.Ms != now.Ms},
 		{"retention.bytes", strconv.FormatInt(old.Bytes, 10), old.Bytes != now.Bytes},
-		{"cleanup.policy", policy, old.Deletes != now.Deletes},
+		{"cleanup.policy", policy, old.Deletes != now.Deletes || old.Compacts != now.Compacts},
 	} {
 		changed := 0
 		for _, t := range c.sorted() {
 			if _, overridden := t.settings[s.name]; s.differs && (t.tiered() || t.backup != nil) && !overridden {
-				t.settings[s.name] = s.value
+				if t.settings[s.name] = s.value; t.tiered() { // a tiered topic is never compacted, whatever the default
+					t.settings[s.name] = strings.TrimPrefix(strings.TrimPrefix(s.value, "compact"), ",")
+				}
 				changed++
 			}
 		}
@@ -66,4 +72,26 @@ func (c *cluster) suspendExpiry(node *config.Config, nowMs int64) {
 				expired, t.name, s.RetentionMs)
 		}
 	}
+}
+
+// keepBackupSettings returns cluster-wide settings that continue the old cluster's backup of records, if the new
+// node's own settings would end that backup or keep its deleted records for less time.
+func (c *cluster) keepBackupSettings(b *recordBackup, spec *Spec) (out []meta.Record) {
+	if spec.Source != nil || b.CutMs == 0 {
+		return nil
+	}
+	set := func(name, value string) {
+		if _, dynamic := c.image.Config(meta.BrokerResource, "").Get(name); !dynamic {
+			out = append(out, meta.Record{Body: &meta.ConfigRecord{ResourceType: meta.BrokerResource, Name: name, Value: &value}})
+			c.warnf("The old cluster had %s=%s and this node does not, so the new cluster gets it as a broker default.", name, value)
+		}
+	}
+	now := c.settingsOn(spec.Config).Backup()
+	if !now.Enabled {
+		set(config.BackupRecords, "true")
+	}
+	if now.KeepMs < b.KeepMs {
+		set(config.BackupKeep, strconv.FormatInt(b.KeepMs, 10))
+	}
+	return out
 }

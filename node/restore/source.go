@@ -54,6 +54,18 @@ func currentOwner(t *task.T, s objstore.Store, from string) (owner bucket.Owner,
 	return owner, version, false, err
 }
 
+// sourceOwner is currentOwner for a store that is only read. An owner object that the store refuses to return then
+// counts as lost.
+func sourceOwner(t *task.T, s objstore.Store, from string) (bucket.Owner, error) {
+	owner, _, _, err := currentOwner(t, s, from)
+	if errors.Is(err, salvage.ErrUnreadable) {
+		if _, metadataErr := readObject(t, s, bucket.MetadataKey, &owner); metadataErr == nil {
+			return owner, nil
+		}
+	}
+	return owner, err
+}
+
 // lastUploader names the cluster that uploaded the newest segment. Keys hold only a checksum of the cluster ID. The
 // result is the given ID if that has the same checksum, and otherwise a placeholder that works as Spec.From.
 func lastUploader(t *task.T, s objstore.Store, from string) (string, error) {

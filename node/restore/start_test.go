@@ -115,3 +115,18 @@ func TestAClusterThatIsFormattedAgainLeavesTheStoreAlone(t *testing.T) {
 		t.Errorf("requests: %+v", counts)
 	}
 }
+
+func TestAnInterruptedRestoreIsNotFormatted(t *testing.T) {
+	w := newWorld(t, 1)
+	w.start(1, func(tk *task.T, spec restore.Spec) {
+		if err := spec.Disk.MkdirAll(tk, "/a"); err != nil {
+			t.Error(err)
+		}
+		w.disk(1).WriteFile("/a/restore-in-progress", []byte("new"))
+		if _, err := quorum.Format(tk, spec.Disk, spec.Format); !strings.Contains(fmt.Sprint(err), "interrupted restore") {
+			t.Errorf("formatting: %v", err)
+		}
+	})
+	w.finish()
+	w.mustRestore(1)
+}

@@ -131,7 +131,7 @@ func (r tieredRestore) markersIn(t *task.T, extents []catalog.Extent, offsets sa
 	extents = slices.DeleteFunc(slices.Clone(extents), func(e catalog.Extent) bool { return e.End <= offsets.From || e.Base >= offsets.To })
 	d, found := downloader{store: r.logs.store, contents: r.backup.Catalog, logs: [][]catalog.Extent{extents}}, map[int64]bool{}
 	for _, x := range rebuild.Schedule(d.logs) {
-		parts, err := d.fetch(t, &x, make([]byte, x.Bytes))
+		parts, _, err := d.fetch(t, &x, make([]byte, x.Bytes))
 		if err != nil {
 			return nil, err
 		}

@@ -25,6 +25,10 @@ var (
 // store's prefix empty, it does not claim it: the likely cause is a wrong setting or an unmounted directory.
 const MarkerFile = "remote-storage-used"
 
+// RestoreFile exists in each log directory from when a restore starts writing until it has finished. It
+// holds the new cluster's ID.
+const RestoreFile = "restore-in-progress"
+
 // Writer returns the broker that writes the cluster-wide objects, or -1 if no broker is active. That is the active
 // broker with the lowest ID among those that have used the store, or else among all.
 func Writer(image *meta.Image) int32 {

@@ -73,12 +73,14 @@ type Retention struct {
 	Bytes int64 `json:"bytes"`
 	// Deletes says that cleanup.policy includes delete.
 	Deletes bool `json:"deletes"`
+	// Compacts says that cleanup.policy includes compact.
+	Compacts bool `json:"compacts,omitempty"`
 }
 
 // DefaultRetention returns a broker's Retention.
 func DefaultRetention(c *config.Config) *Retention {
 	t := c.Topic(nil)
-	return &Retention{t.RetentionMs, t.RetentionBytes, t.CleanupDelete}
+	return &Retention{t.RetentionMs, t.RetentionBytes, t.CleanupDelete, t.CleanupCompact}
 }
 
 // Record is a record of the metadata log or of __consumer_offsets. Metadata records have no Key.

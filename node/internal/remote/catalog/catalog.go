@@ -44,10 +44,10 @@ type Catalog struct {
 // Owner identifies the cluster that wrote a catalog. It has the fields of bucket.Owner.
 type Owner struct{ ClusterID, InstanceID, RestoreID string }
 
-// Retention holds retention.ms, retention.bytes, and whether cleanup.policy includes "delete".
+// Retention holds retention.ms, retention.bytes, and whether cleanup.policy includes "delete" and "compact".
 type Retention struct {
-	Ms, Bytes int64
-	Deletes   bool
+	Ms, Bytes         int64
+	Deletes, Compacts bool
 }
 
 // Record is a record of the metadata log or of __consumer_offsets.

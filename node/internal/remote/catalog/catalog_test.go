@@ -42,14 +42,14 @@ func varints(numbers ...int64) (b []byte) {
 
 func TestTheDocumentedFormatIsRead(t *testing.T) {
 	body := slices.Concat(
-		varints(0, 0, 0, 5, 1000, 0, -1, -1, 1, 0),                                          // the fields before the packs
-		varints(1, 5, 6, 9, 1, 70, 0),                                                       // one pack
-		varints(1), []byte{15: 1}, varints(1), []byte("a"), varints(0, 3, 0, 0, 0, 0, 0, 0), // one topic
+		varints(0, 0, 0, 5, 1000, 0, -1, -1, 1, 0, 0),                                          // the fields before the packs
+		varints(1, 5, 6, 9, 1, 70, 0),                                                          // one pack
+		varints(1), []byte{15: 1}, varints(1), []byte("a"), varints(0, 3, 0, 0, 0, 0, 0, 0, 0), // one topic
 		varints(1, 10, 0, 0, 14, -2, 1, 77),            // its partition, up to the cut
 		varints(1, 10, 4, 1, 99, 0, 70, 2, 3, 8, 0, 0), // one extent, and no deleted ones
 	)
 	want := &Catalog{
-		Sequence: 9, Series: 5, KeepMs: 1000, Retention: Retention{-1, -1, true}, Packs: []Pack{{ID: 1, Name: PackName{5, 9, 6}, Bytes: 70}},
+		Sequence: 9, Series: 5, KeepMs: 1000, Retention: Retention{-1, -1, true, false}, Packs: []Pack{{ID: 1, Name: PackName{5, 9, 6}, Bytes: 70}},
 		Topics: []Topic{{ID: [16]byte{15: 1}, Name: "a", Replicas: 3, Partitions: []Partition{{
 			Start: 10, Cut: Cut{14, 12, []int64{77}}, Extents: []Extent{{Base: 10, End: 14, Pack: 1, MaxTimestamp: 99, Bytes: 70, CRC: 2, LastCRC: 3, LastEpoch: 8}},
 		}}}},

@@ -89,7 +89,7 @@ func (r *Record) fields(x *codec.Coder) {
 
 func (r *Retention) fields(x *codec.Coder) {
 	codec.Int(x, &r.Ms, &r.Bytes)
-	x.Bool(&r.Deletes)
+	x.Bool(&r.Deletes, &r.Compacts)
 }
 
 // Fields encodes or decodes g.

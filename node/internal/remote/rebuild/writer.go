@@ -32,8 +32,10 @@ type Writer struct {
 	open map[int64]int64
 	// lostEnd is the end of the last lost offsets. A transaction that is still open from before that may have been
 	// aborted by a lost marker, so it must not commit.
-	lostEnd   int64
-	undecided []Range
+	lostEnd int64
+	// firstAborted is the result of FirstAborted.
+	firstAborted int64
+	undecided    []Range
 }
 
 // Range is the offsets [Start, End).
@@ -44,7 +46,7 @@ func (w *Writer) Undecided() []Range { return w.undecided }
 
 // NewWriter returns a writer for a partition. If tiered is not nil, the log continues that remote log.
 func NewWriter(t *task.T, log *storage.Log, p *catalog.Partition, tiered *storage.RemotePrefix) (*Writer, error) {
-	w := &Writer{log: log, start: p.Start, cut: p.Cut, covered: p.Start, open: map[int64]int64{}}
+	w := &Writer{log: log, start: p.Start, cut: p.Cut, covered: p.Start, open: map[int64]int64{}, firstAborted: math.MaxInt64}
 	if tiered == nil {
 		return w, nil
 	}
@@ -162,8 +164,15 @@ func (w *Writer) settle(h *record.Header, batch []byte) (abort []byte) {
 	if !open || w.mayCommit(first, h.BaseOffset) && (h.BaseOffset < w.cut.Offset || w.cut.Commits(h.ProducerID, first)) {
 		return nil
 	}
-	return AsAbort(h, batch)
+	if abort = AsAbort(h, batch); abort != nil && first >= w.lostEnd {
+		w.firstAborted = min(w.firstAborted, first)
+	}
+	return abort
 }
+
+// FirstAborted returns the first offset of the earliest transaction that the writer aborted only because it had
+// committed after the cut. The result is math.MaxInt64 if there is none.
+func (w *Writer) FirstAborted() int64 { return w.firstAborted }
 
 // mayCommit reports whether no marker can have been lost since a transaction began. If one can, mayCommit adds the
 // transaction's offsets to the result of Undecided.

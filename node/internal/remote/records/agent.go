@@ -137,12 +137,16 @@ func (a *Agent) Age() time.Duration {
 		return 0
 	}
 	stored, image := a.stored.Load(), a.env.Image()
+	age := a.env.Tasks.Runtime().Now().Sub(stored.at)
+	if stored.ends == nil && age > 2*a.env.interval() {
+		return age // no backup has succeeded, perhaps because the coordinating broker has the setting disabled
+	}
 	for _, p := range a.env.Replicas.Partitions() {
 		if leader, _ := p.Leader(); leader != a.env.Self || internal(p.Topic()) && p.Topic() != meta.OffsetsTopic {
 			continue
 		}
 		if o := p.Log().Offsets(); o.HighWatermark > max(o.LogStart, stored.ends[plan.Key(p.Key())]) && inCut(image, p.Topic()) {
-			return a.env.Tasks.Runtime().Now().Sub(stored.at)
+			return age
 		}
 	}
 	return 0

@@ -208,8 +208,8 @@ func describeTopics(image *meta.Image, cfg *config.Config) (list []plan.Topic) {
 		s := cfg.Topic(overrides)
 		t := plan.Topic{
 			ID: topic.ID, Name: topic.Name, Partitions: len(topic.Partitions), Replicas: int32(len(first.Replicas) - len(first.RemovingReplicas)),
-			Retention: catalog.Retention{Ms: s.RetentionMs, Bytes: s.RetentionBytes, Deletes: s.CleanupDelete},
-			Compacted: s.CleanupCompact, OptedOut: config.OptsOutOfBackup(overrides),
+			Retention: catalog.Retention{Ms: s.RetentionMs, Bytes: s.RetentionBytes, Deletes: s.CleanupDelete, Compacts: s.CleanupCompact},
+			OptedOut:  config.OptsOutOfBackup(overrides),
 		}
 		for _, name := range slices.Sorted(maps.Keys(overrides)) {
 			t.Settings = append(t.Settings, catalog.Setting{Name: name, Value: overrides[name]})

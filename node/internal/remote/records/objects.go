@@ -17,7 +17,7 @@ import (
 const (
 	// slowBytesPerSecond is the slowest transfer that does not time out.
 	slowBytesPerSecond = 256 << 10
-	// readAttempts is how often a catalog must be found missing or damaged before that is believed.
+	// readAttempts is how often a catalog must be found missing, damaged or denied before that is believed.
 	readAttempts = 4
 )
 
@@ -57,7 +57,8 @@ func ReadCatalogs(t *task.T, s objstore.Store) (found Catalogs, err error) {
 	}
 	read := func(key string) (*catalog.Catalog, objstore.Version, error) {
 		c, version, err := ReadCatalog(t, s, key)
-		if errors.Is(err, catalog.ErrDamaged) {
+		// An archived object is denied. That is harmless if the catalog's other copy can be read.
+		if errors.Is(err, catalog.ErrDamaged) || errors.Is(err, objstore.ErrDenied) && key == catalog.LatestKey && len(listing) > 1 {
 			found.Damaged, err = append(found.Damaged, key), nil
 		} else if errors.Is(err, objstore.ErrNotExist) {
 			err = fmt.Errorf("%w: %s is listed, but cannot be found", objstore.ErrUnavailable, key)
@@ -71,6 +72,7 @@ func ReadCatalogs(t *task.T, s objstore.Store) (found Catalogs, err error) {
 			if found.Newest, found.Latest, err = read(o.Key); err != nil {
 				return found, err
 			}
+			found.Latest = cmp.Or(found.Latest, o.Version)
 		}
 	}
 	for _, name := range slices.Backward(found.Copies) {
@@ -100,7 +102,7 @@ func ReadCatalog(t *task.T, s objstore.Store, key string) (c *catalog.Catalog, v
 				err = fmt.Errorf("%s: %w", key, err)
 			}
 		}
-		if failures++; !errors.Is(err, catalog.ErrDamaged) && !errors.Is(err, objstore.ErrNotExist) {
+		if failures++; !errors.Is(err, catalog.ErrDamaged) && !errors.Is(err, objstore.ErrNotExist) && !errors.Is(err, objstore.ErrDenied) {
 			break
 		}
 	}

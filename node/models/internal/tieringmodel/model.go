@@ -75,6 +75,7 @@ func checkRetention(t *model.T) {
 
 func checkEviction(t *model.T) {
 	m, l := drawPartition(t)
+	m.LeaderEpoch = 1 // the leader epoch of the uploaded records
 	r, diverges := drawLimits(t), model.Range[int64](t, "diverges", 0, 200)
 	l.EpochAt = func(o int64) int32 { return 1 + int32(min(max(o-diverges+1, 0), 1)) }
 	want := int64(-1)

@@ -8,6 +8,7 @@ import (
 
 	"seedlog/clock/task"
 	"seedlog/disk"
+	"seedlog/node/internal/remote/bucket"
 	"seedlog/node/meta"
 	"seedlog/node/quorum/internal/metadir"
 	"seedlog/storage"
@@ -64,6 +65,9 @@ func Format(t *task.T, d disk.Disk, spec FormatSpec) (map[string]Identity, error
 	if err := CheckMoved(t, d, spec.metadataDir(), dirs); err != nil {
 		return nil, err
 	}
+	if err := checkNoRestore(t, d, found.Missing, spec.Records); err != nil {
+		return nil, err
+	}
 	ids := found.IDs
 	if len(ids) > 0 && !spec.IgnoreFormatted {
 		for _, dir := range dirs {
@@ -95,6 +99,23 @@ func Format(t *task.T, d disk.Disk, spec FormatSpec) (map[string]Identity, error
 		ids[dir] = id
 	}
 	return ids, nil
+}
+
+// checkNoRestore returns an error if a restore from an object store was interrupted in one of the directories, which
+// may then hold only a part of each log. The restore itself may format them: its bootstrap records have a restore ID.
+func checkNoRestore(t *task.T, d disk.Disk, dirs []string, records []meta.Record) error {
+	setting := meta.RestoreIDRecord("").Body.(*meta.ConfigRecord).Name
+	for _, r := range records {
+		if c, ok := r.Body.(*meta.ConfigRecord); ok && c.Name == setting {
+			return nil
+		}
+	}
+	for _, dir := range dirs {
+		if _, err := d.Stat(t, dir+"/"+bucket.RestoreFile); err == nil {
+			return fmt.Errorf("%s holds an interrupted restore: run seedlog storage restore again, or empty the directory", dir)
+		}
+	}
+	return nil
 }
 
 func allDirs(logDirs []string, metadataLogDir string) []string {

@@ -19,8 +19,6 @@ type Planner struct {
 
 	// current maps a topic ID to the position of its current entry in Catalog.Topics. Follow rebuilds it.
 	current map[[16]byte]int
-	// compacted tells, by topic ID, whether a topic is compacted. Follow rebuilds it.
-	compacted map[[16]byte]bool
 	// compared holds, for each partition, the leader epoch in which the log was found to match the backup.
 	compared map[Key]int32
 	// outdated holds the partitions that must be copied again from their start; see [Outdated].
@@ -32,7 +30,7 @@ type Planner struct {
 // New returns a planner that continues from c.
 func New(c *catalog.Catalog, limits Limits) *Planner {
 	return &Planner{
-		Catalog: c, limits: limits, compacted: map[[16]byte]bool{},
+		Catalog: c, limits: limits,
 		compared: map[Key]int32{}, outdated: map[Key]bool{}, undo: map[Key]catalog.Partition{},
 	}
 }

@@ -106,7 +106,7 @@ func TestAShorterLogDoesNotEraseTheBackup(t *testing.T) {
 
 func TestACompactedLogIsCopiedAgainAfterItLosesRecords(t *testing.T) {
 	c := newCluster(0, 1000)
-	c.topics[0].Compacted = true
+	c.topics[0].Retention.Compacts = true
 	c.backUp(10, 0)
 	c.backUp(10, 0)
 	c.samples[0].LeaderEpoch, c.samples[0].Cut.Offset = 1, 10

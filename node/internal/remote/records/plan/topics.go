@@ -16,7 +16,6 @@ type Topic struct {
 	Partitions int
 	Retention  catalog.Retention
 	OptedOut   bool
-	Compacted  bool
 }
 
 // Lost describes records that the backup has and the cluster lacks, although nobody deleted them.
@@ -34,9 +33,8 @@ type Lost struct {
 func (p *Planner) Follow(topics []Topic, wasDeleted func(id [16]byte) bool, nowMs int64) (lost []Lost) {
 	c := p.Catalog
 	exists, optedOut := map[[16]byte]bool{}, map[string]bool{}
-	clear(p.compacted)
 	for _, t := range topics {
-		exists[t.ID], optedOut[t.Name], p.compacted[t.ID] = true, t.OptedOut, t.Compacted
+		exists[t.ID], optedOut[t.Name] = true, t.OptedOut
 	}
 	p.current = make(map[[16]byte]int, len(topics))
 	for i := range c.Topics {
@@ -103,7 +101,7 @@ func (p *Planner) setAside(k Key, r *Result, nowMs int64) Lost {
 	if b.Extents = slices.Clone(b.Extents[:n]); b.Cut.Offset > from {
 		b.Cut = catalog.Cut{Offset: from, Stable: min(b.Cut.Stable, from)}
 	}
-	if p.compacted[k.Topic] { // the remaining extents may lack records that the lost ones had superseded
+	if p.Catalog.Topics[p.current[k.Topic]].Retention.Compacts { // the remaining extents may lack records that the lost ones had superseded
 		for i := range b.Extents {
 			b.Extents[i].Stale = true
 		}

@@ -1,0 +1,96 @@
+package restore
+
+import (
+	"errors"
+	"slices"
+
+	"seedlog/clock/task"
+	"seedlog/disk/objstore"
+	"seedlog/node/internal/remote/catalog"
+	"seedlog/node/internal/remote/records"
+)
+
+// verify reads all extents of contents, and marks the unreadable ones as stale. If the whole backup is being checked,
+// verify also reads the deleted records and the earlier catalogs, and returns the keys of those that are unreadable.
+func (b *recordBackup) verify(t *task.T, spec *Spec, s objstore.Store, contents *catalog.Catalog) (keys []string, err error) {
+	d := downloader{store: s, contents: contents, progress: spec.Progress}
+	for _, p := range contents.Partitions {
+		d.logs = append(d.logs, p.Extents)
+	}
+	whole := len(spec.Topics) == 0 && spec.AtMs == 0
+	for entry, p := range b.Partitions {
+		if !whole {
+			break
+		}
+		var kept []catalog.Extent
+		for _, x := range p.Deleted {
+			kept = append(kept, x.Extent)
+		}
+		if !entry.Current() {
+			// A stale extent of such an entry was unreadable before, and no broker can upload it again.
+			kept = slices.DeleteFunc(append(kept, p.Extents...), func(e catalog.Extent) bool { return e.Stale })
+		}
+		for i := range kept {
+			kept[i].Stale = b.missing[kept[i].Pack]
+		}
+		d.logs = append(d.logs, kept)
+	}
+	if err := d.run(t); err != nil {
+		return nil, err
+	}
+	restored := 0
+	for _, p := range contents.Partitions {
+		p.Extents = d.result(restored)
+		restored++
+	}
+	if !whole {
+		return nil, nil
+	}
+	for _, extents := range d.logs[restored:] {
+		keys = appendStaleKeys(keys, contents, extents)
+	}
+	if keys, err = stillNeeded(t, s, keys); err != nil {
+		return nil, err
+	}
+	for _, name := range b.found.Copies {
+		err := withRetries(t, func() error { _, _, err := records.ReadCatalog(t, s, name.Key()); return err })
+		if errors.Is(err, catalog.ErrDamaged) || errors.Is(err, objstore.ErrDenied) {
+			keys = append(keys, name.Key())
+		} else if err != nil && !errors.Is(err, objstore.ErrNotExist) { // a running cluster deletes old catalogs
+			return nil, err
+		}
+	}
+	return keys, nil
+}
+
+// stillNeeded returns those of the given packs in which the newest catalog has extents. A running cluster deletes
+// the others, so their absence is no damage.
+func stillNeeded(t *task.T, s objstore.Store, keys []string) ([]string, error) {
+	if len(keys) == 0 {
+		return nil, nil
+	}
+	var found records.Catalogs
+	if err := withRetries(t, func() (err error) { found, err = records.ReadCatalogs(t, s); return err }); err != nil || found.Newest == nil {
+		return keys, err
+	}
+	needed := map[string]bool{}
+	for _, p := range found.Newest.Partitions {
+		for _, e := range p.Extents {
+			needed[packKey(found.Newest, e.Pack)] = true
+		}
+		for _, e := range p.Deleted {
+			needed[packKey(found.Newest, e.Pack)] = true
+		}
+	}
+	return slices.DeleteFunc(keys, func(key string) bool { return !needed[key] }), nil
+}
+
+// appendStaleKeys appends the keys of the packs of the stale extents.
+func appendStaleKeys(keys []string, c *catalog.Catalog, extents []catalog.Extent) []string {
+	for _, e := range extents {
+		if e.Stale && e.Pack != 0 {
+			keys = append(keys, packKey(c, e.Pack))
+		}
+	}
+	return keys
+}
