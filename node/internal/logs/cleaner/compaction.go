@@ -34,6 +34,8 @@ type failure struct {
 	pause      time.Duration
 	retryAt    clock.Instant
 	dirtyBytes int64
+	// passBytes is how many bytes the pass had read and written when it failed.
+	passBytes int64
 }
 
 func (c *Cleaner) runCompaction(t *task.T) {
@@ -102,7 +104,7 @@ func (c *Cleaner) available(r Replica, now clock.Instant) bool {
 func (c *Cleaner) check(t *task.T, r Replica) (need storage.CompactionNeed, due bool) {
 	need, err := r.Log().CheckCompaction(t)
 	if err != nil {
-		c.failed(t, job{r, need}, err)
+		c.failed(t, job{r, need}, 0, err)
 		return need, false
 	}
 	return need, need.Due || need.Expired && r.FullyReplicated()
@@ -124,7 +126,7 @@ func (c *Cleaner) take(t *task.T) (j job, ok bool) {
 }
 
 func (c *Cleaner) work(t *task.T) {
-	compactor := storage.Compactor{Throttle: c.throttle}
+	var compactor storage.Compactor
 	var dirs []*storage.Dir
 	stored := t.Now()
 	for j, ok := c.take(t); ok; j, ok = c.take(t) {
@@ -165,9 +167,22 @@ func (c *Cleaner) compact(t *task.T, compactor *storage.Compactor, j job) {
 	compactor.MapBytes = cfg.CleanerMapBytes / int64(max(cfg.CleanerThreads, 1))
 	compactor.MapLoadPPM = cfg.CleanerMapLoadPPM
 	c.env.Emit(CompactionStarted{idOf(j), j.need.DirtyBytes})
+	c.mu.Lock()
+	last, failing := c.failures[j.Replica]
+	c.mu.Unlock()
+	passBytes := int64(0)
+	compactor.Throttle = func(t *task.T, bytes int64) {
+		// A throttled pass can take hours. Once it is well beyond the point at which the last pass failed, that failure
+		// is no longer reported.
+		if passBytes += bytes; failing && passBytes > 2*last.passBytes {
+			failing = false
+			stuck.Resolve(c.env.Failures, CompactionFailed{LogID: idOf(j)})
+		}
+		c.throttle(t, bytes)
+	}
 	result, err := compactor.Compact(t, j.Log(), !expire)
 	if err != nil {
-		c.failed(t, j, err)
+		c.failed(t, j, passBytes, err)
 		return
 	}
 	c.env.Emit(LogCompacted{idOf(j), result, t.Now().Sub(began).Milliseconds()})
@@ -186,7 +201,7 @@ func (c *Cleaner) compact(t *task.T, compactor *storage.Compactor, j job) {
 
 // failed handles the error of a compaction pass. Unless the pass was merely interrupted, it delays the next
 // attempt on j's log. Other logs are not affected.
-func (c *Cleaner) failed(t *task.T, j job, err error) {
+func (c *Cleaner) failed(t *task.T, j job, passBytes int64, err error) {
 	if errors.Is(err, storage.ErrInterrupted) {
 		c.env.Emit(CompactionInterrupted{idOf(j)})
 		return
@@ -194,7 +209,7 @@ func (c *Cleaner) failed(t *task.T, j job, err error) {
 	now := t.Now()
 	c.mu.Lock()
 	pause := retry.Backoff{Min: minRetryPause, Max: maxRetryPause}.Next(c.failures[j.Replica].pause)
-	c.failures[j.Replica] = failure{pause, now.Add(pause), j.need.DirtyBytes}
+	c.failures[j.Replica] = failure{pause, now.Add(pause), j.need.DirtyBytes, passBytes}
 	c.mu.Unlock()
 	failed := CompactionFailed{idOf(j), pause.Milliseconds(), err}
 	c.env.Emit(failed)
