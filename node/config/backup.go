@@ -15,7 +15,7 @@ const BackupKeep = "remote.storage.backup.deleted.retention.ms"
 // Backup holds the settings of the continuous backup of records.
 type Backup struct {
 	Enabled bool
-	// KeepMs is how long the object store keeps deleted topics and records. It is 0 unless Enabled is set.
+	// KeepMs is how long the backup keeps deleted topics and records.
 	KeepMs int64
 }
 
@@ -28,10 +28,7 @@ func backupDefs() []*Def {
 
 // Backup returns the settings of the continuous backup of records.
 func (c *Config) Backup() Backup {
-	if !c.flag(BackupRecords) {
-		return Backup{}
-	}
-	return Backup{Enabled: true, KeepMs: c.millis(BackupKeep)}
+	return Backup{Enabled: c.flag(BackupRecords), KeepMs: c.millis(BackupKeep)}
 }
 
 // CheckBackup returns an error if the given broker settings enable the backup of records, although

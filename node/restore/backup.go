@@ -33,6 +33,7 @@ type recordBackup struct {
 // readBackup reads the catalog that the spec asks for. If fence is set, it also replaces that catalog, so that an
 // in-flight write of the old cluster fails.
 func readBackup(t *task.T, spec *Spec, s objstore.Store, fence bool) (b *recordBackup, err error) {
+	s = patient{s}
 	err = withRetries(t, func() (err error) {
 		b = &recordBackup{Catalog: new(catalog.Catalog), missing: map[int64]bool{}}
 		if b.found, err = records.ReadCatalogs(t, s); err != nil {
@@ -54,7 +55,9 @@ func readBackup(t *task.T, spec *Spec, s objstore.Store, fence bool) (b *recordB
 				markStale(p, p.Cut.Offset)
 			}
 		}
-		b.Series = spec.Rand.Uint64()
+		// The bucket may be an incomplete copy, into which later catalogs of the old cluster are still to arrive. The time
+		// in milliseconds is above their sequence numbers, so they cannot pass for the new cluster's newest catalog.
+		b.Series, b.Sequence = spec.Rand.Uint64(), max(b.Sequence, t.UnixMilli())
 		return b.found.Replace(t, s)
 	})
 	return b, err

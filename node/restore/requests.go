@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"seedlog/clock"
 	"seedlog/clock/task"
 	"seedlog/disk/objstore"
 	"seedlog/node/internal/remote/bucket"
@@ -94,4 +95,37 @@ func each(t *task.T, n int, fn func(t *task.T, i int) error) error {
 	workers.Wait(t)
 	workers.Stop()
 	return cmp.Or(errs...)
+}
+
+// patient is a store that repeats a request which was refused because of the request rate. It is for steps with
+// several requests. Under throttling, such a step would rarely get through if it could only be repeated as a whole.
+type patient struct{ objstore.Store }
+
+// repeat calls request until it is no longer refused, or the attempts run out. It postpones the request's deadline by
+// the time that has passed.
+func (patient) repeat(t *task.T, until clock.Instant, request func(until clock.Instant) error) error {
+	backoff, timeout := retry.Backoff{Min: firstBackoff, Max: lastBackoff}, until.Sub(t.Now())
+	for attempt := 1; ; attempt++ {
+		// ErrNotReady is how a fenced store reports that its check of the owner was throttled.
+		err := request(t.Now().Add(timeout))
+		refused := errors.Is(err, objstore.ErrThrottled) || errors.Is(err, objstore.ErrNotReady)
+		if !refused || attempt == attempts/2 || !t.Sleep(t.Now().Add(backoff.After(attempt-1))) {
+			return err
+		}
+	}
+}
+
+func (p patient) Get(t *task.T, key string, off int64, b []byte, until clock.Instant) (n int, info objstore.Info, err error) {
+	err = p.repeat(t, until, func(until clock.Instant) error { n, info, err = p.Store.Get(t, key, off, b, until); return err })
+	return n, info, err
+}
+
+func (p patient) List(t *task.T, prefix, token string, until clock.Instant) (page []objstore.Info, next string, err error) {
+	err = p.repeat(t, until, func(until clock.Instant) error { page, next, err = p.Store.List(t, prefix, token, until); return err })
+	return page, next, err
+}
+
+func (p patient) Put(t *task.T, key string, body objstore.Source, cond objstore.Condition, until clock.Instant) (v objstore.Version, err error) {
+	err = p.repeat(t, until, func(until clock.Instant) error { v, err = p.Store.Put(t, key, body, cond, until); return err })
+	return v, err
 }

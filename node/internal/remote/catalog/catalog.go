@@ -16,7 +16,7 @@ import (
 
 // Catalog describes the whole backup at one time.
 type Catalog struct {
-	// Sequence grows by one with each catalog that is stored.
+	// Sequence grows by one with each catalog that is stored. A restore raises it further.
 	Sequence  int64
 	WrittenMs int64
 	// CutMs is the time of the cut. It is 0 if the catalog has no cut, and Groups is then empty.

@@ -95,6 +95,9 @@ func (a *Agent) handle(t *task.T, req *request) (response, error) {
 
 // advance carries out a step of the current cut for the first time.
 func (a *Agent) advance(t *task.T, req *request) (resp response) {
+	if req.step == stepSample && task.Buggify(t.Runtime(), "slow-backup-step") {
+		t.Sleep(t.Now().Add(firstPause / 2))
+	}
 	switch req.step {
 	case stepPause:
 		resp.commits = a.sampler.pause(t, req.limitMs)

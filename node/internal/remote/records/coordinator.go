@@ -192,10 +192,14 @@ func (c *Coordinator) followMetadata(t *task.T, from *cut, owner catalog.Owner) 
 	if c.behindSince = clock.Never; !sameHistory {
 		cat.Series = c.env.random()
 	}
+	topics := describeTopics(image, cfg)
+	if !sameHistory && cat.Owner.RestoreID == owner.RestoreID { // a restore never begins with older metadata
+		c.reportLost(c.keeper.planner.KeepLongerRetention(topics, t.UnixMilli()))
+	}
 	cat.Owner, cat.MetadataOffset, cat.KeepMs = owner, image.Offset, settings.KeepMs
 	cat.Metadata, cat.Retention = CatalogRecords(backup.MetadataRecords(image)), catalog.Retention(*bucket.DefaultRetention(cfg))
 	wasDeleted := func(id meta.UUID) bool { _, ok := image.TopicDeletedAt(id); return ok }
-	c.reportLost(c.keeper.planner.Follow(describeTopics(image, cfg), wasDeleted, t.UnixMilli()))
+	c.reportLost(c.keeper.planner.Follow(topics, wasDeleted, t.UnixMilli()))
 	return nil
 }
 

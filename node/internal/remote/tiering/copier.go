@@ -322,8 +322,12 @@ func (p *Partition) commit(t *task.T, v view, x *change) error {
 func (p *Partition) sweep(t *task.T, v view, s *stored) error {
 	var obsolete []string
 	var deleted []remotelog.Object
+	listed := map[remotelog.ID]int{} // counts the segment and index objects of each upload
 	c, undecided, seen := &p.copier, false, p.m.env.Image().Offset
 	err := p.m.list(t, v.at.Prefix(), func(o remotelog.Object) error {
+		if o.Kind == remotelog.SegmentObject || o.Kind == remotelog.IndexObject {
+			listed[o.ID]++
+		}
 		if o.Kind == remotelog.DeletionMark || s.Obsolete(o) && destroy.Check(o.Base, o.Base+1, destroy.RecordedStart{Offset: s.Start}) == nil {
 			deleted = append(deleted, o)
 		} else if s.Obsolete(o) && destroy.Check(o.Base, o.Base+1, destroy.FailedUpload{Own: p.m.wrote(o.ID)}) == nil {
@@ -343,6 +347,14 @@ func (p *Partition) sweep(t *task.T, v view, s *stored) error {
 	}
 	if len(obsolete) > 0 {
 		p.m.env.Emit(Swept{v.at.Prefix(), int64(len(obsolete))})
+	}
+	// Report a lost object while its records are still on this disk, from where a repair can upload them again.
+	for _, e := range s.From(p.replica.Log().LocalStartOffset()) {
+		if !e.IsGap() && listed[e.ID] < 2 {
+			if err := p.confirmStored(t, v, s, e.Base, e.End); err != nil {
+				return err
+			}
+		}
 	}
 	if c.mayHaveGarbage, c.sweepAt = undecided, t.Now().Add(millis(p.m.config().SweepIntervalMs)); undecided {
 		c.pending = p.newChange(v, s)

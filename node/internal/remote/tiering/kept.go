@@ -7,6 +7,8 @@ import (
 	"time"
 
 	"seedlog/clock/task"
+	"seedlog/disk/objstore"
+	"seedlog/node/internal/remote/catalog"
 	"seedlog/node/internal/remote/remotelog"
 	"seedlog/node/internal/remote/tiering/plan"
 )
@@ -21,10 +23,25 @@ func (m *Manager) keepMs() int64 {
 	return 0
 }
 
+// keptMs is like keepMs, but turning the backup off does not shorten the result if wasEnabled is set. Segments that
+// were deleted while the backup was on then stay for their full time.
+func (m *Manager) keptMs(wasEnabled bool) int64 {
+	if wasEnabled {
+		return max(m.keepMs(), m.env.Config().Backup().KeepMs)
+	}
+	return m.keepMs()
+}
+
+// hasCatalog reports whether the store holds a backup of records, which may list deleted topics as recoverable.
+func (m *Manager) hasCatalog(t *task.T) (bool, error) {
+	found, err := objstore.ListAll(t, m.env.Objects, catalog.LatestKey, requestTimeout)
+	return len(found) > 0, err
+}
+
 // keptSweepInterval is the time between the sweeps of a partition that may have kept segments.
 func (m *Manager) keptSweepInterval() time.Duration {
 	ms := m.config().SweepIntervalMs
-	if keep := m.keepMs(); keep > 0 {
+	if keep := m.keptMs(true); keep > 0 {
 		ms = min(ms, max(keep/4, 1))
 	}
 	return millis(ms)
@@ -44,7 +61,7 @@ func (m *Manager) release(t *task.T, at remotelog.Location, objects []remotelog.
 			keys = append(keys, o.Key())
 		}
 	}
-	due, unmarked := plan.Release(deleted, marks, m.keepMs(), t.UnixMilli())
+	due, unmarked := plan.Release(deleted, marks, m.keptMs(len(marks) > 0), t.UnixMilli())
 	for _, o := range due {
 		keys = append(keys, o.Key())
 	}

@@ -202,7 +202,17 @@ func (s *sweeper) deleteDead(t *task.T) error {
 	dead := s.dead
 	s.dead = nil
 	s.mu.Unlock()
-	dead = s.dueOf(dead, t.UnixMilli())
+	backedUp := len(s.kept) > 0 || s.m.keepMs() > 0
+	if len(dead) > 0 && !backedUp {
+		var err error
+		if backedUp, err = s.m.hasCatalog(t); err != nil {
+			for _, d := range dead {
+				s.add(d)
+			}
+			return err
+		}
+	}
+	dead = s.dueOf(dead, s.m.keptMs(backedUp), t.UnixMilli())
 	for i, d := range dead {
 		if err := s.deleteAll(t, d); err != nil {
 			for _, d := range slices.Concat(dead[i+1:], dead[i:i+1]) {
@@ -215,8 +225,8 @@ func (s *sweeper) deleteDead(t *task.T) error {
 }
 
 // dueOf returns the objects to delete now, out of dead and s.kept. It leaves the other deleted topics in s.kept.
-func (s *sweeper) dueOf(dead []deadObjects, nowMs int64) (due []deadObjects) {
-	image, keepMs := s.m.env.Image(), s.m.keepMs()
+func (s *sweeper) dueOf(dead []deadObjects, keepMs, nowMs int64) (due []deadObjects) {
+	image := s.m.env.Image()
 	for _, d := range dead {
 		if keepMs == 0 || d.generation != allGenerations && image.TopicByID(d.topic) != nil {
 			due = append(due, d)

@@ -140,3 +140,13 @@ func TestADayOfCatalogsIsThinnedOut(t *testing.T) {
 		t.Errorf("%d catalogs, of which the oldest has an age of %d minutes", len(copies), age/minuteMs)
 	}
 }
+
+func TestTheRetentionOfOlderMetadataErasesNothing(t *testing.T) {
+	c := newCluster(0, 1000)
+	c.backUp(10, 0)
+	c.topics[0].Retention, c.samples[0].Start = catalog.Retention{Ms: 1, Bytes: -1, Deletes: true}, 10
+	c.KeepLongerRetention(c.topics, c.nowMs)
+	if stored := c.backUp(0, 0); stored != 10*recordBytes {
+		t.Errorf("%d bytes are stored", stored)
+	}
+}

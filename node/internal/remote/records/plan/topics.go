@@ -66,6 +66,29 @@ func (p *Planner) Follow(topics []Topic, wasDeleted func(id [16]byte) bool, nowM
 	return lost
 }
 
+// KeepLongerRetention is called before Follow if the cluster's metadata may be older than the catalog's. The old
+// metadata may have a shorter retention, which nobody has chosen for the records in the backup. The backup of such a
+// topic is therefore also kept as lost records, with the retention that it had.
+func (p *Planner) KeepLongerRetention(topics []Topic, nowMs int64) (lost []Lost) {
+	c, retention := p.Catalog, map[[16]byte]catalog.Retention{}
+	for _, t := range topics {
+		retention[t.ID] = t.Retention
+	}
+	for _, t := range c.Topics {
+		now, old := retention[t.ID], t.Retention
+		lower := func(limit, oldLimit int64) bool {
+			return now.Deletes && limit >= 0 && (!old.Deletes || oldLimit < 0 || limit < oldLimit)
+		}
+		shorter := lower(now.Ms, old.Ms) || lower(now.Bytes, old.Bytes) || now.Compacts && !old.Compacts
+		for i, b := range t.Partitions {
+			if t.Current() && shorter && len(b.Extents) > 0 {
+				lost = append(lost, Lost{c.KeepLost(t, i, slices.Clone(b.Extents), nowMs), int32(i), b.Extents[0].Base, b.End()})
+			}
+		}
+	}
+	return lost
+}
+
 // update copies a topic's description to its current entry, which it creates if necessary.
 func (p *Planner) update(from Topic) {
 	c := p.Catalog
