@@ -126,16 +126,18 @@ func (h *host) failOver() {
 		if len(x.log) > 1 && h.t.OneIn(4, "last record lost") {
 			x.log = x.log[:len(x.log)-1]
 		}
+		var replayed []int
 		for i, r := range x.log {
 			if compacted := i < len(x.log)-1 && h.t.Rand.IntN(2) == 0; compacted {
 				continue
 			}
+			replayed = append(replayed, i)
 			if err := h.shard.Replay(r.Key, r.Value); err != nil {
 				h.t.Fatalf("replay: %v", err)
 			}
 		}
 		x.timer, x.marking = clock.Never, false
-		x.load(len(x.log))
+		x.load(len(x.log), replayed)
 	}
 	fx := h.shard.Loaded(h.now())
 	for _, x := range h.ids {

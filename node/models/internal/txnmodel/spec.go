@@ -153,13 +153,14 @@ func (s *spec) enter() {
 	}
 }
 
-// load resets s to the state after its first n records, as a failover does.
-func (s *spec) load(n int) {
+// load resets s to the state after its first n records, as a failover does. replayed has the positions of the
+// records that compaction has left.
+func (s *spec) load(n int, replayed []int) {
 	s.history, s.stored, s.retrier, s.waiting = s.history[:n], stored{}, nobody, nil
 	if n > 0 {
 		s.stored = s.history[n-1]
 	}
-	if n > 1 && s.history[n-2].prepared() && s.history[n-2].asker != nil {
+	if slices.Contains(replayed, n-2) && s.history[n-2].prepared() && s.history[n-2].asker != nil {
 		s.retrier = *s.history[n-2].asker // use the previous record: the last one has no tagged fields if transaction.version dropped to 0
 	}
 	if s.enter(); s.exists {
