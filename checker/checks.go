@@ -103,11 +103,6 @@ const (
 	SettledTiers
 	Restores
 
-	// The backup of records.
-	RestoredRecords
-	RestoredOffsets
-	SettledBackups
-
 	// Partial failures.
 	Resumptions
 	ElectionCounts
@@ -122,6 +117,18 @@ const (
 
 	Contract
 	Rollbacks
+
+	// The backup of records.
+	RestoredRecords
+	RestoredOffsets
+	SettledBackups
+
+	// Mirroring.
+	MirroredRecords
+	MirroredOffsets
+	MirrorReads
+	Promotions
+	SourceRequests
 
 	numChecks
 )
@@ -238,6 +245,12 @@ var checks = [numChecks]struct {
 	RestoredRecords: {"restored-records", ProfileRuns, "sent records, for each restore from the backup"},
 	RestoredOffsets: {"restored-offsets", ProfileRuns, "group offsets, for each restore from the backup"},
 	SettledBackups:  {"settled-backups", AllRuns, "inspections of a healed cluster"},
+
+	MirroredRecords: {"mirrored-records", ProfileRuns, "records that a mirror has committed"},
+	MirroredOffsets: {"mirrored-offsets", ProfileRuns, "copied group offsets"},
+	MirrorReads:     {"mirror-reads", ProfileRuns, "records read from a mirror"},
+	Promotions:      {"promotions", ProfileRuns, "promoted partitions"},
+	SourceRequests:  {"source-requests", ProfileRuns, "requests to a mirror's source"},
 
 	QuorumRecoveries: {"quorum-recoveries", ProfileRuns, "batches read and folders kept after a recovery of the quorum"},
 

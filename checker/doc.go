@@ -17,6 +17,7 @@
 //	store        a partition's files, and their recovery, retention and compaction
 //	remote       the objects of tiered partitions
 //	backup       what consumers find after a restore from the backup of records
+//	mirrors      the records and group offsets of mirrors, against those of their source
 //	logfile      no checks: the parser of record batches that the others use
 //
 // They do no I/O and import nothing of the broker, not even its parser, so that a bug there cannot hide a

@@ -39,6 +39,7 @@ var randomScenarios = slices.Concat([]Scenario{
 	{Name: ClusterOfOne, Doc: "random settings, workloads and faults on a cluster of one node", Run: random.ClusterOfOne},
 	{Name: Contract, Doc: "applications with realistic clients, under the faults that the contract covers", Run: random.Contract},
 	{Name: "backup", Doc: "applications on a cluster whose continuous backup is restored at random times", Run: random.Backup},
+	{Name: "mirror", Doc: "applications whose topics a second cluster mirrors and promotes", Run: random.Mirror},
 	{Name: Swarm + tieredSuffix, Doc: "a single broker that always has tiered storage", Run: random.Tiered(random.Single)},
 	{Name: Cluster + tieredSuffix, Doc: "a cluster that always has tiered storage", Run: random.Tiered(random.Cluster)},
 	{Name: "mishaps", Doc: "nodes get empty directories, old copies, or copies of a running node's", Run: mishap.Random},

@@ -85,3 +85,17 @@ func (p *process) inputOffset(t *task.T, of libclient.Partition) int64 {
 	consumer.Seek(t, end, libclient.Latest)
 	return end.Offset
 }
+
+// deleteLast sometimes deletes records right before the move, after the other applications have stopped.
+func (p *process) deleteLast(t *task.T, d *libclient.Deleter) {
+	if p.oneIn(3) {
+		return
+	}
+	for p.move.working > 1 && !t.Stopping() {
+		t.Sleep(t.Now().Add(movePoll))
+	}
+	if end := (&libclient.Cursor{Partition: d.Partition}); d.Seek(t, end, libclient.Latest) {
+		p.deletedLast = true
+		d.Delete(t, max(0, end.Offset-p.rng.Int64N(10)))
+	}
+}

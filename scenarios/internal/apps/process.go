@@ -22,6 +22,8 @@ type process struct {
 	library *libclient.Library
 	// pace is the mean pause between two rounds. eventAge is how far in the past the records' timestamps are.
 	pace, eventAge time.Duration
+	// deletedLast is set by deleteLast. No deletion follows, because a later one would hide the loss of that one.
+	deletedLast bool
 }
 
 func (p *process) newClient() *libclient.Client {
@@ -187,10 +189,13 @@ func (p *process) deleteRecords(t *task.T, of libclient.Partition) {
 	d := &libclient.Deleter{Client: p.newClient(), Partition: of}
 	defer d.Close()
 	for !p.round(t) && d.Alive() {
-		if end := (&libclient.Cursor{Partition: of}); p.oneIn(4) && d.Seek(t, end, libclient.Latest) {
+		if end := (&libclient.Cursor{Partition: of}); p.oneIn(4) && !p.deletedLast && d.Seek(t, end, libclient.Latest) {
 			d.Delete(t, max(0, end.Offset-p.rng.Int64N(2)*p.rng.Int64N(30)))
 		}
 		d.ReadFirst(t)
+	}
+	if p.move.leaving {
+		p.deleteLast(t, d)
 	}
 }
 

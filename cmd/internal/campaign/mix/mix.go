@@ -19,7 +19,7 @@ type Part struct {
 
 var parts = []Part{
 	// The check of the durability contract.
-	{scenarios.Contract, 17, 150},
+	{scenarios.Contract, 15, 150},
 
 	// Model-based tests of the broker's state machines, which do no I/O.
 	{"model-raft", 0.7, 17},
@@ -61,12 +61,13 @@ var parts = []Part{
 	{"drills", 2, 130},
 	{"restores", 0.5, 170},
 	{"backup", 5, 420},
+	{"mirror", 4, 450},
 	{"rollbacks", 1, 350},
 	{"quorum-recoveries", 2, 460},
 	{"mishaps", 1.5, 130},
 
 	// Scenarios that combine many features.
-	{scenarios.Cluster, 13, 1200},
+	{scenarios.Cluster, 11, 1200},
 	{scenarios.Swarm, 4, 360},
 }
 

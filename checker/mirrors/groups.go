@@ -1,0 +1,131 @@
+package mirrors
+
+import (
+	"encoding/binary"
+	"errors"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"seedlog/checker"
+	"seedlog/checker/contract"
+	"seedlog/checker/logfile"
+)
+
+// copiedTag is the tagged field that marks a stored offset as a copy.
+const copiedTag = 10070
+
+// The types of records in __consumer_offsets, which their keys begin with.
+const (
+	offsetRecord       = 1
+	classicGroupRecord = 2
+)
+
+// groups is what the topics __consumer_offsets of both clusters have committed.
+type groups struct {
+	// source has every commit in the source, and open has those whose transaction has not ended, for each partition
+	// of __consumer_offsets.
+	source map[offsetKey][]sourceCommit
+	open   map[int32]transactions
+	// active has the classic groups with members in the mirror's cluster, and local has their own last commits.
+	active map[string]bool
+	local  map[offsetKey]kmsg.OffsetCommitValue
+	copies []contract.Op
+}
+
+type offsetKey struct {
+	group, topic string
+	partition    int32
+}
+
+type sourceCommit struct {
+	stored *record
+	offset int64
+}
+
+func newGroups() groups {
+	return groups{source: map[offsetKey][]sourceCommit{}, open: map[int32]transactions{}, active: map[string]bool{}, local: map[offsetKey]kmsg.OffsetCommitValue{}}
+}
+
+func (r *record) hasType(t uint16) bool {
+	return !r.marker && len(r.Key) >= 2 && binary.BigEndian.Uint16(r.Key) == t
+}
+
+func decodeOffset(r *record) (_ offsetKey, v kmsg.OffsetCommitValue, err error) {
+	var k kmsg.OffsetCommitKey
+	if err = k.ReadFrom(r.Key); err == nil && r.Value != nil {
+		err = v.ReadFrom(r.Value)
+	}
+	return offsetKey{k.Group, k.Topic, k.Partition}, v, err
+}
+
+// CommitSourceOffsets adds the next committed batch of a partition of the source's __consumer_offsets.
+func (c *Checker) CommitSourceOffsets(partition int32, b logfile.Batch) error {
+	g := &c.groups
+	if g.open[partition] == nil {
+		g.open[partition] = transactions{}
+	}
+	records, err := decode(b)
+	for _, r := range records {
+		if g.open[partition].apply(r); r.hasType(offsetRecord) && r.Value != nil {
+			key, value, invalid := decodeOffset(r)
+			g.source[key], err = append(g.source[key], sourceCommit{r, value.Offset}), errors.Join(err, invalid)
+		}
+	}
+	return err
+}
+
+// CommitLocalOffsets checks the next committed batch of a partition of __consumer_offsets in the mirror's cluster.
+func (c *Checker) CommitLocalOffsets(b logfile.Batch) error {
+	records, err := decode(b)
+	for _, r := range records {
+		switch {
+		case r.hasType(classicGroupRecord):
+			var key kmsg.GroupMetadataKey
+			var value kmsg.GroupMetadataValue
+			if err = errors.Join(err, key.ReadFrom(r.Key)); r.Value != nil {
+				err = errors.Join(err, value.ReadFrom(r.Value))
+			}
+			c.groups.active[key.Group] = len(value.Members) > 0
+		case r.hasType(offsetRecord):
+			key, value, invalid := decodeOffset(r)
+			copied := false
+			value.UnknownTags.Each(func(tag uint32, _ []byte) { copied = copied || tag == copiedTag })
+			if err = errors.Join(err, invalid); copied {
+				c.checkCopiedOffset(key, &value)
+				delete(c.groups.local, key)
+			} else if r.visible() {
+				c.groups.local[key] = value
+			}
+		}
+	}
+	return err
+}
+
+func (c *Checker) checkCopiedOffset(key offsetKey, v *kmsg.OffsetCommitValue) {
+	g, mirror, highest := &c.groups, c.Copy(key.topic, v.TopicID, key.partition), int64(-1)
+	for _, commit := range g.source[key] {
+		if commit.stored.visible() {
+			highest = max(highest, commit.offset)
+		}
+	}
+	fail := func(format string, args ...any) {
+		mirror.fail(checker.CopiedOffsetsSafe, "the copied offset %d of group %s "+format, append([]any{v.Offset, key.group}, args...)...)
+	}
+	c.verdict.Count(checker.MirroredOffsets, 1)
+	switch local := g.local[key]; {
+	case v.LeaderEpoch != -1:
+		fail("has the leader epoch %d", v.LeaderEpoch)
+	case v.Offset > highest:
+		fail("exceeds %d, the group's highest commit in the source", highest)
+	case v.Offset > max(mirror.end, mirror.source.DeletedBelow): // an empty mirror starts at the source's log start
+		fail("exceeds the mirror's high watermark %d", mirror.end)
+	case g.active[key.group]:
+		fail("is stored while the group has local members")
+	case local.TopicID == v.TopicID && v.Offset < local.Offset:
+		fail("rewinds the local commit %d", local.Offset)
+	}
+	g.copies = append(g.copies, contract.Op{Kind: contract.Commit, Client: "source", Group: key.group, Partition: mirror.source.name, Offset: v.Offset})
+}
+
+// InheritedOffsets is like [Copy.Inherited], for the copied offsets of all groups.
+func (c *Checker) InheritedOffsets() []contract.Op { return c.groups.copies }

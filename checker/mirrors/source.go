@@ -1,0 +1,139 @@
+package mirrors
+
+import (
+	"fmt"
+	"slices"
+
+	"seedlog/checker/logfile"
+)
+
+// outcome says how a record's transaction has ended. A record outside of transactions is committed.
+type outcome string
+
+const (
+	committed outcome = "committed"
+	aborted   outcome = "aborted"
+	open      outcome = "open"
+)
+
+// record is a data record or a transaction marker in either cluster.
+type record struct {
+	logfile.Record
+	// content holds everything that must be equal in a record and its copy.
+	content  string
+	producer int64
+	marker   bool
+	outcome  outcome
+	// previous is the record before this one in the source's log. It is nil for a mirror's records.
+	previous *record
+	// original is the source's record of which this one is a copy, or nil.
+	original *record
+}
+
+// visible reports whether a read_committed consumer gets the record.
+func (r *record) visible() bool { return !r.marker && r.outcome == committed }
+
+// follows reports whether the source's log contained the earlier record when r was appended. Every record follows
+// itself and nil.
+func (r *record) follows(earlier *record) bool {
+	for r != nil && r != earlier {
+		r = r.previous
+	}
+	return r == earlier
+}
+
+func decode(b logfile.Batch) (out []*record, err error) {
+	state := committed
+	if m, ok := b.Marker(); ok && !m.Commit {
+		state = aborted
+	} else if !ok && b.IsTransactional() {
+		state = open
+	}
+	records, err := b.Records()
+	for _, r := range records {
+		content := fmt.Sprintf("{key %q, value %q, null %t/%t, headers %q, time %d, producer epoch %d, marker %t, %s}",
+			r.Key, r.Value, r.Key == nil, r.Value == nil, r.Headers, r.Timestamp, b.ProducerEpoch, b.IsControl(), state)
+		out = append(out, &record{Record: r, content: content, producer: b.ProducerID, marker: b.IsControl(), outcome: state})
+	}
+	return out, err
+}
+
+// transactions holds the records of open transactions, by producer ID.
+type transactions map[int64][]*record
+
+// apply takes the next record of a log. For a marker, it returns the records whose transaction has now ended.
+func (x transactions) apply(r *record) (ended []*record) {
+	switch {
+	case r.marker:
+		ended = x[r.producer]
+		delete(x, r.producer)
+		for _, o := range ended {
+			o.outcome = r.outcome
+		}
+	case r.outcome == open:
+		x[r.producer] = append(x[r.producer], r)
+	}
+	return ended
+}
+
+// Source is the history of a partition in the source cluster. It keeps the records that the source has lost or
+// replaced, so one offset can have several records.
+type Source struct {
+	// Compacted is set if the topic has cleanup.policy=compact.
+	Compacted bool
+	// DeletedBelow is the highest offset in a DeleteRecords request to the source.
+	DeletedBelow int64
+
+	name string
+	logs map[[16]byte]*sourceLog // by topic ID
+	at   map[int64][]*record
+}
+
+type sourceLog struct {
+	records []*record // indexed by offset
+	open    transactions
+}
+
+// Commit adds a batch that the topic with the given ID has committed. Batches must come without gaps, and may be
+// repeated. A batch with other records than before replaces the log from its offset on.
+func (s *Source) Commit(topic [16]byte, b logfile.Batch) error {
+	if s.logs[topic] == nil {
+		s.logs[topic] = &sourceLog{open: transactions{}}
+	}
+	l := s.logs[topic]
+	records, err := decode(b)
+	for _, r := range records {
+		switch end := int64(len(l.records)); {
+		case r.Offset > end:
+			return fmt.Errorf("the source commits offset %d before offset %d", r.Offset, end)
+		case r.Offset < end && l.records[r.Offset].content == r.content:
+			continue
+		case r.Offset > 0:
+			r.previous = l.records[r.Offset-1]
+		}
+		l.records, s.at[r.Offset] = append(l.records[:r.Offset], r), append(s.at[r.Offset], r)
+		l.open.apply(r)
+	}
+	return err
+}
+
+func (s *Source) records(topic [16]byte) []*record {
+	if l := s.logs[topic]; l != nil {
+		return l.records
+	}
+	return nil
+}
+
+// superseded reports whether the source has committed a later record with the same key.
+func (s *Source) superseded(r *record) bool {
+	for offset := r.Offset + 1; s.at[offset] != nil; offset++ {
+		if slices.ContainsFunc(s.at[offset], r.replacedBy) {
+			return true
+		}
+	}
+	return false
+}
+
+func (r *record) replacedBy(o *record) bool {
+	return o.Offset > r.Offset && o.visible() && slices.Equal(o.Key, r.Key)
+}

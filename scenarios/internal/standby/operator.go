@@ -1,0 +1,195 @@
+package standby
+
+import (
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"seedlog/checker"
+	"seedlog/node/meta"
+	"seedlog/node/mirror"
+	"seedlog/scenarios/internal/harness"
+)
+
+// operator manages the mirrors, and applies the documented remedies when they stop.
+type operator struct {
+	s *Scenario
+	// mirrored names all topics to mirror, and creations has the request that creates each mirror.
+	mirrored  []string
+	creations map[string]mirror.Request
+	// lastAttempt describes the last response to a request for promotion.
+	lastAttempt string
+}
+
+func newOperator(s *Scenario) *operator {
+	o := &operator{s: s, mirrored: append(slices.Clone(s.topics), sideTopic), creations: map[string]mirror.Request{}}
+	for _, name := range o.mirrored {
+		req := mirror.Request{Action: mirror.Create, Topics: []string{name}}
+		if s.rng.IntN(2) == 0 {
+			req = mirror.Request{Action: mirror.AddPattern, Pattern: name[:2] + ".*"}
+		}
+		req.Source, req.ReplicationFactor, req.Configs = sourceName, 3, map[string]string{"internal.segment.bytes": draw(s.rng, 512, 4096)}
+		if !s.checker.Source(name, 0).Compacted {
+			for _, kv := range s.standby.TieredSettings() {
+				req.Configs[kv[0]] = kv[1]
+			}
+		}
+		o.creations[name] = req
+	}
+	return o
+}
+
+// state returns a mirror's state in the newest metadata, or "" if the mirror does not exist.
+func (s *Scenario) state(topic string) mirror.State {
+	return mirror.State(setting(s.standby.BlackBox.Image, topic, "mirror.state"))
+}
+
+func (o *operator) run(c *session) {
+	c.sleep(100*time.Millisecond, 4*time.Second) // cleanup may run in the source before the mirrors exist
+	switchAt := c.t.Now().Add(harness.LogUniform(c.Rand, time.Second, 8*time.Second))
+	for step := 1; !c.Enough() && (!o.s.Promotes() || c.t.Now() < switchAt); step++ {
+		o.maintain(c)
+		if c.sleep(200*time.Millisecond, time.Second); c.site.Gate(harness.FaultPart, fmt.Sprint("operator#", step)).Pass() {
+			o.interfere(c)
+		}
+	}
+	if o.s.Promotes() {
+		o.switchOver(c)
+	}
+	o.maintainUntil(c, c.Enough)
+}
+
+// interfere sometimes pauses or throttles the mirrors, or removes a pattern. The method maintain later resumes
+// the mirrors and restores the pattern.
+func (o *operator) interfere(c *session) {
+	switch name := pick(c.Rand, o.mirrored...); c.Rand.IntN(10) {
+	case 0, 1:
+		c.manage(c.anyServer(), mirror.Request{Action: mirror.Pause, Topics: []string{name}})
+		c.sleep(20*time.Millisecond, 3*time.Second)
+	case 2:
+		c.set(kmsg.ConfigResourceTypeBroker, "", "mirror.throttled.rate", draw(c.Rand, 2000, 50_000))
+	case 3:
+		if pattern := o.creations[name].Pattern; pattern != "" {
+			c.manage(c.anyServer(), mirror.Request{Action: mirror.RemovePattern, Source: sourceName, Pattern: pattern})
+		}
+	case 4: // a failed mirror must fail again
+		c.manage(c.anyServer(), mirror.Request{Action: mirror.Resume, Topics: []string{sideTopic}})
+	}
+}
+
+func (o *operator) maintainUntil(c *session, done func() bool) {
+	for !done() && c.sleep(200*time.Millisecond, 600*time.Millisecond) {
+		o.maintain(c)
+	}
+}
+
+// maintain creates the missing mirrors and restarts the stopped ones. It returns their status before these steps.
+func (o *operator) maintain(c *session) mirror.Response {
+	broker, image := c.anyServer(), c.site.BlackBox.Image
+	current := o.s.observer.knowsTopics(image)
+	status, ok := c.manage(broker, mirror.Request{Action: mirror.Status})
+	if !ok {
+		return status
+	}
+	for _, name := range o.mirrored {
+		req := o.creations[name]
+		added := slices.ContainsFunc(status.Patterns, func(p mirror.Pattern) bool { return p.Pattern == req.Pattern })
+		if req.Pattern != "" && !added || req.Pattern == "" && c.topic(name) == nil {
+			c.manage(broker, req)
+		}
+	}
+	for _, topic := range status.Topics {
+		if topic.State == mirror.Paused {
+			c.manage(broker, mirror.Request{Action: mirror.Resume, Topics: []string{topic.Name}})
+		}
+		for _, p := range topic.Partitions {
+			c.site.World.Probe("mirror-condition-" + string(p.Condition))
+			// A broker with old metadata may have described an earlier mirror of the same name.
+			if local := image.Topic(topic.Name); current && local != nil && o.s.state(topic.Name) == mirror.Mirroring {
+				o.remedy(c, local, p)
+			}
+		}
+	}
+	return status
+}
+
+func (o *operator) remedy(c *session, topic *meta.Topic, p mirror.Partition) {
+	switch source := o.s.checker.Source(topic.Name, p.Index); {
+	case p.Condition == mirror.Overtaken && source.DeletedBelow > 0 && c.Rand.IntN(2) == 0:
+		c.set(kmsg.ConfigResourceTypeTopic, topic.Name, "mirror.overtaken.allow", "true")
+	case p.Condition == mirror.Overtaken && source.DeletedBelow > 0:
+		c.call(c.leader(topic, p.Index), &kmsg.DeleteRecordsRequest{TimeoutMillis: 1000, Topics: []kmsg.DeleteRecordsRequestTopic{{
+			Topic: topic.Name, Partitions: []kmsg.DeleteRecordsRequestTopicPartition{{Partition: p.Index, Offset: p.LogEnd}},
+		}}})
+	case p.Condition == mirror.Outdated && source.Compacted:
+		c.at(o.s.source).set(kmsg.ConfigResourceTypeTopic, topic.Name, "delete.retention.ms", draw(c.Rand, 2000, 60_000))
+		c.deleteTopic(topic)
+	case p.Condition == mirror.Overtaken, p.Condition == mirror.Outdated, p.Condition == mirror.Unreadable, p.Condition == mirror.Denied:
+		c.site.Failf(checker.MirrorsCatchUp, partitionOf(topic, p.Index).String(), "is %s without cause: %s", p.Condition, p.Detail)
+	}
+}
+
+// switchOver promotes the applications' topics and moves the applications.
+func (o *operator) switchOver(c *session) {
+	s := o.s
+	if s.promotion == forced {
+		o.maintainUntil(c, func() bool {
+			return !slices.ContainsFunc(s.topics, func(name string) bool { return c.topic(name) == nil })
+		})
+		o.force(c, s.topics...)
+	}
+	s.leaving = true
+	o.maintainUntil(c, s.apps.Leave)
+	if s.promotion == planned {
+		o.promote(c, mirror.Request{Action: mirror.Promote, Topics: s.topics}, func() { o.maintain(c) })
+	}
+	// Unlike real clients, the simulated ones do not forget a topic's leader epochs when its ID changes.
+	o.maintainUntil(c, func() bool { return s.observer.knowsTopics(c.site.BlackBox.Image) })
+	if c.t.Stopping() {
+		return
+	}
+	if !c.site.Stopping {
+		c.site.World.Probe("mirror-" + string(s.promotion) + "-switch-under-faults")
+	}
+	s.movedAt = c.site.World.Now()
+	s.apps.MoveTo(s.standby)
+}
+
+// force promotes mirrors by force. Half of the time, the source is unreachable until the promotion is complete.
+func (o *operator) force(c *session, topics ...string) {
+	net, cut := c.site.World.Net, func() {}
+	if c.Rand.IntN(2) == 0 {
+		cut = func() { o.s.eachLink(net.Partition) }
+	}
+	cut()
+	o.promote(c, mirror.Request{Action: mirror.Promote, Topics: topics, Force: true}, cut)
+	o.s.eachLink(net.Heal)
+}
+
+// promote repeats a request until its topics are promoted. It calls meanwhile between two attempts.
+func (o *operator) promote(c *session, req mirror.Request, meanwhile func()) {
+	for broker := c.anyServer(); c.sleep(50*time.Millisecond, 300*time.Millisecond); meanwhile() {
+		resp, ok := c.manage(broker, req)
+		o.lastAttempt = describe(req, resp, nil)
+		if !ok {
+			broker = c.anyServer()
+		} else if len(resp.Topics) == len(req.Topics) && !slices.ContainsFunc(resp.Topics, func(t mirror.Topic) bool { return !t.Done() }) {
+			for _, topic := range resp.Topics {
+				o.checkAborts(c.topic(topic.Name), topic.Aborted)
+			}
+			return
+		}
+	}
+}
+
+func (o *operator) checkAborts(topic *meta.Topic, aborted []mirror.Transaction) {
+	producers := map[int32][]int64{}
+	for _, txn := range aborted {
+		producers[txn.Partition] = append(producers[txn.Partition], txn.ProducerID)
+	}
+	for i := range int32(len(topic.Partitions)) {
+		o.s.checker.Copy(topic.Name, topic.ID, i).CheckAborts(producers[i])
+	}
+}
