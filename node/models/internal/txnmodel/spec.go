@@ -1,6 +1,8 @@
 package txnmodel
 
 import (
+	"slices"
+
 	"maps"
 	"math"
 
