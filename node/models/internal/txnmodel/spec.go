@@ -1,10 +1,9 @@
 package txnmodel
 
 import (
-	"slices"
-
 	"maps"
 	"math"
+	"slices"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
