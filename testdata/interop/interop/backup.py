@@ -5,6 +5,7 @@ import random
 import shutil
 import time
 from collections import Counter
+from collections.abc import Callable
 from functools import partial
 from pathlib import Path
 from typing import Any
@@ -40,7 +41,7 @@ def case(r: Run) -> None:
     nodes = [Node(r.directory, i, SEEDLOG) for i in (1, 2, 3)]
     safe: list[str] = []
     with running_store(r.directory / "seaweedfs", https=True) as store, running_cluster(nodes, [*SETTINGS, *store.settings("live")]):
-        steps = {
+        steps: dict[str, Callable[[], object]] = {
             "all disks are lost during the word count": partial(count_until_loss, r.directory, nodes, safe),
             "the cluster is restored": partial(restore_cluster, nodes),
             "the counts match the restored input": partial(finish_count, r.directory, nodes[0], safe),

@@ -115,7 +115,9 @@ def restore(nodes: list[Node], ends: dict[str, int]) -> None:
         shutil.rmtree(node.data)
         out = run([SEEDLOG, "storage", "restore", "--config", node.properties, "--from", CLUSTER_ID, "--cluster-id", "restored", "--format", "json"])
         report = json.loads(out)
-        expect({p["topic"]: p["endOffset"] for p in report["partitions"]} == ends and not report["warnings"], report)
+        expect({p["topic"]: p["endOffset"] for p in report["partitions"]} == ends, report)
+        # Without the backup of records, a restore warns that group offsets and records were stored at different times.
+        expect(len(report["warnings"]) == 1 and "stored at different times" in report["warnings"][0], report)
     for node in nodes:
         node.spawn()
     nodes[0].await_health()
