@@ -65,6 +65,7 @@ func TestMirrorPromotionLetsAGroupContinue(t *testing.T) {
 
 	to.prints("mirror pause orders", "Paused mirror orders.\n")
 	to.awaitMirrors("", "orders old paused - 1 stopped")
+	to.awaitMirrors("--partitions", "stopped 2 10 10 - 0")
 	from.expect(0, numbers(10, 11), "produce orders", "")
 	from.prints("consume orders -g billing -o start -n 9", numbers(2, 10))
 	to.prints("consume orders -o start -e", numbers(2, 9))
@@ -88,6 +89,7 @@ func TestMirrorPromotionWaitsForATransactionUnlessForced(t *testing.T) {
 	}
 	to.expect(0, "", "mirror create orders --source old", "")
 	to.awaitMirrors("orders --partitions", "copying 0 2 2 0 1")
+	from.expect(0, "", "consume orders -o 1 -e --isolation-level read_committed", "stops at offset 1, where a transaction is open")
 	if code := to.interrupt("mirror promote orders", "open transaction", func() {}); code != 130 {
 		t.Errorf("exit code %d after Ctrl-C, want 130", code)
 	}
@@ -123,6 +125,15 @@ func TestMirrorPromotionSurvivesTheLossOfItsBroker(t *testing.T) {
 	to.prints("consume orders -o start -e --isolation-level read_committed", "open\n")
 }
 
+func TestForcedPromotionWarnsOfAnUnknownLoss(t *testing.T) {
+	_, target, from, to := startMirroring(t, 1)
+	from.expect(0, "", "topic create orders", "")
+	to.expect(0, "", "mirror create orders --source old", "")
+	to.expect(0, "", "mirror pause orders", "")
+	target.Restart()
+	to.expect(0, "", "mirror promote orders --force", "[orders] may lack records")
+}
+
 func TestMirrorPatterns(t *testing.T) {
 	_, _, from, to := startMirroring(t, 1)
 	for _, name := range []string{"shop-a", "shop-local", "my-shop-a"} {
@@ -136,6 +147,7 @@ func TestMirrorPatterns(t *testing.T) {
 	to.expect(0, "", "topic describe shop-ab", "retention.ms=123456")
 	to.expect(1, "", "mirror promote --source other --force", "no mirror matches")
 	to.prints("mirror promote --pattern shop|shop-a", "Promoted topic shop-a.\n")
+	to.expect(0, "", "mirror promote --pattern .*shop-a", "without a mirror: [my-shop-a]")
 	to.prints("mirror pause --source old", "Paused mirror shop-ab.\n")
 	to.expect(0, "", "mirror remove-pattern shop-.* --source old", "Removed")
 	to.awaitMirrors("--format json", `"patterns": []`)

@@ -45,10 +45,14 @@ func (c mirrorChange) create() ([]meta.Record, *apiError) {
 	return slices.Insert(topic.records, 1, settings...), checkValueSize(c.Origin.ClusterID)
 }
 
-// creationRequest combines the source's settings with the operator's, which take precedence and stay local.
+// creationRequest combines the source's settings with the operator's, which take precedence and stay local. If
+// the operator gives one retention limit, the other is unlimited.
 func (c mirrorChange) creationRequest() *kmsg.CreateTopicsRequestTopic {
 	settings, local := map[string]string{}, c.Origin.Configs[link.LocalSetting]
 	maps.Copy(settings, c.Settings)
+	if c.Origin.Configs["retention.ms"] != "" || c.Origin.Configs["retention.bytes"] != "" {
+		settings["retention.ms"], settings["retention.bytes"] = "-1", "-1"
+	}
 	maps.Copy(settings, c.Origin.Configs)
 	for _, name := range link.Followed() {
 		if _, own := c.Origin.Configs[name]; own {

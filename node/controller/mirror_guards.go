@@ -6,7 +6,6 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
-	"seedlog/node/config"
 	"seedlog/node/internal/mirroring/link"
 	"seedlog/node/meta"
 	"seedlog/node/mirror"
@@ -49,7 +48,7 @@ func (s *State) guardMirror(a *alteration, next map[string]string) *apiError {
 		case was == is && old == value:
 		case link.Guarded(name) && (is || state.ReadOnly()):
 			return guardedMirrorSetting(name)
-		case state.ReadOnly() && slices.Contains(link.Followed(), name) && !slices.Contains(config.SplitList(next[link.LocalSetting]), name):
+		case state.ReadOnly() && link.IsFollowed(name, next[link.LocalSetting]):
 			return failf(kerr.InvalidConfig, "The mirror %s takes %s from its source. Change it there, or add it to %s.", a.resource.Name, name, link.LocalSetting)
 		}
 	}

@@ -10,8 +10,8 @@ import (
 // mirroredTag is an empty tagged field of OffsetCommitValue. It stores Offset.Mirrored.
 const mirroredTag = 10070
 
-// CopyOffsets stores the offsets that a group has committed in the source of mirrors. It does nothing while the
-// group has members in this cluster. The reply is an int16 error code.
+// CopyOffsets stores the offsets that a group has committed in the source of mirrors. It skips the topics that
+// the group's members in this cluster may be reading. The reply is a [CopyReply].
 type CopyOffsets struct {
 	Ticket  Ticket
 	Group   string
@@ -19,6 +19,13 @@ type CopyOffsets struct {
 }
 
 func (CopyOffsets) isCommand() {}
+
+// CopyReply is the reply to [CopyOffsets].
+type CopyReply struct {
+	Code int16
+	// Behind has the topic of each skipped offset for which the group has a lower offset here, or none.
+	Behind []string
+}
 
 // SourceOffset is a committed offset in the source of a mirror.
 type SourceOffset struct {
@@ -33,10 +40,7 @@ type SourceOffset struct {
 
 func (s *Shard) copyOffsets(c CopyOffsets) {
 	g := s.groups[c.Group]
-	if g != nil && (!g.empty() || !g.commitsOffsets()) {
-		s.reply(c.Ticket, int16(codeNone))
-		return
-	}
+	var behind []string
 	var records []Record
 	var growth int64
 	for _, from := range c.Offsets {
@@ -51,7 +55,15 @@ func (s *Shard) copyOffsets(c CopyOffsets) {
 			CommitTimestampMs: s.now.UnixMs, ExpireTimestampMs: -1, TopicID: topic.ID, Mirrored: true,
 		}
 		if tp := (topicPartition{topic.Name, from.Partition}); g != nil {
-			if old, ok := g.offsets[tp]; ok && old.belongsTo(topic.ID) && !s.copyReplaces(old.Offset, next, from.Offset) {
+			old, ok := g.offsets[tp]
+			ok = ok && old.belongsTo(topic.ID)
+			if !g.takesCopies(topic.Name) {
+				if !ok || old.Offset.Offset < next.Offset {
+					behind = append(behind, topic.Name)
+				}
+				continue
+			}
+			if ok && !s.copyReplaces(old.Offset, next, from.Offset) {
 				continue
 			}
 			growth -= g.offsetSize(tp)
@@ -61,13 +73,20 @@ func (s *Shard) copyOffsets(c CopyOffsets) {
 	}
 	switch {
 	case len(records) == 0:
-		s.reply(c.Ticket, int16(codeNone))
+		s.reply(c.Ticket, CopyReply{Behind: behind})
 	case !s.hasRoom(c.Group, growth, g == nil):
-		s.reply(c.Ticket, kerr.InvalidCommitOffsetSize.Code)
+		s.reply(c.Ticket, CopyReply{Code: kerr.InvalidCommitOffsetSize.Code})
 	default:
 		s.propose(stage{records: records})
-		s.staged.reply(s, c.Ticket, int16(codeNone), func(code int16) any { return code })
+		s.staged.reply(s, c.Ticket, CopyReply{Behind: behind}, func(code int16) any { return CopyReply{Code: code} })
 	}
+}
+
+// takesCopies reports whether the group stores offsets, and certainly has no member that reads the topic. The
+// subscriptions of a classic group are known only while it is stable.
+func (g *group) takesCopies(topic string) bool {
+	known := g.hosted() != nil || g.state == Stable && g.subscribedOK
+	return g.commitsOffsets() && (g.empty() || known && !g.readsTopic(topic))
 }
 
 // copyReplaces reports whether a copy replaces the stored offset. The last argument is the source's offset,

@@ -36,6 +36,8 @@ const (
 	AddPattern Action = "add-pattern"
 	// RemovePattern reverses AddPattern. The mirrors that exist already continue.
 	RemovePattern Action = "remove-pattern"
+	// Match lists the topics of Request.Source that match Request.Pattern, and changes nothing.
+	Match Action = "match"
 	// Pause stops the copying of records, settings and group offsets.
 	Pause Action = "pause"
 	// Resume restarts a paused or failed mirror.

@@ -83,7 +83,7 @@ type Partition struct {
 	LogStart      int64  `json:"logStart"`
 	HighWatermark int64  `json:"highWatermark"`
 	LogEnd        int64  `json:"logEnd"`
-	// SourceEnd is the source's high watermark in its last response.
+	// SourceEnd is the source's high watermark in its last response, or its log end if it has refused the fetch offset.
 	SourceEnd int64 `json:"sourceEnd"`
 	// CaughtUpMs is the last time at which the leader knows the partition to have been empty or complete, or 0.
 	CaughtUpMs int64 `json:"caughtUpMs,omitempty"`
@@ -125,7 +125,7 @@ type Pattern struct {
 type Problem struct {
 	Broker int32  `json:"broker"`
 	Source string `json:"source"`
-	// Work is "topics", "settings", "group offsets" or "certificates".
+	// Work is "topics", "settings", "group offsets", "topics and group offsets" or "certificates".
 	Work string `json:"work"`
 	// Topic is empty if the problem concerns the whole source.
 	Topic  string `json:"topic,omitempty"`

@@ -305,9 +305,13 @@ func (f *consumeFlags) findEnds(ctx context.Context, cl *kgo.Client, topic strin
 		return nil, err
 	}
 	resumed := false
-	for p, end := range b.ends {
+	for _, p := range cli.SortedKeys(b.ends) {
+		end := b.ends[p]
 		if end.Err != nil || b.starts[p].Err != nil {
 			continue
+		}
+		if mark := b.highWatermarks[p].Offset; end.Offset < mark {
+			fmt.Fprintf(notes, "Warning: reading %s-%d stops at offset %d, where a transaction is open. The log ends at %d.\n", topic, p, end.Offset, mark)
 		}
 		start := b.starts[p].Offset
 		from := f.startOffset(start, end.Offset)

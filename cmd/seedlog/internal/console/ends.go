@@ -44,6 +44,8 @@ type bounds struct {
 	topic        kadm.TopicDetail
 	starts, ends map[int32]kadm.ListedOffset
 	committed    kadm.OffsetResponses
+	// highWatermarks is set only with read_committed, where the ends are the last stable offsets.
+	highWatermarks map[int32]kadm.ListedOffset
 }
 
 // readBounds reads the offsets of the wanted partitions.
@@ -55,6 +57,10 @@ func (m *remaining) readBounds(ctx context.Context, wanted func(partition int32)
 	}
 	b.topic = topics[m.topic]
 	maps.DeleteFunc(b.topic.Partitions, func(p int32, _ kadm.PartitionDetail) bool { return !wanted(p) })
+	if m.committedOnly { // these are read first, so that they exceed the ends only if a transaction is open
+		_, marks := cli.LogBounds(ctx, m.cl, topics, false)
+		b.highWatermarks = marks[m.topic]
+	}
 	starts, ends := cli.LogBounds(ctx, m.cl, topics, m.committedOnly)
 	b.starts, b.ends = starts[m.topic], ends[m.topic]
 	if m.group != "" {
@@ -68,7 +74,7 @@ func (m *remaining) readBounds(ctx context.Context, wanted func(partition int32)
 // unavailable returns the partitions whose offsets are unknown, and the error of the first.
 func (b bounds) unavailable() (partitions []int32, first error) {
 	for _, p := range cli.SortedKeys(b.ends) {
-		if err := cmp.Or(b.starts[p].Err, b.ends[p].Err); err != nil {
+		if err := cmp.Or(b.starts[p].Err, b.ends[p].Err, b.highWatermarks[p].Err); err != nil {
 			partitions, first = append(partitions, p), cmp.Or(first, err)
 		}
 	}

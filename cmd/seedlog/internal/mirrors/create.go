@@ -81,6 +81,8 @@ func (f *createFlags) addPattern(ctx context.Context, c *cobra.Command, cl *kgo.
 	matches := "It matches no topic yet"
 	if len(names) > 0 {
 		matches = "It mirrors " + cli.SomeNames(names)
+	} else if len(r.Topics) > 0 {
+		matches = "None of the matching topics can be mirrored"
 	}
 	added := map[string]any{"source": f.source, "pattern": f.pattern, "topics": orEmpty(r.Topics)}
 	return f.Print(c, added, "Added pattern '%s' for source %s. %s.\n", cli.Cell(f.pattern), f.source, matches)

@@ -70,6 +70,9 @@ func (f *promoteFlags) run(ctx context.Context, c *cobra.Command, cl *kgo.Client
 		ctx, cancel = context.WithTimeout(ctx, f.timeout)
 		defer cancel()
 	}
+	if f.pattern != "" && !f.force {
+		f.warnUnmirrored(ctx, c, cl, before.Topics)
+	}
 	p := &promotion{session: cli.NewSession(cl, c.ErrOrStderr()), force: f.force, waiting: before.Topics}
 	err = p.await(ctx, newProgress(c.ErrOrStderr(), len(before.Topics)))
 	var text strings.Builder
@@ -88,9 +91,36 @@ func (f *promoteFlags) warn(c *cobra.Command, before mirror.Response) {
 	for _, line := range problemLines(before.Problems) {
 		c.PrintErrln(line)
 	}
+	var unknown []string
 	for _, t := range before.Topics {
-		if lag := lastKnownLag(t); f.force && lag > 0 && !promotionBegun(t) {
+		if !f.force || promotionBegun(t) {
+			continue
+		}
+		if lag := lastKnownLag(t); lag > 0 {
 			c.PrintErrf("Warning: %s lacks %d offsets that the source had in its last response.\n", t.Name, lag)
+		}
+		if slices.ContainsFunc(t.Partitions, func(p mirror.Partition) bool { return p.Lag() < 0 }) {
+			unknown = append(unknown, t.Name)
+		}
+	}
+	if len(unknown) > 0 {
+		c.PrintErrf("Warning: %s may lack records, because the source's end offsets are unknown.\n", cli.SomeNames(unknown))
+	}
+}
+
+// warnUnmirrored names the topics that match --pattern in the sources of the selected mirrors, but have no mirror.
+func (f *promoteFlags) warnUnmirrored(ctx context.Context, c *cobra.Command, cl *kgo.Client, selected []mirror.Topic) {
+	bySource := map[string][]string{}
+	for _, t := range selected {
+		bySource[t.Source] = append(bySource[t.Source], t.Name)
+	}
+	for _, source := range cli.SortedKeys(bySource) {
+		r, err := send(ctx, cli.Bootstrap(cl), mirror.Request{Action: mirror.Match, Source: source, Pattern: f.pattern})
+		missing := slices.DeleteFunc(namesOf(r.Topics), func(name string) bool { return slices.Contains(bySource[source], name) })
+		if err != nil {
+			c.PrintErrf("Warning: cannot check source %s for matching topics without a mirror: %v\n", source, err)
+		} else if len(missing) > 0 {
+			c.PrintErrf("Warning: source %s has matching topics without a mirror: %s\n", source, cli.Cell(cli.SomeNames(missing)))
 		}
 	}
 }

@@ -13,13 +13,15 @@ var (
 // mirrors reports the metrics of mirroring. Only the first maxSeries topics get series of their own.
 func (s scrape) mirrors(stats mirror.Stats, maxSeries int) {
 	failing, problems := map[string]float64{}, map[string]float64{}
+	for source, bytes := range stats.CopiedBytes {
+		failing[source], problems[source] = 0, 0
+		s.counter(mirrorBytes, float64(bytes), source)
+	}
 	for _, p := range stats.Problems {
 		problems[p.Source] += oneIf(!p.Notice)
 	}
-	for source, bytes := range stats.CopiedBytes {
-		failing[source] = 0
-		s.counter(mirrorBytes, float64(bytes), source)
-		s.gauge(mirrorProblems, problems[source], source)
+	for source, n := range problems {
+		s.gauge(mirrorProblems, n, source)
 	}
 	for i, topic := range stats.Topics {
 		lag, counts := int64(-1), map[mirror.Condition]float64{}

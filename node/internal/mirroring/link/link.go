@@ -110,13 +110,25 @@ func (l *Link) Get(name string) string {
 
 // Follows reports whether the mirror takes the setting from its source.
 func (l *Link) Follows(name string) bool {
-	return slices.Contains(Followed(), name) && !slices.Contains(config.SplitList(l.Get(LocalSetting)), name)
+	return IsFollowed(name, l.Get(LocalSetting))
 }
+
+// IsFollowed reports whether a mirror with the given value of LocalSetting takes a setting from its source. If one
+// retention limit is local, so is the other, which could otherwise delete the records that the operator wants to keep.
+func IsFollowed(name, localSetting string) bool {
+	local := config.SplitList(localSetting)
+	if isRetention(name) {
+		return !slices.ContainsFunc(local, isRetention)
+	}
+	return slices.Contains(Followed(), name) && !slices.Contains(local, name)
+}
+
+func isRetention(name string) bool { return name == "retention.ms" || name == "retention.bytes" }
 
 // FollowsLogStart reports whether the mirror deletes the records that its source has deleted. A mirror with its
 // own retention does not.
 func (l *Link) FollowsLogStart() bool {
-	return l.Follows("retention.ms") && l.Follows("retention.bytes")
+	return l.Follows("retention.ms")
 }
 
 // AllowsOutdated returns the value of OutdatedSetting.

@@ -21,6 +21,7 @@ import (
 	"seedlog/node/internal/mirroring/pull"
 	"seedlog/node/internal/mirroring/source"
 	"seedlog/node/meta"
+	"seedlog/node/mirror"
 	"seedlog/node/peer"
 	"seedlog/node/replica"
 )
@@ -50,6 +51,8 @@ type Manager struct {
 	*broker
 	sources  []*sourceTasks
 	finisher *finisher
+	// undefined has a problem for each source that is in use, but is missing from this broker's settings.
+	undefined task.Published[[]mirror.Problem]
 }
 
 // sourceTasks are the parts that exist once for each source.
@@ -66,6 +69,7 @@ func New(env Env) *Manager {
 	m := new(Manager)
 	m.broker = newBroker(env, m.Report)
 	m.finisher = newFinisher(m.broker)
+	m.undefined.Init(env.RT, new([]mirror.Problem))
 	throttle := pull.NewThrottle(env.RT, env.Config)
 	for _, c := range env.Sources {
 		s := &sourceTasks{Cluster: c, topics: newTopicFollower(m.broker, c), offsets: newOffsetCopier(m.broker, c)}
@@ -112,6 +116,7 @@ func (m *Manager) MetadataChanged(t *task.T, d *meta.Delta) {
 	})
 	for _, r := range d.Configs {
 		if r.Type == meta.BrokerResource { // the patterns may have changed
+			m.findUndefined(d.To)
 			for _, s := range m.sources {
 				s.topics.wake.Raise()
 			}
@@ -126,8 +131,31 @@ func (m *Manager) MetadataChanged(t *task.T, d *meta.Delta) {
 	}
 	links := link.All(d.To)
 	m.links.Store(&links)
+	m.findUndefined(d.To)
 	m.finisher.wake.Raise()
 	for _, s := range m.sources {
 		s.puller.SetMirrors(links, t.Now())
 	}
+}
+
+// findUndefined updates m.undefined. A broker needs every source even if it leads no mirror, because it may
+// coordinate groups or be the first broker.
+func (m *Manager) findUndefined(image *meta.Image) {
+	var names []string
+	for _, l := range *m.links.Load() {
+		if l.State.ReadOnly() {
+			names = append(names, l.Source)
+		}
+	}
+	for _, p := range link.Patterns(image) {
+		names = append(names, p.Source)
+	}
+	slices.Sort(names)
+	var problems []mirror.Problem
+	for _, name := range slices.Compact(names) {
+		if m.source(name) == nil {
+			problems = append(problems, mirror.Problem{Broker: m.Self, Source: name, Work: "topics and group offsets", Detail: m.unconfigured(name).Message})
+		}
+	}
+	m.undefined.Store(&problems)
 }

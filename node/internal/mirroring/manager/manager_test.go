@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"os"
 	"slices"
 	"strings"
 	"testing"
@@ -258,4 +259,85 @@ func TestAPatternFollowsNewTopicsAndTheirSettings(t *testing.T) {
 	if all := dst.ask(mirror.Request{Action: mirror.Status}); len(all.Topics) != 2 || len(all.Patterns) != 1 {
 		t.Errorf("the status is %+v, want the mirrors t and u", all)
 	}
+}
+
+func waitsFor(text string) func(mirror.Topic) bool {
+	return func(m mirror.Topic) bool { return strings.Contains(m.Waiting, text) }
+}
+
+// join returns a member of the group that has got its assignment, and never commits.
+func (s *site) join(group, topic string) *kgo.Client {
+	assigned, done := context.WithTimeout(s.t.Context(), time.Minute)
+	defer done()
+	client := s.connect(kgo.ConsumerGroup(group), kgo.ConsumeTopics(topic), kgo.DisableAutoCommit(),
+		kgo.OnPartitionsAssigned(func(context.Context, *kgo.Client, map[string][]int32) { done() }))
+	<-assigned.Done()
+	return client
+}
+
+func TestPromotionKeepsTheOffsetsOfGroupsWithLocalMembers(t *testing.T) {
+	src, dst := startSites(t, 1)
+	src.check(nil, src.produce(src.client, "a", "b", "c"))
+	dst.ask(request(mirror.Create))
+	dst.createTopic("u")
+	dst.commit("behind", 1)
+	dst.commit("level", 2)
+	dst.join("level", "t")
+	dst.join("elsewhere", "u")
+	src.commit("level", 2)
+	src.commit("elsewhere", 2)
+	for _, group := range []string{"absent", "behind"} {
+		member := dst.join(group, "t")
+		src.commit(group, 2)
+		dst.repeat(request(mirror.Promote), waitsFor(fmt.Sprintf("group %q", group)))
+		member.Close()
+	}
+	dst.repeat(request(mirror.Promote), mirror.Topic.Done)
+	for _, group := range []string{"absent", "behind", "elsewhere"} {
+		if o := dst.committed(group); o.At != 2 {
+			t.Errorf("group %s has %+v, want the offset 2", group, o)
+		}
+	}
+}
+
+func (s *site) expectSetting(name, want string) {
+	s.t.Helper()
+	all, err := s.admin.DescribeTopicConfigs(s.t.Context(), "t")
+	s.check(nil, err)
+	if !slices.ContainsFunc(all[0].Configs, func(c kadm.Config) bool { return c.Key == name && c.MaybeValue() == want }) {
+		s.t.Errorf("%s is not %s", name, want)
+	}
+}
+
+func (s *site) set(name, value string) {
+	s.check(s.admin.AlterTopicConfigs(s.t.Context(), []kadm.AlterConfig{{Name: name, Value: &value}}, "t"))
+}
+
+func TestOneLocalRetentionLimitReplacesBothOfTheSource(t *testing.T) {
+	src, dst := startSites(t, 1)
+	src.set("retention.bytes", "1000")
+	create := request(mirror.Create)
+	create.Configs = map[string]string{"retention.ms": "-1"}
+	dst.ask(create)
+	dst.repeat(request(mirror.Promote), mirror.Topic.Done)
+	dst.expectSetting("retention.bytes", "-1")
+}
+
+func TestASourceOnOldDisksDoesNotPassOnItsRetention(t *testing.T) {
+	src, dst := startSites(t, 1)
+	dir, old := src.Node(1).Dir(), t.TempDir()
+	src.Stop()
+	src.check(nil, os.CopyFS(old, os.DirFS(dir)))
+	src.Start()
+	src.set("retention.ms", "-1")
+	src.check(nil, src.produce(src.connect(), "a"))
+	dst.ask(request(mirror.Create))
+	dst.await(mirror.Copying, 0, 1)
+	src.Stop()
+	src.check(nil, errors.Join(os.RemoveAll(dir), os.CopyFS(dir, os.DirFS(old))))
+	src.Start()
+	if m := dst.repeat(request(mirror.Promote), waitsFor("truncated")); m.Partitions[0].SourceEnd != 0 {
+		t.Errorf("the source is empty, but the status is %+v", m)
+	}
+	dst.expectSetting("retention.ms", "-1")
 }

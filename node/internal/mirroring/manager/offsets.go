@@ -37,6 +37,8 @@ type offsetCopier struct {
 	busy     task.Int64 // 1 during a pass; unlike a Gate, this can be awaited with a deadline
 	freed    task.Signal
 	problems task.Published[[]mirror.Problem]
+	// creating is set once a pass has asked for the creation of __consumer_offsets.
+	creating bool
 }
 
 func newOffsetCopier(b *broker, c *source.Cluster) *offsetCopier {
@@ -66,6 +68,7 @@ type offsetPass struct {
 	until        clock.Instant
 	coordinators *meta.Topic // __consumer_offsets, or nil
 	digests      map[string]uint64
+	waiting      map[string]string // see Report.Waiting
 }
 
 func (o *offsetCopier) copy(t *task.T, links []*link.Link, final bool, until clock.Instant) (*offsetPass, error) {
@@ -76,7 +79,7 @@ func (o *offsetCopier) copy(t *task.T, links []*link.Link, final bool, until clo
 	}
 	defer o.freed.Raise()
 	defer o.busy.Store(0)
-	p := &offsetPass{o, links, final, until, o.Image().Topic(meta.OffsetsTopic), map[string]uint64{}}
+	p := &offsetPass{o, links, final, until, o.Image().Topic(meta.OffsetsTopic), map[string]uint64{}, map[string]string{}}
 	if len(links) == 0 || o.source.Groups == "" {
 		return p, nil
 	}
@@ -92,10 +95,17 @@ func (p *offsetPass) copyAll(t *task.T) error {
 	if p.final {
 		q.Stable = p.mirrors
 	}
-	commits, incomplete := p.source.GroupOffsets(t, brokers, q, p.until)
-	used := p.mirrorsIn(commits)
+	found := p.source.GroupOffsets(t, brokers, q, p.until)
+	for topic, id := range found.Pending { //order: fills a map
+		p.waiting[topic] = fmt.Sprintf("group %.100q has offsets in an open transaction of the source", id)
+	}
+	used := p.mirrorsIn(found.Commits)
 	if len(used) > 0 && p.coordinators == nil {
 		p.CreateOffsetsTopic(t)
+		if !p.creating && !p.final { // a new cluster lacks the topic, which is a problem only if the creation fails
+			p.creating = true
+			return nil
+		}
 		return errors.New(meta.OffsetsTopic + " does not exist yet")
 	}
 	if len(used) > 0 {
@@ -103,12 +113,12 @@ func (p *offsetPass) copyAll(t *task.T) error {
 		if f != nil {
 			return f
 		}
-		if err := p.storeAll(t, commits, targets); err != nil {
+		if err := p.storeAll(t, found.Commits, targets); err != nil {
 			return err
 		}
 	}
-	if incomplete != nil {
-		return incomplete
+	if found.Failure != nil {
+		return found.Failure
 	}
 	return nil
 }
@@ -185,20 +195,29 @@ func (p *offsetPass) storeAll(t *task.T, commits map[string][]source.Commit, tar
 		}
 	}
 	for chunk := range slices.Chunk(commands, commitsAtOnce) {
-		err = cmp.Or(err, cmp.Or(source.InParallel(t, chunk, p.store)...))
+		for i, reply := range source.InParallel(t, chunk, p.store) {
+			err = cmp.Or(err, p.readReply(chunk[i].Group, reply))
+		}
 	}
 	return err
 }
 
-func (p *offsetPass) store(t *task.T, c group.CopyOffsets) error {
+func (p *offsetPass) store(t *task.T, c group.CopyOffsets) group.CopyReply {
 	reply, code := p.Groups.Do(t, c.Group, func(k group.Ticket) group.Command {
 		return group.CopyOffsets{Ticket: k, Group: c.Group, Offsets: c.Offsets}
 	})
-	if code == 0 {
-		code = reply.(int16)
-	}
 	if code != 0 {
-		return fmt.Errorf("group %.100q: this cluster's coordinator responds with %s", c.Group, kerr.TypedErrorForCode(code).Message)
+		return group.CopyReply{Code: code}
+	}
+	return reply.(group.CopyReply)
+}
+
+func (p *offsetPass) readReply(id string, reply group.CopyReply) error {
+	if reply.Code != 0 {
+		return fmt.Errorf("group %.100q: this cluster's coordinator responds with %s", id, kerr.TypedErrorForCode(reply.Code).Message)
+	}
+	for _, topic := range slices.Compact(reply.Behind) {
+		p.waiting[topic] = fmt.Sprintf("group %.100q is behind its offsets in the source, but is in use on this cluster: stop its members here", id)
 	}
 	return nil
 }

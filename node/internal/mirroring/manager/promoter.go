@@ -143,13 +143,7 @@ func (a *attempt) readMirrors(t *task.T) { a.reports = a.gather(t, a.mirrors, fa
 // compareEnds reads the source's end offsets, and compares them with the last reports. It asks for the high
 // watermark too, because only that request is sure to be refused by a broker that does not lead.
 func (a *attempt) compareEnds(t *task.T) {
-	var routes []plan.Route
-	for _, l := range a.mirrors {
-		for i := range a.view.Topics[l.Name].Partitions {
-			route, _ := a.view.Route(l.Name, int32(i)) // confirmLeaders has checked the route
-			routes = append(routes, route)
-		}
-	}
+	routes := a.view.Routes(link.Names(a.mirrors)) // confirmLeaders has checked that every partition has a leader
 	starts := a.source.Offsets(t, routes, source.LogStart, a.until)
 	ends, marks := a.source.Offsets(t, routes, source.LogEnd, a.until), a.source.Offsets(t, routes, source.HighWatermark, a.until)
 	failures := map[string]*plan.Failure{}
@@ -174,4 +168,7 @@ func (a *attempt) copyOffsets(t *task.T) {
 		reason = cmp.Or(reason, "a group coordinator of this cluster has moved")
 	}
 	a.hold(func(*link.Link) string { return reason })
+	for _, r := range a.reports {
+		a.hold(func(l *link.Link) string { return r.Waiting[l.Name] })
+	}
 }

@@ -46,6 +46,8 @@ type Report struct {
 	// link.Leadership of __consumer_offsets by which the broker has selected its groups.
 	Digests      map[string]uint64
 	Coordinators int64
+	// With Query.Final, Waiting says by topic name why some group offsets were not copied.
+	Waiting map[string]string
 }
 
 // Report serves a Query.
@@ -89,7 +91,7 @@ func (m *Manager) prepareFinal(t *task.T, links []*link.Link, asked int, r *Repo
 	if err != nil {
 		return fmt.Errorf("copying group offsets: %w", err)
 	}
-	r.Digests, r.Coordinators = pass.digests, link.Leadership(pass.coordinators)
+	r.Digests, r.Coordinators, r.Waiting = pass.digests, link.Leadership(pass.coordinators), pass.waiting
 	return nil
 }
 
@@ -115,7 +117,9 @@ func (m *Manager) describeLed(l *link.Link) (led []mirror.Partition) {
 		out.LogStart, out.HighWatermark, out.LogEnd = o.LogStart, o.HighWatermark, o.LogEnd
 		switch {
 		case l.State != mirror.Mirroring:
-			out.Condition = mirror.Stopped
+			if out.Condition = mirror.Stopped; s != nil {
+				out.SourceEnd = s.puller.SourceEnd(p.Key())
+			}
 		case s == nil:
 			out.Condition, out.Detail = mirror.Unconfigured, m.unconfigured(l.Source).Message
 		default:
@@ -136,7 +140,8 @@ func openTransactions(l *link.Link, p replica.Mirrored) (open []mirror.Transacti
 	return open
 }
 
-func (m *Manager) problems() (all []mirror.Problem) {
+func (m *Manager) problems() []mirror.Problem {
+	all := *m.undefined.Load()
 	for _, s := range m.sources {
 		all = slices.Concat(all, *s.topics.problems.Load(), *s.offsets.problems.Load())
 	}

@@ -50,8 +50,8 @@ func (m *Manager) Handle(t *task.T, req mirror.Request) mirror.Response {
 		return c.status(t)
 	case mirror.Create:
 		return c.create(t)
-	case mirror.AddPattern:
-		return c.addPattern(t)
+	case mirror.AddPattern, mirror.Match:
+		return c.matchPattern(t)
 	case mirror.RemovePattern:
 		return c.editPatterns(t, link.RemovePattern, mirror.Pattern{Source: c.Source, Pattern: c.Pattern})
 	case mirror.Pause:
@@ -68,7 +68,7 @@ func (m *Manager) Handle(t *task.T, req mirror.Request) mirror.Response {
 }
 
 func (c *call) validate() *mirror.Error {
-	byPattern := c.Action == mirror.AddPattern || c.Action == mirror.RemovePattern
+	byPattern := c.Action == mirror.AddPattern || c.Action == mirror.RemovePattern || c.Action == mirror.Match
 	switch {
 	case len(c.Topics) > mirror.MaxTopics:
 		return link.Errorf(kerr.InvalidRequest, "a request may name at most %d topics", mirror.MaxTopics)
@@ -141,12 +141,15 @@ func (c *call) create(t *task.T) mirror.Response {
 	return resp
 }
 
-func (c *call) addPattern(t *task.T) mirror.Response {
+// matchPattern lists the topics that the pattern selects. For AddPattern, it also stores the pattern.
+func (c *call) matchPattern(t *task.T) (resp mirror.Response) {
 	v, err := c.readSource(t)
 	if err != nil {
 		return mirror.Response{Error: err}
 	}
-	resp := c.editPatterns(t, link.AddPattern, c.origin(v))
+	if c.Action == mirror.AddPattern {
+		resp = c.editPatterns(t, link.AddPattern, c.origin(v))
+	}
 	for _, name := range matches(v, c.Pattern) {
 		resp.Topics = append(resp.Topics, mirror.Topic{Name: name, Source: c.Source, Error: c.source(c.Source).topics.nameTaken(name)})
 	}

@@ -128,7 +128,7 @@ func (f *topicFollower) follow(t *task.T, v *plan.View, links []*link.Link, unti
 		case s.Failure != nil:
 			problems[l.Name] = f.problem("settings", l.Name, s.Failure.Detail)
 		case s.Hidden:
-			p := f.problem("settings", l.Name, "the source does not grant DescribeConfigs: set cleanup.policy and the retention after the promotion")
+			p := f.problem("settings", l.Name, "the source does not grant DescribeConfigs: set cleanup.policy and the retention yourself, and list them in "+link.LocalSetting)
 			p.Notice = true
 			problems[l.Name] = p
 		case len(plan.ChangedSettings(l, s.Values)) > 0:
@@ -152,18 +152,22 @@ func (f *topicFollower) follow(t *task.T, v *plan.View, links []*link.Link, unti
 }
 
 // confirm returns, for each mirror, a reason to doubt the settings that were just read, or nil. A wrong retention
-// would delete records. It could come from a broker with outdated metadata, or from a new topic of the same name.
+// would delete records. It could come from a broker with outdated metadata, from a new topic of the same name, or
+// from a source that was started on an old copy of its disks.
 func (f *topicFollower) confirm(t *task.T, v *plan.View, links []*link.Link, until clock.Instant) (doubts []*plan.Failure) {
 	if len(links) == 0 {
 		return nil
 	}
 	survey, all := f.source.Survey(t, v, link.Names(links), until), f.gather(t, links, false, until)
-	for _, l := range links {
-		doubt := survey.Confirms(v, l.Name)
-		if doubt == nil && l.Get(link.TopicIDSetting) == "" && !allCopying(all.partitions(l)) {
-			doubt = plan.Failf(mirror.Recreated, "the source has no topic IDs, so its settings are followed only while all partitions are copying")
+	routes, ends := v.Routes(link.Names(links)), map[string][]int64{}
+	for i, end := range f.source.Offsets(t, routes, source.LogEnd, until) {
+		if end.Failure != nil {
+			end.Value = -1
 		}
-		doubts = append(doubts, doubt)
+		ends[routes[i].Topic] = append(ends[routes[i].Topic], end.Value)
+	}
+	for _, l := range links {
+		doubts = append(doubts, cmp.Or(survey.Confirms(v, l.Name), plan.Compared(all.partitions(l), ends[l.Name])))
 	}
 	return doubts
 }

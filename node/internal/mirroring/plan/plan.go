@@ -51,7 +51,8 @@ func Remedy(c mirror.Condition) string {
 	case mirror.Overtaken:
 		return "To delete the mirror's records too and continue at the source's log start, set mirror.overtaken.allow=true on it."
 	case mirror.Outdated:
-		return "Delete the mirror and create it again. To accept that deleted keys may survive, set mirror.outdated.allow=true on it."
+		return "Raise delete.retention.ms on the source above the time that a full copy takes. Then delete the mirror and create it again. " +
+			"If only tombstones may be gone, mirror.outdated.allow=true continues instead, and deleted keys may survive."
 	case mirror.Offline, mirror.Stalled, mirror.Unreadable:
 		return "Check the partition in both clusters."
 	}

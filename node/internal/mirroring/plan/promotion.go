@@ -31,6 +31,20 @@ func Behind(partitions []mirror.Partition, sourceEnds []int64) string {
 	return ""
 }
 
+// Compared returns nil if the source is known to have all of the mirror's records. A leader that still waits for a
+// lost source counts as copying, so the caller must read sourceEnds after it has got the partitions.
+func Compared(partitions []mirror.Partition, sourceEnds []int64) *Failure {
+	for i, p := range partitions {
+		if p.Condition != mirror.Copying {
+			return Failf(p.Condition, "%s", describeCondition(p))
+		}
+		if i >= len(sourceEnds) || sourceEnds[i] < p.LogEnd {
+			return Failf(mirror.Truncated, "the source has not confirmed that partition %d reaches offset %d", i, p.LogEnd)
+		}
+	}
+	return nil
+}
+
 func describeCondition(p mirror.Partition) string {
 	return strings.TrimSuffix(fmt.Sprintf("partition %d is %s: %s", p.Index, p.Condition, p.Detail), ": ")
 }

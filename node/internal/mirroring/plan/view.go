@@ -101,6 +101,18 @@ func (v *View) Route(topic string, partition int32) (Route, *Failure) {
 	return Route{topic, t.TopicID, partition, v.Brokers[p.Leader], p.LeaderEpoch}, nil
 }
 
+// Routes returns the routes to all partitions that have a leader, for topics that exist.
+func (v *View) Routes(topics []string) (routes []Route) {
+	for _, topic := range topics {
+		for i := range v.Topics[topic].Partitions {
+			if route, f := v.Route(topic, int32(i)); f == nil {
+				routes = append(routes, route)
+			}
+		}
+	}
+	return routes
+}
+
 // Survey holds the View of each broker of the source that has responded, by broker ID.
 type Survey map[int32]*View
 

@@ -92,6 +92,11 @@ func (r *round) checkRanges(t *task.T) {
 	}
 	starts, ends := r.env.Source.Offsets(t, routes, source.LogStart, until), r.env.Source.Offsets(t, routes, source.LogEnd, until)
 	for i, p := range r.outOfRange {
+		if ends[i].Failure == nil {
+			r.mu.Lock()
+			p.shared.sourceEnd = ends[i].Value
+			r.mu.Unlock()
+		}
 		switch start, end := starts[i], ends[i]; {
 		case start.Failure != nil:
 			r.backOff(p, start.Failure, t.Now())

@@ -140,6 +140,16 @@ func (u *Puller) Describe(topic meta.UUID, out *mirror.Partition, now clock.Inst
 	}
 }
 
+// SourceEnd returns the last known end of a partition's source, or -1. It also works for a stopped partition.
+func (u *Puller) SourceEnd(key replica.Key) int64 {
+	u.mu.Lock()
+	defer u.mu.Unlock()
+	if p := u.byKey[key]; p != nil {
+		return p.shared.sourceEnd
+	}
+	return -1
+}
+
 // Run works until t's group stops. The fetchers run in the same group.
 func (u *Puller) Run(t *task.T) {
 	var reviewAt clock.Instant

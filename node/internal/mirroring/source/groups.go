@@ -21,6 +21,9 @@ const (
 	// groupsPerRequest and partitionsPerRequest limit one OffsetFetch.
 	groupsPerRequest     = 100
 	partitionsPerRequest = 10_000
+	// searchMax limits the pairs of a group and a partition that one coordinator is asked about, in topics for which
+	// the group has no committed offset.
+	searchMax = 100_000
 )
 
 // Commit is a group's committed offset in the source.
@@ -35,81 +38,136 @@ type Commit struct {
 type GroupQuery struct {
 	// Wanted selects the groups. Several tasks call it at once.
 	Wanted func(group string) bool
-	// Stable, if not nil, restricts the query to these mirrors, and makes it fail while a transaction has pending
-	// offsets for them.
+	// Stable has the mirrors for which the query also looks for offsets in open transactions.
 	Stable []*link.Link
 }
 
-// groupOffsets collects the offsets that one coordinator has.
-type groupOffsets struct {
-	commits map[string][]Commit
-	failure *plan.Failure
+// GroupOffsets is the result of a GroupQuery.
+type GroupOffsets struct {
+	// Commits holds the offsets by group. After a Failure, it has the groups that could be read.
+	Commits map[string][]Commit
+	// Pending maps a topic to one of the groups that have offsets for it in an open transaction.
+	Pending map[string]string
+	Failure *plan.Failure
 }
 
-// GroupOffsets returns committed offsets by group. After a failure, the result has the groups that could be read.
-func (c *Cluster) GroupOffsets(t *task.T, v *plan.View, q GroupQuery, until clock.Instant) (all map[string][]Commit, failure *plan.Failure) {
-	all = map[string][]Commit{}
-	read := func(t *task.T, id int32) groupOffsets { return c.coordinatorOffsets(t, v.Brokers[id], q, until) }
+func newGroupOffsets(f *plan.Failure) GroupOffsets {
+	return GroupOffsets{map[string][]Commit{}, map[string]string{}, f}
+}
+
+// GroupOffsets reads committed offsets from all brokers in v.
+func (c *Cluster) GroupOffsets(t *task.T, v *plan.View, q GroupQuery, until clock.Instant) GroupOffsets {
+	all := newGroupOffsets(nil)
+	read := func(t *task.T, id int32) GroupOffsets { return c.coordinatorOffsets(t, v.Brokers[id], q, until) }
 	for _, own := range InParallel(t, slices.Sorted(maps.Keys(v.Brokers)), read) {
-		failure = cmp.Or(failure, own.failure)
-		for _, group := range slices.Sorted(maps.Keys(own.commits)) {
-			if _, twice := all[group]; twice {
-				all[group], failure = nil, plan.Failf(mirror.Unreachable, "two brokers of the source coordinate the group %.100q", group)
+		all.Failure = cmp.Or(all.Failure, own.Failure)
+		maps.Copy(all.Pending, own.Pending)
+		for _, group := range slices.Sorted(maps.Keys(own.Commits)) {
+			if _, twice := all.Commits[group]; twice {
+				all.Commits[group], all.Failure = nil, plan.Failf(mirror.Unreachable, "two brokers of the source coordinate the group %.100q", group)
 			} else {
-				all[group] = own.commits[group]
+				all.Commits[group] = own.Commits[group]
 			}
 		}
 	}
-	return all, failure
+	return all
 }
 
-func (c *Cluster) coordinatorOffsets(t *task.T, addr string, q GroupQuery, until clock.Instant) groupOffsets {
+func (c *Cluster) coordinatorOffsets(t *task.T, addr string, q GroupQuery, until clock.Instant) GroupOffsets {
 	resp, f := c.do(t, addr, &kmsg.ListGroupsRequest{Version: 4}, 0, until)
 	if f != nil {
-		return groupOffsets{failure: f}
+		return newGroupOffsets(f)
 	}
 	list := resp.(*kmsg.ListGroupsResponse)
-	out := groupOffsets{map[string][]Commit{}, plan.Refusal(list.ErrorCode)}
-	var groups []string
+	out := newGroupOffsets(plan.Refusal(list.ErrorCode))
+	var groups []kmsg.OffsetFetchRequestGroup // without topics, which asks for all committed offsets
 	for _, g := range list.Groups {
 		if g.ProtocolType != "share" && q.Wanted(g.Group) {
-			groups = append(groups, g.Group)
+			groups = append(groups, kmsg.OffsetFetchRequestGroup{Group: g.Group, MemberEpoch: -1})
 		}
 	}
-	for len(groups) > 0 {
-		req := q.request(groups)
-		resp, f := c.do(t, addr, req, 2, until)
-		if f != nil {
-			out.failure = f
-			break
+	fetch := func(left []kmsg.OffsetFetchRequestGroup) {
+		for len(left) > 0 {
+			req := q.request(left)
+			resp, f := c.do(t, addr, req, 2, until)
+			if f != nil {
+				out.Failure = f
+				return
+			}
+			left = left[out.read(req, resp.(*kmsg.OffsetFetchResponse)):]
 		}
-		groups = groups[out.read(req, resp.(*kmsg.OffsetFetchResponse)):]
+	}
+	if q.Stable == nil || len(groups) > q.searchedGroups() { // otherwise the second fetch names every partition anyway
+		fetch(groups)
+	}
+	if q.Stable != nil && out.Failure == nil {
+		fetch(q.uncommitted(groups, out.Commits))
 	}
 	return out
 }
 
-// request returns an OffsetFetch for the first few groups. In older versions, it covers only the first.
-func (q GroupQuery) request(groups []string) *kmsg.OffsetFetchRequest {
-	req := &kmsg.OffsetFetchRequest{Version: offsetFetchBatches, Group: groups[0], RequireStable: q.Stable != nil}
-	var topics []kmsg.OffsetFetchRequestGroupTopic
-	size := 1
+// searchedGroups returns how many groups can be asked about every partition of q.Stable.
+func (q GroupQuery) searchedGroups() int {
+	partitions := 0
 	for _, l := range q.Stable {
-		indexes := make([]int32, len(l.Partitions))
-		for i := range indexes {
-			indexes[i] = int32(i)
-		}
-		size += len(indexes)
-		topics = append(topics, kmsg.OffsetFetchRequestGroupTopic{Topic: l.Name, Partitions: indexes})
-		req.Topics = append(req.Topics, kmsg.OffsetFetchRequestTopic{Topic: l.Name, Partitions: indexes})
+		partitions += len(l.Partitions)
 	}
-	for _, group := range groups[:min(len(groups), groupsPerRequest, 1+partitionsPerRequest/size)] {
-		req.Groups = append(req.Groups, kmsg.OffsetFetchRequestGroup{Group: group, MemberEpoch: -1, Topics: topics})
+	return searchMax / max(partitions, 1)
+}
+
+// uncommitted returns queries for the partitions of q.Stable in which the groups have no known commit. If a group's
+// first offset of a partition is in an open transaction, only a query that names the partition reveals it. Each group
+// is asked about the topics that it has offsets for. The groups with the fewest offsets are asked about all topics.
+func (q GroupQuery) uncommitted(groups []kmsg.OffsetFetchRequestGroup, commits map[string][]Commit) (queries []kmsg.OffsetFetchRequestGroup) {
+	fewest := func(a, b kmsg.OffsetFetchRequestGroup) int { return len(commits[a.Group]) - len(commits[b.Group]) }
+	searched := q.searchedGroups()
+	for i, g := range slices.SortedStableFunc(slices.Values(groups), fewest) {
+		known := map[string][]int32{}
+		for _, c := range commits[g.Group] {
+			known[c.Topic] = append(known[c.Topic], c.Partition)
+		}
+		for _, l := range q.Stable {
+			if i >= searched && known[l.Name] == nil {
+				continue
+			}
+			if rest := otherPartitions(l, known[l.Name]); rest != nil {
+				g.Topics = append(g.Topics, kmsg.OffsetFetchRequestGroupTopic{Topic: l.Name, Partitions: rest})
+			}
+		}
+		if g.Topics != nil {
+			queries = append(queries, g)
+		}
+	}
+	return queries
+}
+
+func otherPartitions(l *link.Link, known []int32) (rest []int32) {
+	slices.Sort(known)
+	for i := range int32(len(l.Partitions)) {
+		if _, found := slices.BinarySearch(known, i); !found {
+			rest = append(rest, i)
+		}
+	}
+	return rest
+}
+
+// request returns an OffsetFetch for the first few groups. In older versions, it covers only the first.
+func (q GroupQuery) request(groups []kmsg.OffsetFetchRequestGroup) *kmsg.OffsetFetchRequest {
+	req := &kmsg.OffsetFetchRequest{Version: offsetFetchBatches, Group: groups[0].Group, RequireStable: q.Stable != nil}
+	for _, topic := range groups[0].Topics {
+		req.Topics = append(req.Topics, kmsg.OffsetFetchRequestTopic{Topic: topic.Topic, Partitions: topic.Partitions})
+	}
+	for i, size := 0, 0; i < min(len(groups), groupsPerRequest) && size < partitionsPerRequest; i++ {
+		req.Groups = groups[:i+1]
+		for _, topic := range groups[i].Topics {
+			size += len(topic.Partitions)
+		}
 	}
 	return req
 }
 
 // read adds the offsets of a response, and returns how many groups the request has covered.
-func (o *groupOffsets) read(req *kmsg.OffsetFetchRequest, resp *kmsg.OffsetFetchResponse) int {
+func (o *GroupOffsets) read(req *kmsg.OffsetFetchRequest, resp *kmsg.OffsetFetchResponse) int {
 	if resp.Version < offsetFetchBatches {
 		o.check(req.Group, resp.ErrorCode)
 		for _, topic := range resp.Topics {
@@ -120,7 +178,7 @@ func (o *groupOffsets) read(req *kmsg.OffsetFetchRequest, resp *kmsg.OffsetFetch
 		return 1
 	}
 	if len(resp.Groups) != len(req.Groups) {
-		o.failure = omitted()
+		o.Failure = omitted()
 	}
 	for _, g := range resp.Groups {
 		o.check(g.Group, g.ErrorCode)
@@ -133,14 +191,18 @@ func (o *groupOffsets) read(req *kmsg.OffsetFetchRequest, resp *kmsg.OffsetFetch
 	return len(req.Groups)
 }
 
-func (o *groupOffsets) add(group, topic string, p kmsg.OffsetFetchResponseGroupTopicPartition) {
+func (o *GroupOffsets) add(group, topic string, p kmsg.OffsetFetchResponseGroupTopicPartition) {
+	if p.ErrorCode == kerr.UnstableOffsetCommit.Code {
+		o.Pending[topic] = group
+		return
+	}
 	if o.check(group, p.ErrorCode); p.ErrorCode == 0 && p.Offset >= 0 {
-		o.commits[group] = append(o.commits[group], Commit{topic, p.Partition, p.Offset, *cmp.Or(p.Metadata, new(string))})
+		o.Commits[group] = append(o.Commits[group], Commit{topic, p.Partition, p.Offset, *cmp.Or(p.Metadata, new(string))})
 	}
 }
 
-func (o *groupOffsets) check(group string, code int16) {
+func (o *GroupOffsets) check(group string, code int16) {
 	if f := plan.Refusal(code); f != nil && code != kerr.GroupIDNotFound.Code {
-		o.failure = plan.Failf(f.Condition, "group %.100q: %s", group, f.Detail)
+		o.Failure = plan.Failf(f.Condition, "group %.100q: %s", group, f.Detail)
 	}
 }
