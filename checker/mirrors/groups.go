@@ -3,6 +3,7 @@ package mirrors
 import (
 	"encoding/binary"
 	"errors"
+	"slices"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -26,10 +27,10 @@ type groups struct {
 	// of __consumer_offsets.
 	source map[offsetKey][]sourceCommit
 	open   map[int32]transactions
-	// active has the classic groups with members in the mirror's cluster, and local has their own last commits.
-	active map[string]bool
-	local  map[offsetKey]kmsg.OffsetCommitValue
-	copies []contract.Op
+	// members has the members of the classic groups in the mirror's cluster, and local has the groups' own last commits.
+	members map[string][]kmsg.GroupMetadataValueMember
+	local   map[offsetKey]kmsg.OffsetCommitValue
+	copies  []contract.Op
 }
 
 type offsetKey struct {
@@ -43,7 +44,7 @@ type sourceCommit struct {
 }
 
 func newGroups() groups {
-	return groups{source: map[offsetKey][]sourceCommit{}, open: map[int32]transactions{}, active: map[string]bool{}, local: map[offsetKey]kmsg.OffsetCommitValue{}}
+	return groups{source: map[offsetKey][]sourceCommit{}, open: map[int32]transactions{}, members: map[string][]kmsg.GroupMetadataValueMember{}, local: map[offsetKey]kmsg.OffsetCommitValue{}}
 }
 
 func (r *record) hasType(t uint16) bool {
@@ -85,7 +86,7 @@ func (c *Checker) CommitLocalOffsets(b logfile.Batch) error {
 			if err = errors.Join(err, key.ReadFrom(r.Key)); r.Value != nil {
 				err = errors.Join(err, value.ReadFrom(r.Value))
 			}
-			c.groups.active[key.Group] = len(value.Members) > 0
+			c.groups.members[key.Group] = value.Members
 		case r.hasType(offsetRecord):
 			key, value, invalid := decodeOffset(r)
 			copied := false
@@ -119,12 +120,20 @@ func (c *Checker) checkCopiedOffset(key offsetKey, v *kmsg.OffsetCommitValue) {
 		fail("exceeds %d, the group's highest commit in the source", highest)
 	case v.Offset > max(mirror.end, mirror.source.DeletedBelow): // an empty mirror starts at the source's log start
 		fail("exceeds the mirror's high watermark %d", mirror.end)
-	case g.active[key.group]:
-		fail("is stored while the group has local members")
+	case g.subscribes(key.group, key.topic):
+		fail("is stored while a local member subscribes to the topic")
 	case local.TopicID == v.TopicID && v.Offset < local.Offset:
 		fail("rewinds the local commit %d", local.Offset)
 	}
 	g.copies = append(g.copies, contract.Op{Kind: contract.Commit, Client: "source", Group: key.group, Partition: mirror.source.name, Offset: v.Offset})
+}
+
+// subscribes reports whether a local member subscribes to the topic, or has a subscription that cannot be parsed.
+func (g *groups) subscribes(group, topic string) bool {
+	return slices.ContainsFunc(g.members[group], func(m kmsg.GroupMetadataValueMember) bool {
+		var subscription kmsg.ConsumerMemberMetadata
+		return subscription.ReadFrom(m.Subscription) != nil || slices.Contains(subscription.Topics, topic)
+	})
 }
 
 // InheritedOffsets is like [Copy.Inherited], for the copied offsets of all groups.
