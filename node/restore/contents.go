@@ -4,7 +4,6 @@ package restore
 
 import (
 	"errors"
-	"fmt"
 	"slices"
 
 	"seedlog/clock/task"
@@ -100,10 +99,6 @@ func (b *recordBackup) localLog(p *partition, from catalog.Partition, deleted bo
 		out.Start = min(out.Start, extents[0].Base)
 	}
 	if m := &p.manifest; deleted && !m.Empty() || out.Start < m.Start {
-		if deleted && len(extents) > 0 && extents[0].Base < m.Start {
-			p.notes = append(p.notes, fmt.Sprintf("Deleted records from offset %d on precede its tiered records, and are not restored. "+
-				"To recover them, pass --at with a time before their deletion.", extents[0].Base))
-		}
 		out.Start = m.Start
 	}
 	next := max(out.Start, p.manifest.End)

@@ -52,16 +52,19 @@ func (r tieredRestore) run(t *task.T, c *cluster) (manifests []storedManifest, e
 	if r.spec.Progress != nil && total > 0 && (how.Verify || how.Target != nil) {
 		how.Progress = func(bytes int64) { r.spec.Progress(min(done.Add(bytes), total), total) }
 	}
-	bad := make([][]string, len(tiered))
+	results := make([]salvage.Result, len(tiered))
 	err = each(t, len(tiered), func(t *task.T, i int) (err error) {
-		bad[i], err = r.restore(t, tiered[i], how)
+		results[i], err = r.restore(t, tiered[i], how)
 		return err
 	})
 	if how.Progress != nil && err == nil {
 		how.Progress(total)
 	}
-	c.report.Unreadable = append(c.report.Unreadable, slices.Concat(bad...)...)
-	for _, p := range tiered {
+	for i, p := range tiered {
+		c.report.Unreadable = append(c.report.Unreadable, results[i].Unreadable...)
+		for _, x := range results[i].Undecided {
+			c.report.addUndecided(Lost{p.topic.name, p.index, x.From, x.To})
+		}
 		if how.Target != nil && p.manifest.Exists() {
 			manifests = append(manifests, storedManifest{p.location().ManifestKey(), p.manifest.Encode()})
 		}
@@ -69,8 +72,8 @@ func (r tieredRestore) run(t *task.T, c *cluster) (manifests []storedManifest, e
 	return manifests, err
 }
 
-// restore sets p.manifest, and returns the keys of the partition's unreadable objects.
-func (r tieredRestore) restore(t *task.T, p *partition, how salvage.Spec) (bad []string, err error) {
+// restore sets p.manifest, and returns the findings for the report.
+func (r tieredRestore) restore(t *task.T, p *partition, how salvage.Spec) (result salvage.Result, err error) {
 	at, from := p.location(), new(catalog.Partition)
 	how.At, how.Objects = at, r.logs.objects[at]
 	how.ID.Cluster, how.ID.MetadataOffset = p.manifest.ID.Cluster, p.manifest.ID.MetadataOffset
@@ -79,28 +82,32 @@ func (r tieredRestore) restore(t *task.T, p *partition, how salvage.Spec) (bad [
 		how.KeepFrom = &from.Start // the groups' offsets at the cut may point to records that were deleted after it
 		if entry.LostMs != 0 && from.TieredEnd <= from.Start {
 			p.manifest = remotelog.Manifest{} // the remote log holds the records that replaced the lost ones
-			return nil, nil
+			return result, nil
 		}
 	}
 	if r.spec.Deleted {
 		how.KeepFrom = new(int64(0))
 	}
 	extents := r.backup.extents(from, r.spec.Deleted && r.backup.KeepMs > 0)
-	if how.BackedUp = lastRun(extents); p.cut != nil {
-		how.Cut = &salvage.Cut{Cut: *p.cut, Ended: func(t *task.T, offset int64) (map[int64]bool, error) {
-			return r.markersIn(t, extents, salvage.Range{From: offset, To: p.cut.Offset})
-		}}
+	if how.BackedUp, how.Cut = lastRun(extents), p.cut; len(extents) > 0 {
+		how.Backup = &salvage.Backup{Start: extents[0].Base, Read: extentReader{r.logs.store, r.backup.Catalog, extents}.read}
 	}
-	result, err := salvage.Rebuild(t, how)
+	if r.spec.AtMs != 0 && p.topic.backup != nil {
+		how.Until = new(from.End())
+	}
+	result, err = salvage.Rebuild(t, how)
+	if r.spec.AtMs != 0 && how.Until == nil {
+		result.Notes = append(result.Notes, "The backup of that time omits this topic, so its tiered records are restored as they are now.")
+	}
 	switch refused := errors.Is(err, salvage.ErrUnreadable); {
 	case refused && r.spec.Source != nil:
 		p.manifest, p.notes = remotelog.Manifest{}, []string{fmt.Sprintf("The tiered records are not restored: %v.", err)}
-		return []string{at.Prefix()}, nil
+		return salvage.Result{Unreadable: []string{at.Prefix()}}, nil
 	case refused:
 		p.unreadable, p.notes = true, []string{fmt.Sprintf("The partition is left as it is, and may have no leader until the store serves its objects: %v.", err)}
-		return []string{at.Prefix()}, nil
+		return salvage.Result{Unreadable: []string{at.Prefix()}}, nil
 	case err != nil:
-		return nil, err
+		return result, err
 	}
 	m := &result.Manifest
 	if m.TopicName = p.topic.name; m.Empty() && len(extents) > 0 && extents[0].Base < m.Start { // the backup still has the deleted records
@@ -110,7 +117,7 @@ func (r tieredRestore) restore(t *task.T, p *partition, how salvage.Spec) (bad [
 		data := objstore.Bytes(m.Encode())
 		_, err = r.store.Put(t, at.ManifestKey(), data, objstore.IfVersion(result.Version), records.Deadline(t, data.Size()))
 	}
-	return result.Unreadable, err
+	return result, err
 }
 
 // lastRun returns the offsets that the last extents cover without a gap or a missing pack.
@@ -126,26 +133,36 @@ func lastRun(extents []catalog.Extent) (r salvage.Range) {
 	return r
 }
 
-// markersIn returns the producers that have a transaction marker at the given offsets of the extents.
-func (r tieredRestore) markersIn(t *task.T, extents []catalog.Extent, offsets salvage.Range) (map[int64]bool, error) {
-	extents = slices.DeleteFunc(slices.Clone(extents), func(e catalog.Extent) bool { return e.End <= offsets.From || e.Base >= offsets.To })
-	d, found := downloader{store: r.logs.store, contents: r.backup.Catalog, logs: [][]catalog.Extent{extents}}, map[int64]bool{}
+// extentReader reads one partition's extents for package salvage.
+type extentReader struct {
+	store    objstore.Store
+	contents *catalog.Catalog
+	extents  []catalog.Extent
+}
+
+// read implements salvage.Backup.Read. Of a damaged extent, it visits the intact parts.
+func (r extentReader) read(t *task.T, offsets salvage.Range, visit func(salvage.Range, []byte) bool) error {
+	extents := slices.DeleteFunc(slices.Clone(r.extents), func(e catalog.Extent) bool { return e.End <= offsets.From || e.Base >= offsets.To })
+	d := downloader{store: r.store, contents: r.contents, logs: [][]catalog.Extent{extents}}
 	for _, x := range rebuild.Schedule(d.logs) {
-		parts, _, err := d.fetch(t, &x, make([]byte, x.Bytes))
+		verified, damaged, err := d.fetch(t, &x, make([]byte, x.Bytes))
 		if err != nil {
-			return nil, err
+			return err
 		}
-		for data := slices.Concat(parts...); len(data) > 0; {
-			h, batch, err := catalog.FirstBatch(data)
-			if err != nil {
-				return nil, err
+		for i, it := range x.Items {
+			e := extents[it.Extent]
+			parts, data := []catalog.Extent{e}, verified[i]
+			if e.Stale {
+				parts, data = rebuild.Split(e, damaged[i], 0), damaged[i]
 			}
-			if data = data[len(batch):]; h.IsControl() && offsets.From <= h.BaseOffset && h.BaseOffset < offsets.To {
-				found[h.ProducerID] = true
+			for _, part := range parts {
+				if !part.Stale && !visit(salvage.Range{From: part.Base, To: part.End}, data[part.Pos-e.Pos:][:part.Bytes]) {
+					return nil
+				}
 			}
 		}
 	}
-	return found, nil
+	return nil
 }
 
 // storeManifests writes those of p.Manifests that no other node has written.

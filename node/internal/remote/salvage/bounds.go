@@ -3,6 +3,7 @@ package salvage
 // This file decides at which offsets the new manifest starts and ends.
 
 import (
+	"errors"
 	"slices"
 
 	"seedlog/node/internal/remote/remotelog"
@@ -43,6 +44,27 @@ func (b *builder) skipExpired(start int64) (int64, error) {
 	}
 	b.pieces = slices.DeleteFunc(b.pieces, func(p piece) bool { return p.End <= start })
 	return start, nil
+}
+
+// endAt drops the offsets from end on.
+func (b *builder) endAt(end int64) error {
+	b.end = min(b.end, end)
+	i := slices.IndexFunc(b.pieces, func(p piece) bool { return p.End > end })
+	if i < 0 {
+		return nil
+	}
+	last := b.pieces[i].Entry
+	if b.pieces = b.pieces[:i]; last.Base >= end || b.BackedUp.From <= last.Base && end <= b.BackedUp.To {
+		return nil
+	}
+	p, err := b.reindex(last, end) // the stored index has the producers of a later offset
+	if errors.Is(err, ErrUnreadable) {
+		b.bad, err = append(b.bad, b.segmentKey(last)), nil
+	}
+	if p.shortened = true; p.End > p.Base {
+		b.pieces = append(b.pieces, p)
+	}
+	return err
 }
 
 // endAtFirstLoss ends the log at the first offset, from the given one on, that no usable piece holds.

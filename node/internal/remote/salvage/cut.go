@@ -1,29 +1,24 @@
 package salvage
 
+// This file finds the transactions that a restore aborts because they had not committed at the cut.
+
 import (
-	"errors"
+	"cmp"
 	"maps"
 	"slices"
 
-	"seedlog/clock/task"
 	"seedlog/node/internal/remote/catalog"
 	"seedlog/storage/index"
 )
 
-// Cut is the point in a partition's log after which a restore aborts all transactions; see package catalog.
-type Cut struct {
-	catalog.Cut
-	// Ended returns the producers that have a transaction marker between the given offset, at which the remote log
-	// ends, and Cut.Offset.
-	Ended func(t *task.T, from int64) (map[int64]bool, error)
-}
-
 // lateTxns collects the transactions that committed after a cut, from the batches of a log.
 type lateTxns struct {
-	cut  *Cut
+	cut  *catalog.Cut
 	open map[int64]int64 // the first offset of each producer's open transaction, unless that is known to abort
 	next int64           // the offset after the last batch
 	list []index.Txn
+	// aborted is the list in the index of the last batch's segment.
+	aborted []index.Txn
 }
 
 // end closes a producer's transaction at an offset. The argument early says that its marker lies below the cut.
@@ -36,12 +31,7 @@ func (l *lateTxns) end(producerID, offset int64, early bool) {
 
 // add examines the next batches. The argument aborted is the list in their segment's index.
 func (l *lateTxns) add(r run, aborted []index.Txn) {
-	if r.From > l.next { // the lost offsets may hold markers
-		for _, id := range slices.Sorted(maps.Keys(l.open)) {
-			l.end(id, l.next, l.next < l.cut.Offset)
-		}
-	}
-	l.next = r.To
+	l.next, l.aborted = r.To, aborted
 	for _, x := range r.batches {
 		covers := func(a index.Txn) bool {
 			return a.ProducerID == x.ProducerID && a.FirstOffset <= x.BaseOffset && x.BaseOffset <= a.LastOffset
@@ -64,28 +54,42 @@ func (b *builder) findLate() (_ []index.Txn, err error) {
 		if p.End <= b.Cut.Stable {
 			continue
 		}
-		x, err := b.indexOf(p)
-		if isLost(err) || errors.Is(err, ErrUnreadable) {
-			continue
-		} else if err != nil {
+		readErr := b.readPiece(&p, b.Cut.Stable, func(r run) bool {
+			if r.From > l.next {
+				err = b.endOpen(&l)
+			}
+			l.add(r, p.index.Aborted)
+			return err == nil
+		})
+		if err := cmp.Or(readErr, err); err != nil {
 			return nil, err
 		}
-		for chunk := range slices.Chunk(x.From(b.Cut.Stable), 1) {
-			runs, _, err := b.readRuns(p, chunk)
-			if err != nil {
-				return nil, err
-			}
-			for _, r := range runs {
-				l.add(r, x.Aborted)
-			}
+	}
+	err = b.endOpen(&l)
+	return l.list, err
+}
+
+// endOpen closes the transactions that are open at l.next, where lost offsets begin or the remote log ends. An
+// index says only that a transaction committed at some time, so it takes the marker to prove a commit before the cut.
+func (b *builder) endOpen(l *lateTxns) (err error) {
+	producers, search := slices.Sorted(maps.Keys(l.open)), &markerSearch{reached: l.next}
+	if l.next < b.Cut.Offset {
+		if search, err = b.findMarkers(l.next, producers); err != nil {
+			return err
 		}
 	}
-	var ended map[int64]bool
-	if len(l.open) > 0 && l.next < b.Cut.Offset {
-		ended, err = b.Cut.Ended(b.t, l.next)
+	for _, id := range producers {
+		m, found := search.found[id]
+		l.end(id, l.next, found && m.offset < b.Cut.Offset)
 	}
-	for _, id := range slices.Sorted(maps.Keys(l.open)) {
-		l.end(id, l.next, ended[id])
+	if search.reached >= b.Cut.Offset || l.next >= b.end { // the caller reports the losses above the remote log
+		return nil
 	}
-	return l.list, err
+	// An interrupted restore may have aborted some of the transactions already. The one at Cut.Stable was certainly open.
+	for _, a := range slices.Concat(l.aborted, l.list) {
+		if a.LastOffset == l.next && a.FirstOffset > b.Cut.Stable {
+			b.addUndecided(Range{a.FirstOffset, l.next})
+		}
+	}
+	return nil
 }

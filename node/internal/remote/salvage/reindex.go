@@ -10,6 +10,49 @@ import (
 	"seedlog/storage/record"
 )
 
+// indexer builds the index of a piece from its batches.
+type indexer struct {
+	piece
+	state *producer.State
+}
+
+// newIndexer begins a piece that follows b.pieces. It uses the ID, the base offset and the upload time of e.
+func (b *builder) newIndexer(e remotelog.Entry) (*indexer, error) {
+	e.End = e.Base
+	x := &indexer{piece{Entry: e, index: new(remotelog.Index), reindexed: true}, producer.NewWithoutHistory(e.Base, e.UploadedMs)}
+	before, err := b.neighbour(len(b.pieces)-1, e.Base)
+	if err == nil && before != nil {
+		if restored, err := producer.Restore(e.Base, before.Producers, e.UploadedMs); err == nil {
+			x.state = restored
+		}
+	}
+	return x, err
+}
+
+// add adds the next batch. It reports false if the batch is invalid or does not follow the previous one.
+func (x *indexer) add(next batch) bool {
+	if next.NextOffset() <= x.End {
+		return false
+	}
+	done, ended, err := x.state.Replay(&next.Header, next.raw)
+	if err != nil {
+		return false
+	}
+	if ended && done.Aborted {
+		x.index.Aborted = append(x.index.Aborted, index.Txn{
+			ProducerID: done.ProducerID, FirstOffset: done.FirstOffset, LastOffset: done.LastOffset, LastStableOffset: done.LastStableOffset,
+		})
+	}
+	x.state.OnHighWatermark(next.NextOffset())
+	x.addBatch(next)
+	return true
+}
+
+func (x *indexer) finish() piece {
+	x.index.Producers, x.open = x.state.FullSnapshot(), x.state.Ongoing()
+	return x.piece
+}
+
 // reindex builds the index of a segment from its batches. It stops at the first damaged batch, or at the offset
 // limit. It uses only the ID and the base offset of e.
 func (b *builder) reindex(e remotelog.Entry, limit int64) (piece, error) {
@@ -17,36 +60,13 @@ func (b *builder) reindex(e remotelog.Entry, limit int64) (piece, error) {
 	if err != nil {
 		return piece{}, err
 	}
-	p := piece{Entry: e, index: new(remotelog.Index), reindexed: true}
-	p.End, p.UploadedMs = e.Base, segment.ModMillis
-	state := producer.NewWithoutHistory(e.Base, p.UploadedMs)
-	before, err := b.neighbour(len(b.pieces)-1, e.Base)
+	e.UploadedMs = segment.ModMillis
+	x, err := b.newIndexer(e)
 	if err != nil {
 		return piece{}, err
-	} else if before != nil {
-		if restored, err := producer.Restore(e.Base, before.Producers, p.UploadedMs); err == nil {
-			state = restored
-		}
 	}
-	err = b.scan(b.segmentKey(e), segment.Size, func(x batch) bool {
-		if x.NextOffset() <= p.End || x.NextOffset() > limit {
-			return false
-		}
-		done, ended, err := state.Replay(&x.Header, x.raw)
-		if err != nil {
-			return false
-		}
-		if ended && done.Aborted {
-			p.index.Aborted = append(p.index.Aborted, index.Txn{
-				ProducerID: done.ProducerID, FirstOffset: done.FirstOffset, LastOffset: done.LastOffset, LastStableOffset: done.LastStableOffset,
-			})
-		}
-		state.OnHighWatermark(x.NextOffset())
-		p.addBatch(x)
-		return true
-	})
-	p.index.Producers, p.open = state.FullSnapshot(), state.Ongoing()
-	return p, err
+	err = b.scan(b.segmentKey(e), segment.Size, func(next batch) bool { return next.NextOffset() <= limit && x.add(next) })
+	return x.finish(), err
 }
 
 // scan visits the batches of a segment object until one is damaged, or visit returns false.
@@ -98,52 +118,83 @@ func (b *builder) neighbour(i int, offset int64) (*remotelog.Index, error) {
 }
 
 // finishIndexes adds the outcomes of open transactions to the indexes that reindex has built, and stores those
-// indexes. It goes backwards, because each index takes the outcomes from its successor.
+// indexes. It goes backwards, because the search for markers needs the finished indexes of the later pieces.
 func (b *builder) finishIndexes() error {
 	for i := len(b.pieces) - 1; i >= 0; i-- {
 		p := &b.pieces[i]
 		if !p.reindexed {
 			continue
 		}
-		for _, txn := range p.open {
-			aborted, err := b.isAborted(i, txn)
-			if err != nil {
-				return err
-			} else if aborted { // readers need to know only that the marker lies beyond this segment
-				p.index.Aborted = append(p.index.Aborted, index.Txn{ProducerID: txn.ProducerID, FirstOffset: txn.FirstOffset, LastOffset: p.End, LastStableOffset: txn.FirstOffset})
-			}
+		if err := b.addOutcomes(i); err != nil {
+			return err
 		}
 		var encoded []byte
 		p.Entry, encoded = p.index.Finish(p.ID, p.Base, p.End, p.UploadedMs)
-		if b.Target == nil { // a copy gets its own index
+		if !b.mustCopy(*p) { // a copy gets its own index
 			if err := b.put(b.indexKey(p.Entry), encoded); err != nil {
 				return err
 			}
 		}
-		b.notef("Missing or damaged indexes are rebuilt from their segments.")
+		if !p.fromBackup && !p.shortened {
+			b.notef("Missing or damaged indexes are rebuilt from their segments.")
+		}
 	}
 	return nil
 }
 
-// isAborted returns the outcome of a transaction that is open at the end of b.pieces[i]. The index of any other
-// segment that the transaction overlaps has the outcome. Without such an index the transaction counts as aborted,
-// so that read_committed consumers never get aborted records.
-func (b *builder) isAborted(i int, txn producer.Txn) (bool, error) {
-	boundary := b.pieces[i].End
-	witness, err := b.neighbour(i+1, boundary)
-	for j := i - 1; err == nil && witness == nil && j >= 0 && txn.FirstOffset < b.pieces[j].End; j-- {
-		if !b.pieces[j].reindexed {
-			boundary = b.pieces[j].End
-			witness, err = b.neighbour(j, boundary)
+// addOutcomes adds to the index of b.pieces[i] those of its open transactions that abort.
+func (b *builder) addOutcomes(i int) error {
+	p := &b.pieces[i]
+	var producers []int64
+	for _, txn := range p.open {
+		producers = append(producers, txn.ProducerID)
+	}
+	search, err := b.findMarkers(p.End, producers)
+	if err != nil {
+		return err
+	}
+	for _, txn := range p.open {
+		end, found := search.found[txn.ProducerID]
+		aborted := !end.commits
+		if !found {
+			end.offset = search.reached
+			if aborted, err = b.isAborted(txn, search.reached); err != nil {
+				return err
+			}
+		}
+		if aborted {
+			p.index.Aborted = append(p.index.Aborted, index.Txn{ProducerID: txn.ProducerID, FirstOffset: txn.FirstOffset, LastOffset: end.offset, LastStableOffset: txn.FirstOffset})
 		}
 	}
-	if witness == nil && b.Cut != nil && b.pieces[i].End >= b.Cut.Offset {
-		return !b.Cut.Commits(txn.ProducerID, txn.FirstOffset), err
-	} else if witness == nil {
-		b.notef("The outcome of the transaction of producer %d at offset %d is lost, so it counts as aborted.", txn.ProducerID, txn.FirstOffset)
-		return true, err
+	return nil
+}
+
+// isAborted returns the outcome of a transaction that is still open at the offset openAt, and whose marker cannot be
+// read. The stored index of any segment that the transaction overlaps has the outcome. Without such an index the
+// transaction counts as aborted, so that read_committed consumers never get aborted records.
+func (b *builder) isAborted(txn producer.Txn, openAt int64) (bool, error) {
+	if b.Cut != nil && openAt >= b.Cut.Offset {
+		return !b.Cut.Commits(txn.ProducerID, txn.FirstOffset), nil
 	}
-	return slices.ContainsFunc(witness.Aborted, func(a index.Txn) bool {
-		return a.ProducerID == txn.ProducerID && a.FirstOffset < boundary && boundary <= a.LastOffset
-	}), err
+	for i, p := range b.pieces {
+		if p.reindexed || p.End <= txn.FirstOffset || p.Base > openAt {
+			continue
+		}
+		if witness, err := b.neighbour(i, p.Base); err != nil {
+			return false, err
+		} else if witness != nil {
+			return slices.ContainsFunc(witness.Aborted, func(a index.Txn) bool {
+				return a.ProducerID == txn.ProducerID && a.FirstOffset < openAt && txn.FirstOffset < a.LastOffset
+			}), nil
+		}
+	}
+	b.notef("The outcome of the transaction of producer %d at offset %d is lost, so it counts as aborted.", txn.ProducerID, txn.FirstOffset)
+	b.addUndecided(Range{txn.FirstOffset, openAt})
+	return true, nil
+}
+
+func (b *builder) addUndecided(r Range) {
+	if !slices.Contains(b.undecided, r) {
+		b.undecided = append(b.undecided, r)
+	}
 }

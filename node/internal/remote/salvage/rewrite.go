@@ -1,7 +1,7 @@
 package salvage
 
-// This file writes new segments: copies in another store, the intact parts of damaged segments, and segments whose
-// transactions a restore aborts.
+// This file writes new segments: copies in another store, the intact parts of damaged segments, batches from the
+// backup, and segments whose transactions a restore aborts.
 
 import (
 	"cmp"
@@ -42,7 +42,7 @@ func (b *builder) rewriteAll(late []index.Txn) error {
 		return errors.New("the task was stopped")
 	}
 	for i, p := range b.pieces {
-		if damaged[i] {
+		if damaged[i] && !p.fromBackup {
 			b.bad = append(b.bad, b.segmentKey(p.Entry))
 		}
 	}
@@ -59,9 +59,16 @@ func overlapping(all []index.Txn, r Range) (list []index.Txn) {
 	return list
 }
 
+// mustCopy reports whether an intact piece needs new objects. A restore does not add an index to an unlisted segment,
+// because the segment's writer may still store its own index, with other outcomes, under the same key.
+func (b *builder) mustCopy(p piece) bool {
+	listed := b.old.From(p.Base)
+	return b.Target != nil || p.fromBackup || p.shortened || p.reindexed && b.Leader == nil && (len(listed) == 0 || listed[0].ID != p.ID)
+}
+
 // rewrite returns the pieces that take the place of p, and whether some of p's bytes could not be read.
 func (b *builder) rewrite(p piece, late []index.Txn) (out []piece, damaged bool, err error) {
-	if !p.damaged && b.Target == nil && len(late) == 0 {
+	if !p.damaged && (b.DryRun || !b.mustCopy(p)) && len(late) == 0 {
 		return []piece{p}, false, nil
 	}
 	if p.index, err = b.indexOf(p); isLost(err) || errors.Is(err, ErrUnreadable) {
@@ -105,7 +112,7 @@ func (b *builder) rewrite(p piece, late []index.Txn) (out []piece, damaged bool,
 // epochs the stored manifest lacks, because those must be read anyway.
 func (b *builder) copiedBefore(p piece, id remotelog.ID, base int64) (done piece, ok bool) {
 	e := remotelog.Entry{ID: id, Base: base}
-	if !b.copied[b.indexKey(e)] || p.End > b.old.End || b.start() < b.old.Start {
+	if !b.copied[b.indexKey(e)] || p.End > b.old.End || b.lowered {
 		return done, false
 	}
 	done, err := b.readIndex(b.Target, e)
@@ -117,6 +124,11 @@ func (b *builder) copiedBefore(p piece, id remotelog.ID, base int64) (done piece
 
 // readRuns returns the trustworthy batches of consecutive chunks of p, and whether those are all of their batches.
 func (b *builder) readRuns(p piece, chunks []remotelog.Chunk) (runs []run, intact bool, err error) {
+	if p.fromBackup {
+		offsets := Range{chunks[0].Base, chunks[len(chunks)-1].End}
+		err = b.readBackup(offsets, func(r run) bool { runs = appendRun(runs, r); return true })
+		return runs, len(runs) == 1 && runs[0].Range == offsets, err
+	}
 	intact = true
 	for _, c := range chunks {
 		data, err := b.readRange(b.segmentKey(p.Entry), c.Pos, c.Bytes, c.Check)
@@ -127,14 +139,19 @@ func (b *builder) readRuns(p piece, chunks []remotelog.Chunk) (runs []run, intac
 			return nil, false, err
 		}
 		for _, r := range found {
-			if n := len(runs); n > 0 && runs[n-1].To == r.From {
-				runs[n-1].To, runs[n-1].batches = r.To, append(runs[n-1].batches, r.batches...)
-			} else {
-				runs = append(runs, r)
-			}
+			runs = appendRun(runs, r)
 		}
 	}
 	return runs, intact, nil
+}
+
+// appendRun appends r to the list, or to the list's last run if r continues that run.
+func appendRun(runs []run, r run) []run {
+	if n := len(runs); n > 0 && runs[n-1].To == r.From {
+		runs[n-1].To, runs[n-1].batches = r.To, append(runs[n-1].batches, r.batches...)
+		return runs
+	}
+	return append(runs, r)
 }
 
 // abort replaces the commit markers of the given transactions with abort markers.

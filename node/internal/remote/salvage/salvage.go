@@ -4,6 +4,7 @@
 //	Manifest or page missing, old or damaged   The entries are recovered from the segments' keys and indexes.
 //	Index missing or damaged                   The index is built again from the segment.
 //	Segment damaged                            The intact batches are copied to new segments.
+//	Offsets that only the backup holds         The backed-up batches are copied to new segments.
 //	Offsets that no readable object holds      A gap entry lets consumers pass them.
 //
 // The package deletes nothing, and overwrites only damaged indexes. The caller commits the new manifest.
@@ -18,6 +19,7 @@ import (
 
 	"seedlog/clock/task"
 	"seedlog/disk/objstore"
+	"seedlog/node/internal/remote/catalog"
 	"seedlog/node/internal/remote/remotelog"
 	"seedlog/node/internal/remote/tiering/plan"
 )
@@ -39,10 +41,14 @@ type Spec struct {
 	// Workers is how many segments are copied at once. Progress, if not nil, is called with the size of each download.
 	Workers  int
 	Progress func(bytes int64)
-	// KeepFrom, if not nil, lowers the log start to that offset, as far as the store still has the deleted segments.
+	// KeepFrom, if not nil, lowers the log start to that offset, as far as the store still has the deleted records.
 	KeepFrom *int64
-	// Cut is nil if all transactions keep their outcomes.
-	Cut *Cut
+	// Until, if not nil, is the offset from which records are left out.
+	Until *int64
+	// Cut, if not nil, aborts the transactions that had not committed at that point.
+	Cut *catalog.Cut
+	// Backup, if not nil, supplies the offsets that no segment holds.
+	Backup *Backup
 	// BackedUp holds offsets that the caller can append to the remote log from a backup. The manifest ends before lost
 	// offsets in that range, unless later segments reach beyond the range.
 	BackedUp Range
@@ -67,6 +73,8 @@ type Result struct {
 	Version  objstore.Version
 	// Lost lists the offsets that consumers will skip.
 	Lost []Range
+	// Undecided has the offsets of each transaction that was aborted because its marker may be lost.
+	Undecided []Range
 	// Unreadable holds the keys of the objects that are missing, damaged or refused.
 	Unreadable []string
 	// Notes describes the other findings, in sentences for an operator.
@@ -87,6 +95,9 @@ type builder struct {
 	end    int64   // the highest offset that the remote log is known to have reached
 	notes  []string
 	bad    []string // see Result.Unreadable
+
+	undecided []Range
+	lowered   bool // the new log start offset is below that of the stored manifest
 }
 
 // Rebuild reads a remote log and returns its next manifest. The error is ErrUnreadable if the store refuses an
@@ -113,7 +124,7 @@ func Rebuild(t *task.T, spec Spec) (Result, error) {
 	if b.Target != nil { // the objects that other nodes copy from a later state must not look like successors
 		r.Manifest.ID.Sequence += remotelog.RebuildStep
 	}
-	r.Notes, r.Unreadable = b.notes, b.bad
+	r.Notes, r.Unreadable, r.Undecided = b.notes, b.bad, b.undecided
 	return r, err
 }
 
@@ -123,9 +134,19 @@ func (b *builder) findPieces() (start int64, err error) {
 	if err := b.collect(start); err != nil {
 		return 0, err
 	}
+	if b.Until != nil {
+		if err := b.endAt(*b.Until); err != nil {
+			return 0, err
+		}
+		start = min(start, b.end)
+	}
 	if b.Leader == nil { // this comes early, so that no segment is rewritten in vain
 		start = b.preferOtherCopies(start)
 	}
+	if start, err = b.fillFromBackup(start); err != nil {
+		return 0, err
+	}
+	b.lowered = start < b.old.Start
 	if err := cmp.Or(b.finishIndexes(), b.listTarget()); err != nil {
 		return 0, err
 	}

@@ -35,9 +35,10 @@ type remoteLog struct {
 	task       *task.T
 	client     objstore.Store
 	manifest   remotelog.Manifest
-	manifests  [][]byte // every version
-	unreadable []string // from the last rebuild
-	prefix     string   // of the keys that get reads
+	manifests  [][]byte        // every version
+	unreadable []string        // from the last rebuild
+	undecided  []salvage.Range // from the last rebuild
+	prefix     string          // of the keys that get reads
 }
 
 func withLog(t *testing.T, fn func(l *remoteLog)) {
@@ -123,7 +124,7 @@ func (l *remoteLog) rebuild(spec salvage.Spec) string {
 	spec.Objects, _ = objstore.ListAll(l.task, l.client, at.Prefix(), time.Minute)
 	result, err := salvage.Rebuild(l.task, spec)
 	l.check(err)
-	if l.unreadable = result.Unreadable; spec.Target == nil {
+	if l.unreadable, l.undecided = result.Unreadable, result.Undecided; spec.Target == nil {
 		l.Set(at.ManifestKey(), result.Manifest.Encode())
 	} else {
 		l.prefix = "copy/"
@@ -300,9 +301,15 @@ func TestTransactionsAfterTheCutAreAborted(t *testing.T) {
 		{catalog.Cut{Offset: 23, Stable: 12}, true, script},
 	} {
 		withLog(t, func(l *remoteLog) {
-			cut := &salvage.Cut{Cut: c.cut, Ended: func(*task.T, int64) (map[int64]bool, error) { return map[int64]bool{'c': c.ended}, nil }}
+			backup := &salvage.Backup{Start: 20, Read: func(_ *task.T, _ salvage.Range, visit func(salvage.Range, []byte) bool) error {
+				if marker := l.batchAt(10); c.ended {
+					record.Stamp(marker, 20, epochAt(20))
+					visit(salvage.Range{From: 20, To: 23}, marker)
+				}
+				return nil
+			}}
 			for i, spec := range []salvage.Spec{l.copying(), {}, {}} {
-				spec.Cut = cut
+				spec.Cut, spec.Backup = &c.cut, backup
 				before := l.Counts(simstore.All).Puts
 				if got := l.rebuild(spec); got != c.want || i == 2 && l.Counts(simstore.All).Puts > before {
 					t.Errorf("%+v, rebuild %d: got %s after %d writes", c, i, got, l.Counts(simstore.All).Puts-before)
@@ -320,6 +327,87 @@ func TestBackedUpOffsetsGetNoGap(t *testing.T) {
 			l.Remove(segmentKey(3))
 			if got := l.rebuild(salvage.Spec{BackedUp: backedUp}); got != want {
 				t.Errorf("%v: got %s, want %s", backedUp, got, want)
+			}
+		})
+	}
+}
+
+// backup returns the given offsets of the script, in extents that overlap.
+func (l *remoteLog) backup(from, to int64) *salvage.Backup {
+	return &salvage.Backup{Start: from, Read: func(_ *task.T, _ salvage.Range, visit func(salvage.Range, []byte) bool) error {
+		for base := from; base+2 <= to; base++ {
+			if !visit(salvage.Range{From: base, To: base + 2}, slices.Concat(l.batchAt(base), l.batchAt(base+1))) {
+				break
+			}
+		}
+		return nil
+	}}
+}
+
+func TestTheBackupSuppliesOffsetsThatNoSegmentHolds(t *testing.T) {
+	for _, c := range []struct {
+		start, from, to int64 // the manifest's start, and the offsets in the backup
+		removed         []int64
+		cut             *catalog.Cut
+		want            string
+	}{
+		{8, 0, 10, []int64{0, 1}, nil, script},
+		{8, 0, 10, []int64{0, 1}, &catalog.Cut{Offset: 10, Stable: 3}, "ppaaaapppAApaappaapp"},
+		{8, 0, 2, []int64{0, 1}, nil, "pp------" + script[8:]},
+		{0, 3, 13, []int64{1, 2}, nil, script},
+		{0, 5, 7, []int64{1}, &catalog.Cut{Offset: 7, Stable: 2, Committing: []int64{'c'}}, "ppac-cp-pACpaappaapp"},
+	} {
+		withLog(t, func(l *remoteLog) {
+			l.manifest.RaiseStart(c.start)
+			l.Set(at.ManifestKey(), l.manifest.Encode())
+			for _, i := range c.removed {
+				l.Remove(segmentKey(i))
+				l.Remove(indexKey(i))
+			}
+			for i, spec := range []salvage.Spec{l.copying(), l.copying(), {}, {}} {
+				spec.Cut, spec.Backup, spec.KeepFrom = c.cut, l.backup(c.from, c.to), new(int64(0))
+				if got := l.rebuild(spec); got != c.want {
+					t.Errorf("%+v, rebuild %d: got %s", c, i, got)
+				}
+			}
+		})
+	}
+}
+
+func TestLostOffsetsDoNotProveACommitBeforeTheCut(t *testing.T) {
+	withLog(t, func(l *remoteLog) {
+		l.Remove(segmentKey(1))
+		for range 2 {
+			got := l.rebuild(salvage.Spec{Cut: &catalog.Cut{Offset: 6, Stable: 2}})
+			if got[:8] != "ppaa----" || !slices.Equal(l.undecided, []salvage.Range{{From: 3, To: 4}}) {
+				t.Errorf("got %s; undecided: %v", got, l.undecided)
+			}
+		}
+	})
+}
+
+func TestALateIndexOfTheOldClusterChangesNoOutcome(t *testing.T) {
+	withLog(t, func(l *remoteLog) {
+		inFlight := l.get(indexKey(3))
+		for _, key := range []string{indexKey(3), segmentKey(4), indexKey(4)} {
+			l.Remove(key)
+		}
+		l.Set(at.ManifestKey(), l.manifests[2])
+		l.rebuild(salvage.Spec{Cut: &catalog.Cut{Offset: 12, Stable: 12}})
+		l.Set(indexKey(3), inFlight)
+		if got := l.rebuild(salvage.Spec{}); got != script[:12]+"aapp" {
+			t.Error(got)
+		}
+	})
+}
+
+func TestACopyEndsAtTheRequestedOffset(t *testing.T) {
+	for until, want := range map[int64]string{0: "", 6: "ppaaaa", 8: "ppaaaapp", 11: script[:11], 12: script[:12]} {
+		withLog(t, func(l *remoteLog) {
+			spec := l.copying()
+			spec.Until, spec.Cut = &until, &catalog.Cut{Offset: until}
+			if got := l.rebuild(spec); got != want || len(l.unreadable) > 0 {
+				t.Errorf("until %d: got %s, want %s; unreadable: %q", until, got, want, l.unreadable)
 			}
 		})
 	}

@@ -23,6 +23,9 @@ type piece struct {
 	// outcome that index still lacks.
 	reindexed bool
 	open      []producer.Txn
+	// fromBackup is set if the batches are in Spec.Backup instead of a segment object. The field shortened is set if
+	// the segment object continues beyond Spec.Until. Both kinds of piece are also reindexed.
+	fromBackup, shortened bool
 }
 
 func (b *builder) segmentKey(e remotelog.Entry) string {
@@ -60,7 +63,8 @@ func (b *builder) describe(o remotelog.Object, limit int64) (piece, error) {
 	if isLost(err) {
 		// An upload lacks its index while it runs, and for good if a deletion of its records has overtaken it.
 		unfinished := o.ID.Sequence == b.old.ID.Sequence+1 || o.Base < b.old.Start && (len(b.old.Entries) == 0 || b.old.Entries[0].ID != o.ID)
-		if !unfinished || !errors.Is(err, objstore.ErrNotExist) {
+		copying := o.ID.Sequence > b.old.ID.Sequence && o.ID.Attempt == remotelog.CopyAttempt(o.Base)
+		if !unfinished && !copying || !errors.Is(err, objstore.ErrNotExist) {
 			b.bad = append(b.bad, b.indexKey(e))
 		}
 		return b.reindex(e, limit)
